@@ -1,6 +1,7 @@
 #pragma once
-/// Numbers in files and snapshots: of fixed length, little endian as all machines that this is
-/// built for.
+/// Encodes and decodes fixed-width integers for files and snapshots. The byte order is the host's,
+/// which is little-endian on all supported platforms. The put functions append to a string. The get
+/// functions do not check bounds.
 
 #include <cstdint>
 #include <cstring>

@@ -1,9 +1,10 @@
 #pragma once
-/// Marks on rare branches, so that a test can prove that a sweep took them.
+/// Coverage marks on rarely taken branches, with which a test can prove that a sweep of simulation
+/// seeds exercised each branch.
 ///
-/// probe() counts in the counts that the running turn was given, and does nothing where
-/// there are none, as live: then it costs the reading of one thread-local pointer. The simulation
-/// gives every turn those of its world, so simulations side by side count apart.
+/// coverage_mark() increments a counter in the current thread's coverage_scope. Without a scope, as
+/// in production, a mark costs only one read of a thread-local pointer. The simulator installs a
+/// world's own counters for every event, so concurrent simulations count separately.
 
 #include <array>
 #include <cstddef>
@@ -13,107 +14,108 @@
 namespace understudy {
 
 enum class coverage_point : unsigned char {
-  // follower
-  conflict_truncated,   ///< entries of a former leader removed for those of the present one
-  append_duplicate,     ///< all entries of a request were there already
-  append_stale_epoch,   ///< from a leader that was replaced
-  append_after_gap,     ///< the entry before was not there
-  append_conflict,      ///< the entry before is of another epoch
-  commit_held_back,     ///< the leader has committed more than is verified here
-  election_timer_late,  ///< the election timer fired late: the node itself was not scheduled
-  leader_busy,          ///< it could not speak for long, and lives
-  // votes
-  vote_rejected_already_cast,      ///< the vote of this epoch is given
-  vote_rejected_log_behind,        ///< the candidate lacks entries
-  pre_vote_rejected_leader_alive,  ///< a leader is heard
-  pre_vote_rejected_log_behind,    ///< the one that asks lacks entries
-  // leader
-  old_epoch_committed,          ///< entries of former epochs, through one of the own
-  quorum_lost,                  ///< retired, as no majority was heard
-  newer_epoch_seen,             ///< retired, as another was elected
-  timeout_now_sent,             ///< asked a follower to lead
-  leadership_transfer_aborted,  ///< the one that was wanted did not take over
-  follower_probed,              ///< went back to find where a follower's log agrees
-  window_full,                  ///< a follower has enough on its way
-  read_from_disk,               ///< what a follower lacks is no longer in memory
-  batch_kept_open,              ///< the disk, or others, are not done with entries before
-  batch_split,                  ///< it was too much for one
-  entries_lingered,             ///< nobody waits for them: followers get them together
-  read_waited,                  ///< a read waited for its round
-  group_quiesced,               ///< nothing is under way: no more beats
-  // reads that a follower answers
-  stale_read_waited,   ///< until the replica is known to be new enough
-  stale_read_expired,  ///< refused, as it is not known in time
-  // lease
+  // -- Follower.
+  conflict_truncated,   ///< A follower truncated entries that conflict with the leader's log.
+  append_duplicate,     ///< A follower already had all entries of an append request.
+  append_stale_epoch,   ///< An append request came from a deposed leader.
+  append_after_gap,     ///< A follower lacked the entry that precedes an append request.
+  append_conflict,      ///< The entry that precedes an append request had a different epoch.
+  commit_held_back,     ///< The leader's commit index exceeded the follower's verified index.
+  election_timer_late,  ///< The election timer fired late because the node was paused.
+  leader_busy,          ///< A busy heartbeat from the leader's node postponed an election.
+  // -- Elections.
+  vote_rejected_already_cast,      ///< The voter had already voted in the epoch.
+  vote_rejected_log_behind,        ///< The candidate's log was not up to date.
+  pre_vote_rejected_leader_alive,  ///< The voter considered the leader alive.
+  pre_vote_rejected_log_behind,    ///< The candidate's log was not up to date.
+  // -- Leader.
+  /// A leader committed entries of earlier epochs through an entry of its own epoch.
+  old_epoch_committed,
+  quorum_lost,                  ///< A leader stepped down after losing contact with a majority.
+  newer_epoch_seen,             ///< A leader stepped down on seeing a newer epoch.
+  timeout_now_sent,             ///< A leader asked a follower to take over leadership.
+  leadership_transfer_aborted,  ///< The target of a leadership transfer did not take over in time.
+  follower_probed,              ///< A leader backed up to find where a follower's log matches.
+  window_full,                  ///< A follower's in-flight window was full.
+  read_from_disk,               ///< A follower needed entries that were no longer cached.
+  batch_kept_open,   ///< Group commit kept a batch open while earlier entries were pending.
+  batch_split,       ///< A batch was too large for one entry.
+  entries_lingered,  ///< A leader held back async entries to send several together.
+  read_waited,       ///< A read waited for a heartbeat round.
+  group_quiesced,    ///< An idle group stopped sending heartbeats.
+  // -- Follower reads.
+  stale_read_waited,   ///< A read waited for the replica to become recent enough.
+  stale_read_expired,  ///< A read timed out waiting for the replica to become recent enough.
+  // -- Leases.
   read_by_lease,
   vote_rejected_by_lease,
-  // disks
-  disk_stalled,                ///< the leader's has not answered for long: it hands over
-  witness_directory_mismatch,  ///< a witness's directory where a replica is wanted
+  // -- Disks and witnesses.
+  disk_stalled,                ///< A leader transferred leadership because of a stalled disk.
+  witness_directory_mismatch,  ///< A full replica was started on a witness's directory.
   witness_snapshot_sent,
-  // acknowledgement modes
-  replied_before_commit,  ///< before a majority had it
-  in_sync_shrunk,         ///< a follower lagged beyond the bound
-  in_sync_expanded,       ///< and caught up
+  // -- Acknowledgement modes.
+  replied_before_commit,  ///< An async write was acknowledged before a majority had the entry.
+  in_sync_shrunk,         ///< A lagging follower left the in-sync set.
+  in_sync_expanded,       ///< A follower rejoined the in-sync set.
   loss_journaled,
-  loss_survived,    ///< another replica kept the entry
-  loss_reexecuted,  ///< by its client's retry
-  loss_uncertain,   ///< a snapshot came in between
-  // requests
-  retry_deduplicated,    ///< from the session table
-  retry_before_commit,   ///< from what is executed and not committed
-  late_request_dropped,  ///< a request whose client has its answer
-  no_op_outcome_logged,  ///< an outcome kept though nothing changed
+  loss_survived,    ///< A truncated entry was committed from another replica's log.
+  loss_reexecuted,  ///< A lost write was executed again by a client retry.
+  loss_uncertain,   ///< A snapshot made the fate of a lost write unknown.
+  // -- Client requests.
+  retry_deduplicated,    ///< A retry received the reply from the committed session table.
+  retry_before_commit,   ///< A retry received the reply from the uncommitted state.
+  late_request_dropped,  ///< A duplicate arrived after the client had received the reply.
+  no_op_outcome_logged,  ///< The outcome of a write without effect was logged.
   client_retried,
-  client_timed_out,        ///< outcome unknown
-  client_found_no_leader,  ///< rejected: certainly not executed
-  // snapshots
+  client_timed_out,        ///< A request timed out with an unknown outcome.
+  client_found_no_leader,  ///< A request was rejected because no leader was found.
+  // -- Snapshots.
   snapshot_created,
-  snapshot_fuzzy,             ///< the state changed while it was taken
-  snapshot_aborted,           ///< its role ended before it was whole
-  snapshot_corrupted,         ///< found at start
-  snapshot_without_log,       ///< a crash between its installation and the log's new beginning
-  chunk_of_another_snapshot,  ///< while one is being received
+  snapshot_fuzzy,        ///< The state changed while a snapshot was being taken.
+  snapshot_aborted,      ///< A role change or an installation abandoned a snapshot in progress.
+  snapshot_corrupted,    ///< A corrupted snapshot was found at startup.
+  snapshot_without_log,  ///< A crash occurred between a snapshot installation and the log reset.
+  chunk_of_another_snapshot,  ///< A chunk of a different snapshot arrived during a download.
   chunk_out_of_order,
   snapshot_installed,
-  snapshot_obsolete,  ///< it is whole, and meanwhile the log got there
-  snapshot_rejected,  ///< it did not verify where it was sent
+  snapshot_obsolete,  ///< The log caught up before a downloaded snapshot was installed.
+  snapshot_rejected,  ///< A snapshot failed verification on the follower.
   snapshot_transfer_started,
-  snapshot_transfer_resumed,  ///< from what a crash or another leader left
-  snapshot_transfer_queued,   ///< others are sent to
-  snapshot_transfer_aborted,  ///< the follower is silent
-  // lost disks
+  snapshot_transfer_resumed,  ///< A download resumed from a partial file.
+  snapshot_transfer_queued,   ///< A transfer waited because of the concurrency limit.
+  snapshot_transfer_aborted,  ///< The follower became unreachable during a transfer.
+  // -- Lost disks.
   disk_lost,
   data_corrupted,
   vote_rejected_recovering,
   reply_from_lost_disk,
   admitted,
-  // members
+  // -- Membership changes.
   member_added,
   member_promoted,
   member_removed,
-  conf_change_deferred,  ///< for an entry of the own epoch, or the change before it
+  conf_change_deferred,  ///< A change had to wait, for example for the previous change to commit.
   conf_change_rejected,
-  conf_change_reverted,         ///< cut from the log
-  configuration_from_snapshot,  ///< learnt from a leader's snapshot
-  campaigned_while_removed,     ///< its removal is not known to be committed
-  // lost power
-  power_lost,              ///< with entries that were not synced
-  uncertain_vote_counted,  ///< of a replica that may have forgotten entries
-  majority_lost_power,     ///< elected by all, as too few have everything that they acknowledged
-  disk_rolled_back,        ///< its files are copies, or it lacks what it had acknowledged
-  committed_log_diverged,  ///< a leader lacks what is committed here
-  // the change log
-  torn_tail,          ///< a crash left a part of the last group
-  tail_rewritten,     ///< the last group was written and synced once more
-  truncation_waited,  ///< a truncation while the group before it is on its way
+  conf_change_reverted,         ///< A configuration entry was truncated.
+  configuration_from_snapshot,  ///< A follower learned a newer configuration from a snapshot.
+  campaigned_while_removed,     ///< A node campaigned while its removal was uncommitted.
+  // -- Power loss and disk rollback.
+  power_lost,              ///< A replica restarted after possibly losing unsynced entries.
+  uncertain_vote_counted,  ///< An election counted a voter that may have lost entries.
+  majority_lost_power,  ///< An election needed all votes, because too few voters had intact logs.
+  disk_rolled_back,     ///< A replica found copied files or a missing acknowledged entry.
+  committed_log_diverged,  ///< A leader lacked entries that a follower had committed.
+  // -- Change log.
+  torn_tail,          ///< A crash left the last group of log records incomplete.
+  tail_rewritten,     ///< The last group of log records was rewritten and synced again.
+  truncation_waited,  ///< A truncation waited for a write in progress.
   owner_changed_during_write,
   disk_failed,
   count,
 };
 constexpr std::size_t coverage_point_count = static_cast<std::size_t>(coverage_point::count);
 
-/// As in the enumeration.
+/// Returns the name of the enumerator.
 std::string to_string(coverage_point point);
 
 class coverage_counts {
@@ -135,7 +137,7 @@ namespace detail {
 inline thread_local coverage_counts* current_coverage = nullptr;
 }
 
-/// While it lives, this thread's probes count in `counts`.
+/// Directs the current thread's coverage marks to `counts` for the lifetime of the scope.
 class coverage_scope {
  public:
   explicit coverage_scope(coverage_counts& counts) : previous_(detail::current_coverage) {
@@ -149,6 +151,7 @@ class coverage_scope {
   coverage_counts* previous_;
 };
 
+/// Counts one pass through `point`. Does nothing outside a coverage_scope.
 inline void coverage_mark(coverage_point point) {
   if (detail::current_coverage != nullptr) detail::current_coverage->add(point);
 }

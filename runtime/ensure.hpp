@@ -1,8 +1,10 @@
 #pragma once
-/// ensure(condition, operands...): an invariant of our own code, always checked. On failure it
-/// throws invariant_violation with the condition, the place and the operands' values: the
-/// actor ends, its supervisor replaces it from what the disk holds. Never for what a
-/// peer, a disk or a client sent: that is an error.
+/// Defines `ensure(condition, operands...)`, an assertion that is enabled in every build.
+///
+/// A failed assertion throws invariant_violation with the condition, the source location and the
+/// values of the operands. The exception terminates the actor, and the supervisor restarts the
+/// actor from the state on disk. Use `ensure` only for bugs in this code base. Invalid input from a
+/// peer, a disk or a client must produce an error instead.
 
 #include <sstream>
 #include <stdexcept>

@@ -9,7 +9,8 @@
 
 namespace understudy {
 
-// prometheus-cpp makes a family anew per registration, so families are kept by name.
+// Metric families are cached by name, so that each family is registered with prometheus-cpp only
+// once.
 struct metrics::impl {
   std::mutex mutex;
   std::shared_ptr<prometheus::Registry> registry = std::make_shared<prometheus::Registry>();

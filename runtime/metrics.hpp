@@ -1,6 +1,8 @@
 #pragma once
-/// Counters and gauges of one node, exposed in the Prometheus text format.
-/// Handles stay valid as long as the metrics object; updating one is thread-safe.
+/// The metrics registry of one node: counters and gauges, exported in the Prometheus text format.
+///
+/// Registering and updating metrics is thread-safe. A counter or gauge is a copyable handle that
+/// stays valid for the lifetime of the registry.
 
 #include <map>
 #include <memory>
@@ -8,23 +10,33 @@
 
 namespace understudy {
 
+/// Owns all counters and gauges of one node.
 class metrics {
  public:
+  /// Maps label names to label values, for example {{"peer", "b"}}.
   using labels = std::map<std::string, std::string>;
 
+  /// A handle to a metric that only increases. A default-constructed counter ignores updates.
   class counter {
    public:
+    /// Increases the counter by `amount`. A negative amount is ignored.
     void add(double amount = 1);
+    /// Returns the current value, or 0 for a default-constructed counter.
     double value() const;
 
    private:
     friend class metrics;
     void* handle_ = nullptr;
   };
+  /// A handle to a metric that can increase and decrease. A default-constructed gauge ignores
+  /// updates.
   class gauge {
    public:
+    /// Sets the gauge to `value`.
     void set(double value);
+    /// Adds `amount` to the gauge. The amount may be negative.
     void add(double amount);
+    /// Returns the current value, or 0 for a default-constructed gauge.
     double value() const;
 
    private:
@@ -32,17 +44,22 @@ class metrics {
     void* handle_ = nullptr;
   };
 
+  /// Creates an empty registry.
   metrics();
   ~metrics();
   metrics(const metrics&) = delete;
   metrics& operator=(const metrics&) = delete;
 
-  /// Names as Prometheus has them (understudy_frames_dropped_total, ..._seconds). The same
-  /// name and labels give the same metric.
+  /// Returns the counter with the given name and labels, and registers the counter on first use.
+  /// `name` follows the Prometheus conventions, for example understudy_frames_dropped_total. Only
+  /// the `help` text of the first registration of a name is used.
+  /// @throws std::invalid_argument if the name or a label name is invalid, or if a gauge has the
+  ///   same name.
   counter make_counter(const std::string& name, const std::string& help, const labels& = {});
+  /// Returns the gauge with the given name and labels. Otherwise behaves like make_counter().
   gauge make_gauge(const std::string& name, const std::string& help, const labels& = {});
 
-  /// The Prometheus text exposition format, version 0.0.4.
+  /// Returns all metrics in the Prometheus text exposition format, version 0.0.4.
   std::string text() const;
 
  private:

@@ -8,12 +8,12 @@
 #include <string>
 #include <string_view>
 
-// Nothing of this is in a normal build.
+// A normal build compiles none of the following code.
 #ifdef UNDERSTUDY_MUTANTS
 
 namespace understudy {
 
-/// As in the enumeration.
+/// The enumerators of `bug` in declaration order, each followed by a space.
 constexpr std::string_view mutant_names =
     "none vote_granted_twice vote_for_any_log vote_not_durable vote_sent_before_durable "
     "leads_on_undurable_vote pre_vote_always pre_vote_despite_leader quorum_loss_ignored "

@@ -1,16 +1,18 @@
 #pragma once
-/// Bugs that can be switched on, one at a time, to prove that the tests notice them.
+/// Mutation testing: deliberate bugs ("mutants") that can be enabled one at a time to prove that
+/// the tests detect each bug.
 ///
-/// In a normal build mutant() is the constant false, so that nothing of them is compiled. A build
-/// with -DUNDERSTUDY_MUTANTS=ON takes the name of one from the environment: UNDERSTUDY_MUTANT=name.
-/// Each bug stands in the code beside the rule that it breaks. The tests of leader-follower,
-/// leader-leader, leaderless and the log must notice it.
+/// In a normal build, mutant() is the constant false, so the compiler removes the bugs. A build
+/// with -DUNDERSTUDY_MUTANTS=ON enables the bug named in the environment variable
+/// UNDERSTUDY_MUTANT. Each mutant is placed in the code next to the rule that the mutant breaks.
+/// The tests of leader-follower, leader-leader, leaderless or the change log must fail for every
+/// mutant.
 
 namespace understudy {
 
 enum class bug : unsigned char {
   none,
-  // votes and elections
+  // Votes and elections.
   vote_granted_twice,
   vote_for_any_log,
   vote_not_durable,
@@ -20,7 +22,7 @@ enum class bug : unsigned char {
   pre_vote_despite_leader,
   quorum_loss_ignored,
   busy_leader_suspected,
-  // the log's agreement
+  // Log replication and commit.
   previous_epoch_unchecked,
   gap_accepted,
   stale_epoch_append_accepted,
@@ -31,7 +33,7 @@ enum class bug : unsigned char {
   older_epoch_committed,
   leader_counts_undurable,
   leader_counts_sent,
-  // answers
+  // Reads, leases and replies.
   read_unconfirmed,
   read_confirmed_by_earlier_round,
   read_confirmed_by_former_leader,
@@ -46,7 +48,7 @@ enum class bug : unsigned char {
   lease_grant_ignored,
   lease_grant_lost_on_restart,
   replied_before_commit,
-  // requests once
+  // Exactly-once execution.
   retry_executed,
   retry_of_uncommitted_executed,
   late_request_executed,
@@ -61,28 +63,28 @@ enum class bug : unsigned char {
   rejection_of_retry_trusted,
   expired_session_resent,
   expired_session_revived,
-  // snapshots
+  // Snapshots.
   log_compacted_beyond_snapshot,
   gap_after_snapshot,
   fuzzy_snapshot_skips_replay,
   older_snapshot_installed,
   foreign_snapshot_chunk_accepted,
-  // lost disks
+  // Lost disks.
   votes_after_disk_loss,
   recovering_counted,
   reply_from_lost_disk_counted,
   rolled_back_disk_trusted,
-  // lost power
+  // Power loss.
   boot_id_ignored,
   uncertain_votes_counted,
-  // acknowledgement modes and the loss journal
+  // Acknowledgement modes and the loss journal.
   async_reply_before_durable,
   ack_all_ignores_followers,
   journal_written_after_truncation,
   journal_skipped,
   unsynced_journal_trusted,
   survivor_not_settled,
-  // members
+  // Membership changes and witnesses.
   conf_change_before_epoch_commit,
   concurrent_conf_changes,
   learner_counted,
@@ -93,16 +95,16 @@ enum class bug : unsigned char {
   witness_used_as_replica,
   witness_reads_kept,
   witness_sent_undurable_entries,
-  // hand-over
+  // Leadership transfer.
   transfer_to_lagging_follower,
   serves_during_transfer,
   transfer_flag_kept_on_retry,
   stale_timeout_now_accepted,
-  // priorities
+  // Election priorities.
   priority_ignored,
   priority_zero_campaigns,
   transfer_to_priority_zero,
-  // partitions and quiet groups
+  // Partitions and quiescence.
   batch_to_one_partition,
   partition_count_not_in_key,
   losses_shared_by_partitions,
@@ -110,9 +112,9 @@ enum class bug : unsigned char {
   quiesces_with_uncommitted,
   quiescent_grants_pre_vote,
   quiescent_rejects_former_leader,
-  // who belongs to the cluster
+  // Cluster identity.
   foreign_nodes_linked,
-  // the change log
+  // Change log.
   sync_skipped,
   sync_error_ignored,
   write_error_ignored,
@@ -121,7 +123,7 @@ enum class bug : unsigned char {
   payload_unchecked,
   unsynced_tail_trusted,
   previous_segment_not_synced,
-  // owners that nobody leads
+  // Leaderless replication.
   read_quorum_skipped,
   unsynced_advertised,
   replied_before_write_quorum,
@@ -134,7 +136,7 @@ enum class bug : unsigned char {
   entries_of_restarted_ignored,
   quorum_lease_outlives_grant,
   quorum_lease_ignored,
-  // pipelines at the next owner
+  // Leaderless replication: failover of pipelined requests to the next replica.
   no_op_write_not_logged,
   overtaken_request_executed,
   pipelined_read_not_logged,
@@ -142,10 +144,10 @@ enum class bug : unsigned char {
   starting_replica_skipped,
   executes_for_leaving_node,
   executes_right_after_snapshot,
-  // clients that count the disks of owners
+  // Leaderless replication: clients that count replica acknowledgements.
   first_ack_is_enough,
   acks_of_two_entries_added,
-  // records that several nodes write
+  // Multi-writer records (CRDTs).
   causal_order_ignored,
   echo_applied,
   tie_by_arrival,
@@ -157,7 +159,8 @@ enum class bug : unsigned char {
 };
 
 #ifdef UNDERSTUDY_MUTANTS
-/// Whether this bug is switched on. An unknown name ends the program with exit code 2.
+/// Returns true if the bug `id` is enabled. An unknown name in UNDERSTUDY_MUTANT terminates the
+/// program with exit code 2.
 bool mutant(bug id);
 #else
 constexpr bool mutant(bug) {

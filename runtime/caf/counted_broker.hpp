@@ -1,6 +1,6 @@
 #pragma once
-/// A CAF broker that counts its turns on the loop: some of what it tells CAF takes effect only
-/// after the present one.
+/// A CAF broker that counts how often the event loop has resumed the broker. Subclasses need the
+/// count because some calls into CAF take effect only after the current loop iteration.
 
 #include <caf/io/broker.hpp>
 
@@ -9,16 +9,20 @@
 
 namespace understudy {
 
+/// The base class for a frontend's broker.
 class counted_broker : public caf::io::broker {
  public:
   using broker::broker;
 
+  /// Counts one iteration and then processes up to `messages_max` messages. Only CAF calls this
+  /// function.
   resume_result resume(caf::execution_unit* unit, std::size_t messages_max) final {
     ++iterations_;
     return broker::resume(unit, messages_max);
   }
 
  protected:
+  /// Returns the number of times that the event loop has resumed this broker.
   std::uint64_t iterations() const { return iterations_; }
 
  private:

@@ -4,7 +4,7 @@ namespace understudy {
 
 namespace {
 
-/// Null: the message is none, or has more than that.
+/// Returns the element of a message that consists of exactly one T, and null for any other message.
 template <class T>
 const T* get_single(const caf::type_erased_tuple& content) {
   return content.match_elements<T>() ? &content.get_as<T>(0) : nullptr;

@@ -1,12 +1,15 @@
 #pragma once
-/// A CAF actor that can be kept on one thread, as CAF's own brokers are: from its socket to its
-/// role and back a request crosses no thread. So a handler must not block, and long work goes to
-/// the executor.
+/// A CAF actor that can be pinned to the thread of the I/O event loop, like a CAF broker. A request
+/// then travels from the socket to the actor and back without a thread switch. Message handlers
+/// must therefore not block, and must pass long-running work to the executor.
 ///
-/// Why that is sound with CAF 0.17 (default_multiplexer): exec_later() takes what says subtype
-/// io_actor, with the reference that enqueue() or launch() added; from the loop's thread it
-/// joins the next cycle, from any other it goes through a pipe; resume() runs it and drops
-/// the reference; what is still in the pipe at the end is released by the destructor.
+/// Pinning relies on this behavior of default_multiplexer in CAF 0.17:
+/// - exec_later() accepts any resumable of subtype io_actor, and takes over the reference that
+///   enqueue() or launch() added.
+/// - A resumable that is scheduled from the loop thread runs in the next iteration. A resumable
+///   that is scheduled from another thread passes through a pipe.
+/// - resume() runs the resumable and releases the reference.
+/// - The multiplexer's destructor releases the resumables that remain in the pipe.
 
 #include "runtime/caf/systems.hpp"
 #include "runtime/caf/task.hpp"
@@ -20,11 +23,11 @@ namespace understudy {
 
 class loop_actor : public caf::event_based_actor {
  public:
-  /// Null: CAF's scheduler runs it.
+  /// Pins the actor to `loop`. If `loop` is null, CAF's scheduler runs the actor.
   loop_actor(caf::actor_config& config, actor_loop* loop)
       : caf::event_based_actor(config), loop_(loop) {}
 
-  // -- CAF's hooks
+  // Overrides of CAF's scheduling hooks.
   void enqueue(caf::mailbox_element_ptr element, caf::execution_unit* unit) final;
   void enqueue(caf::strong_actor_ptr from, caf::message_id id, caf::message content,
                caf::execution_unit* unit) final;
@@ -33,10 +36,11 @@ class loop_actor : public caf::event_based_actor {
   caf::invoke_message_result consume(caf::mailbox_element& element) final;
 
  protected:
-  /// True: from now on frames go to receive() and tasks run, and CAF's behavior gets only the rest.
-  /// Its search for a handler costs more than most of ours do.
+  /// Enables or disables direct dispatch. With direct dispatch, the actor passes frames to
+  /// receive() and runs tasks immediately, and only other messages reach the CAF behavior. CAF's
+  /// handler lookup costs more than most handlers do.
   void set_direct_dispatch(bool enabled) { direct_dispatch_ = enabled; }
-  /// Called before this actor handles a message.
+  /// Sets a function that the actor calls before handling each message.
   void set_message_hook(std::function<void()> f) { message_hook_ = std::move(f); }
 
  private:

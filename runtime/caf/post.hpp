@@ -1,11 +1,12 @@
 #pragma once
-/// Messages between the actors of one process: frames, tasks, and values of any other type.
+/// Sends messages between the actors of one process. A message is a frame (a serialized protocol
+/// message), a task (a closure), or a value of any other type:
 ///
-///   post(seat, leads{leader, epoch});
-///   return serve(std::move(table), {[this](const leads& now) { on_leads(now); }});
+///   post(replica, leader_elected{leader, epoch});
+///   return serve(std::move(table), {[this](const leader_elected& msg) { on_elected(msg); }});
 ///
-/// A frame and a task travel as they are, every other value in a local_message. So CAF knows three
-/// types of messages, whatever structs the actors send. Thread-safe.
+/// Frames and tasks are sent unwrapped. Any other value is wrapped in a local_message, so CAF needs
+/// to know only three message types. All functions are thread-safe.
 
 #include "runtime/caf/task.hpp"
 
@@ -21,19 +22,21 @@
 
 namespace understudy {
 
-/// A value of any type. Copies share it.
+/// A type-erased, immutable value. Copies of a local_message share the value.
 class local_message {
  public:
   local_message() = default;
+  /// Wraps `value`.
   template <class T>
   explicit local_message(T value)
       : type_(&typeid(T)), value_(std::make_shared<const T>(std::move(value))) {}
 
-  /// Null: it is of another type.
+  /// Returns the value if the value has type T, and null otherwise.
   template <class T>
   const T* get() const {
     return *type_ == typeid(T) ? static_cast<const T*>(value_.get()) : nullptr;
   }
+  /// Returns the mangled name of the value's type, for diagnostics.
   const char* type_name() const { return type_->name(); }
 
  private:
@@ -41,6 +44,7 @@ class local_message {
   std::shared_ptr<const void> value_;
 };
 
+/// Returns the type name of `msg`, for CAF's logs.
 inline std::string to_string(const local_message& msg) {
   return msg.type_name();
 }
@@ -56,21 +60,24 @@ struct first_parameter<Result (Class::*)(First) const> {
 
 }  // namespace detail
 
-/// What an actor does with local messages: functions of one parameter, chosen by its type.
+/// An actor's set of handlers for local messages. Each handler takes one parameter, and the
+/// parameter's type selects the messages that the handler receives.
 class local_handlers {
  public:
   local_handlers() = default;
+  /// Creates a set of handlers. Each handler is a lambda with one parameter that is not `auto`.
   template <class... Functions>
   requires(sizeof...(Functions) > 0)
       local_handlers(Functions... each) {  // NOLINT(google-explicit-constructor)
     (add(std::move(each)), ...);
   }
 
-  /// False: none takes that type.
+  /// Calls the first handler for the type of `msg`. Returns false if no handler accepts the type.
   bool dispatch(const local_message& msg) const {
     return std::ranges::any_of(handlers_, [&](const auto& each) { return each(msg); });
   }
-  /// For a caf::behavior.
+  /// Dispatches `msg` and ignores the result, so that the handler set can be part of a
+  /// caf::behavior.
   void operator()(const local_message& msg) const { (void)dispatch(msg); }
 
  private:
@@ -87,19 +94,23 @@ class local_handlers {
   std::vector<std::function<bool(const local_message&)>> handlers_;
 };
 
-/// Sends to an actor of this process; null: to nobody.
+/// Sends `msg` to an actor in this process. Does nothing if `to` is null.
 void post(const caf::actor& to, frame msg);
+/// Makes the local actor `to` run the task `msg`. Does nothing if `to` is null.
 void post(const caf::actor& to, task msg);
+/// Sends an already wrapped value to the local actor `to`. Does nothing if `to` is null.
 void post(const caf::actor& to, local_message msg);
+/// Wraps `msg` in a local_message and sends the message. Does nothing if `to` is null.
 template <class T>
 void post(const caf::actor& to, T msg) {
   post(to, local_message{std::move(msg)});
 }
-/// Sends by the clock of CAF, not by that of the node.
+/// Sends `msg` after `delay`, measured by CAF's clock instead of the node's clock port.
 void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const caf::actor& to,
                 task msg);
 
-/// Ends an actor at once, before anything else in its mailbox. It cannot refuse.
+/// Terminates `actor` with a high-priority kill message, which overtakes the normal messages in the
+/// mailbox. The actor cannot intercept the message.
 void kill_now(const caf::actor& actor);
 
 }  // namespace understudy

@@ -18,14 +18,15 @@ namespace {
 std::unique_ptr<caf::actor_system_config> loop_config() {
   auto config = std::make_unique<caf::actor_system_config>();
   config->load<caf::io::middleman>();
-  // Our actors run on the loop: one scheduler thread is for CAF's own, and it must not poll, as it
-  // would to steal work.
+  // The node's actors run on the event loop, so one scheduler thread suffices for CAF's internal
+  // actors. The work-sharing policy avoids the polling that work stealing requires.
   config->set("scheduler.max-threads", 1);
   config->set("scheduler.policy", caf::atom("sharing"));
   config->set("middleman.workers", 0);
-  // An actor that feeds itself must let the sockets have their turn.
+  // Limit the messages per resume, so that an actor that sends messages to itself cannot starve the
+  // sockets.
   config->set("scheduler.max-throughput", 1000);
-  // Read once per readiness: a second read nearly always finds nothing, and costs a call.
+  // Read once per readiness event. A second read costs a system call and almost never returns data.
   config->set("middleman.max-consecutive-reads", 1);
   return config;
 }
@@ -47,7 +48,7 @@ void handle_now(caf::execution_unit* unit, const caf::actor& receiver, Message m
 
 }  // namespace
 
-/// CAF 0.17 polls between two rounds of what was posted to its multiplexer.
+/// CAF 0.17 polls the sockets between two rounds of functions that were posted to the multiplexer.
 void post_after_poll(actor_loop& loop, caf::actor to, task msg) {
   static_cast<caf::io::network::multiplexer&>(loop).post(
       [to = std::move(to), msg = std::move(msg)] { post(to, msg); });

@@ -1,6 +1,7 @@
 #pragma once
-/// CAF's actor system in the two ways that actors run here: on the thread that reads the sockets
-/// (live), and job by job in the caller's thread (simulation, tests of actors).
+/// Provides two configurations of the CAF actor system. In production, loop_system runs the actors
+/// on the thread that reads the sockets. In simulations and actor tests, stepped_system runs the
+/// actors one step at a time on the caller's thread.
 
 #include "runtime/caf/task.hpp"
 
@@ -12,13 +13,14 @@
 
 namespace understudy {
 
-/// The thread on which the actors of a node run.
+/// The event loop thread that runs the actors of a node.
 using actor_loop = caf::execution_unit;
 
-/// Sends once the loop has looked at its sockets again. A timer would wake two threads for that.
+/// Sends `msg` to `to` after the event loop has polled the sockets once more. This is cheaper than
+/// a timer, which would wake two threads.
 void post_after_poll(actor_loop& loop, caf::actor to, task msg);
 
-/// Destruction waits until every actor has ended.
+/// An actor system with an I/O event loop. The destructor waits until all actors have terminated.
 class loop_system {
  public:
   loop_system();
@@ -27,7 +29,7 @@ class loop_system {
   loop_system& operator=(const loop_system&) = delete;
 
   caf::actor_system& actors() { return *actors_; }
-  /// The middleman's thread, an epoll loop.
+  /// Returns the event loop, which is the epoll thread of CAF's middleman.
   actor_loop* loop();
 
  private:
@@ -35,7 +37,8 @@ class loop_system {
   std::unique_ptr<caf::actor_system> actors_;
 };
 
-/// CAF's own clock and timeouts stand still.
+/// A deterministic actor system that runs actors only when the caller requests a step. CAF's clock
+/// does not advance, so CAF timeouts never fire.
 class stepped_system {
  public:
   stepped_system();
@@ -44,12 +47,14 @@ class stepped_system {
   stepped_system& operator=(const stepped_system&) = delete;
 
   caf::actor_system& actors() { return *actors_; }
-  /// Has one actor handle what it was sent; false: none was sent anything.
+  /// Runs one actor that has a pending message. Returns false if no actor has a pending message.
   bool step();
-  /// As post() and step(), for an event-based actor while none was sent anything: it handles this
-  /// at once, and its mailbox and CAF's scheduler cost nothing.
+  /// Makes `to` handle `msg` immediately. Equivalent to post() followed by step(), but bypasses the
+  /// mailbox and the scheduler. `to` must be an event-based actor, and no actor may have pending
+  /// messages.
   void deliver_now(const caf::actor& to, frame msg);
   void deliver_now(const caf::actor& to, task msg);
+  /// Runs actors until no actor has a pending message.
   void run() {
     while (step()) {
     }

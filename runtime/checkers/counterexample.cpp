@@ -20,7 +20,7 @@ search_limits bounded_limits(std::size_t polls_max) {
   return limits;
 }
 
-/// The operations that end, in the order of their ends.
+/// Returns the completed operations of `subset`, sorted by completion position.
 std::vector<std::size_t> sort_by_completion(const history& hist,
                                             const std::vector<std::size_t>& subset) {
   std::vector<std::size_t> completed;
@@ -36,9 +36,9 @@ bool prefix_fails(const history& hist, const std::vector<std::size_t>& subset, o
   return search_frontier(*states, limits).verdict == verdict::not_linearizable;
 }
 
-/// The first operation whose end makes the history not linearizable; a later one if that takes too
-/// much. Until `blocked` ends there were candidates, so it is no earlier than that, and mostly not
-/// much later.
+/// Returns the first operation whose completion makes the history non-linearizable, or a later
+/// operation if the search limits are reached. The result completes no earlier than `blocked`, and
+/// usually soon after, so the function uses an exponential search that starts at `blocked`.
 std::size_t first_failing(const history& hist, const std::vector<std::size_t>& subset,
                           object_model model, std::size_t blocked) {
   const auto limits = bounded_limits(8192);
@@ -46,7 +46,8 @@ std::size_t first_failing(const history& hist, const std::vector<std::size_t>& s
   const auto fails = [&](std::size_t count) {
     return prefix_fails(hist, subset, model, hist[completed[count - 1]].completed_at + 1, limits);
   };
-  // Of `good` ends, the history is linearizable or not decided; of `bad`, it is not.
+  // Invariant: the prefix with `good` completions is linearizable or undecided, and the prefix with
+  // `bad` completions is not linearizable.
   auto good = static_cast<std::size_t>(std::ranges::find(completed, blocked) - completed.begin());
   auto bad = completed.size();
   for (std::size_t step = 1; good + step < bad; step *= 2)
@@ -58,7 +59,8 @@ std::size_t first_failing(const history& hist, const std::vector<std::size_t>& s
   return completed[bad - 1];
 }
 
-/// What can be placed by somebody who stops listening at `until`.
+/// Returns the operations that can appear in a linearization of the history prefix before position
+/// `until`: the completed operations and the pending mutations.
 std::vector<std::size_t> operations_in_prefix(const history& hist,
                                               const std::vector<std::size_t>& subset,
                                               std::size_t until) {

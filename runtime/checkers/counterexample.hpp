@@ -1,17 +1,18 @@
 #pragma once
-/// Why one key's operations are not linearizable, once that is known: the shortest beginning of the
-/// history that already is not, the operation with whose end it ends, and an order of what came
-/// before.
+/// Builds a counterexample for a key whose operations are known not to be linearizable.
 ///
-/// Bounded in work: what cannot be found within it is left out, and a longer beginning may be
-/// named.
+/// A counterexample consists of the shortest non-linearizable prefix of the history, the operation
+/// whose completion ends the prefix, and a linearization of the earlier operations. The search
+/// effort is bounded, so the reported prefix may be longer than the shortest prefix, and the
+/// linearization may be incomplete.
 
 #include "runtime/checkers/models/object_model.hpp"
 #include "runtime/checkers/search/search_result.hpp"
 
 namespace understudy::checkers {
 
-/// `blocked`: the operation at whose end the search of the whole history had no candidate left.
+/// Returns a counterexample for the operations `subset` of `hist`. `blocked` is the operation at
+/// whose completion the frontier search of the whole history ran out of candidates.
 search_result find_counterexample(const history& hist, const std::vector<std::size_t>& subset,
                                   object_model model, std::size_t blocked);
 

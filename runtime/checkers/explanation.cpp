@@ -1,5 +1,5 @@
-// What a person needs to see why a history is not linearizable: how far it is, and what did not
-// fit.
+// Formats the counterexample of a non-linearizable history: the longest linearization found, and
+// the operations that could not be linearized.
 #include "runtime/checkers/linearizability.hpp"
 
 #include <algorithm>
@@ -36,17 +36,17 @@ std::string explain(const history& hist, const std::string& key, const search_re
   auto text = key_name(key) + ": ";
   if (search.verdict == verdict::undecided)
     return text + "undecided: " + search.undecided_reason + " reached\n";
-  text += "no order of its operations explains what they returned\n";
+  text += "no sequential order of the operations matches their results\n";
   const auto total = search.linearized.size();
   const auto shown = std::min(total, linearized_shown_max);
-  text += "  the longest order found has " + std::to_string(total) + " operations" +
-          (total == 0 ? "\n" : ", the last of them:\n");
+  text += "  the longest linearization found has " + std::to_string(total) + " operations" +
+          (total == 0 ? "\n" : ", ending with:\n");
   text += format_operations(hist, search.linearized, total - shown, total);
   if (search.blocked != search_result::none)
-    text += "  after which this one ended without a place in it:\n    " +
+    text += "  this operation then completed but could not be linearized:\n    " +
             to_text_with_location(hist[search.blocked]) + "\n";
   if (search.unplaced.size() > 1)
-    text += "  begun by then and not placed:\n" + unplaced_lines(hist, search);
+    text += "  invoked by then but not linearized:\n" + unplaced_lines(hist, search);
   return text;
 }
 

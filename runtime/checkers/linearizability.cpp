@@ -9,7 +9,8 @@ namespace understudy::checkers {
 
 namespace {
 
-/// Operations that cannot matter: what failed, except a cas; and reads whose answer nobody heard.
+/// Returns false for operations that cannot affect the verdict: failed operations other than cas,
+/// and reads with an unknown result.
 bool is_relevant(const operation& op) {
   const bool is_read = op.f == "read" || op.f == "get";
   if (op.outcome == operation_outcome::failed) return op.f == "cas";

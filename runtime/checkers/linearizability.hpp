@@ -1,13 +1,16 @@
 #pragma once
-/// Is a history linearizable: can every operation be given one moment between its beginning and its
-/// end, so that one object, doing them one at a time in that order, returns what was returned?
+/// Checks whether a history is linearizable (Herlihy and Wing 1990).
 ///
-/// Operations on different keys are checked apart (a history is linearizable when it is for every
-/// object: Herlihy and Wing 1990, theorem 1). Open operations may be given a moment or none; failed
-/// ones have none, except a cas, whose failure is an observation.
+/// A history is linearizable if each operation can be assigned a linearization point between the
+/// operation's invocation and completion, such that a sequential execution in that order returns
+/// the recorded results. An open operation may be linearized or omitted. A failed operation is
+/// omitted, except that a failed compare-and-set (cas) counts as an observation of the register.
 ///
-/// Deciding is NP-complete, so memory and patience have bounds, and what meets one ends as
-/// `undecided`. For a register and a key-value object: frontier_search.hpp. For models of users:
+/// Each key is checked separately, because linearizability is a local property (theorem 1 of the
+/// paper). The problem is NP-complete, so the search has memory and time limits. A search that
+/// reaches a limit returns `verdict::undecided`.
+///
+/// The built-in register and key-value models use frontier_search.hpp. User-defined models use
 /// wing_gong_search.hpp.
 
 #include "runtime/checkers/models/object_model.hpp"
@@ -18,25 +21,34 @@
 
 namespace understudy::checkers {
 
+/// The result of a linearizability check of a whole history.
 struct linearizability_result {
+  /// The overall verdict. `not_linearizable` for any key takes precedence over `undecided`.
   enum verdict verdict = verdict::linearizable;
-  std::string key;          ///< the first one that is not linearizable, or not decided
-  std::string explanation;  ///< lines for a person; empty when linearizable
-  search_result details;    ///< of that key; indices are of the whole history
+  /// The first non-linearizable key or, if no key is non-linearizable, the first undecided key.
+  std::string key;
+  /// A multi-line, human-readable explanation. Empty if the history is linearizable.
+  std::string explanation;
+  /// The search result for `key`. Operation indexes refer to the whole history.
+  search_result details;
 };
 
-/// By the two models of ours.
+/// Checks `hist` against the built-in register or key-value model. `limits` bounds the search of
+/// each key.
 linearizability_result check_linearizable(const history& hist, object_model model,
                                           const search_limits& limits = {});
 
-/// What the checkers of single keys see: the operations that matter, by key.
+/// Groups the indexes of the operations in `hist` by key, in key order. Omits the operations that
+/// cannot affect the verdict: failed operations other than cas, and open reads.
 std::vector<std::pair<std::string, std::vector<std::size_t>>> operations_by_key(
     const history& hist);
 
-/// Why a key's operations are not linearizable, in lines.
+/// Returns a multi-line explanation of why the operations on `key` are non-linearizable or
+/// undecided.
 std::string explain(const history& hist, const std::string& key, const search_result& search);
 
-/// Checks each key by `search(subset)`, and stops at the first that is not linearizable.
+/// Calls `search(subset)` with the operation indexes of each key, and combines the returned
+/// search_result values. Stops at the first non-linearizable key.
 template <class Search>
 linearizability_result check_keys(const history& hist, Search search) {
   linearizability_result result;
@@ -53,7 +65,7 @@ linearizability_result check_keys(const history& hist, Search search) {
   return result;
 }
 
-/// By any sequential model.
+/// Checks `hist` against a user-defined sequential model. `limits` bounds the search of each key.
 template <sequential_model Model>
 linearizability_result check_linearizable(const history& hist, const Model& model,
                                           const search_limits& limits = {}) {

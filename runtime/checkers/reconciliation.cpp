@@ -27,7 +27,7 @@ std::string describe_value(const replica_contents& contents, const std::string& 
   return found == contents.end() ? "nothing" : format_value(found->second);
 }
 
-/// The first key on which two replicas differ; nullptr: none.
+/// Returns the first key on which the two replicas differ, or nullptr if the replicas are equal.
 const std::string* first_difference(const replica_contents& a, const replica_contents& b) {
   const auto [in_a, in_b] = std::ranges::mismatch(a, b);
   if (in_a == a.end() && in_b == b.end()) return nullptr;

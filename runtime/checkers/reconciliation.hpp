@@ -1,11 +1,10 @@
 #pragma once
-/// Holds what clients were told against what the system has in the end.
+/// Checkers for the final state of a system after a test run.
 ///
-/// reconcile: every acknowledged request must be in the final state once: none lost, none twice;
-/// and nothing must be there that was certainly rejected or never asked. check_convergence: every
-/// replica must hold the same. Requests are named as the caller likes, one name for one request.
-///
-/// Pure functions over what they are given; results say in lines what differs.
+/// reconcile() compares the outcomes that clients observed with the requests that took effect, and
+/// finds lost, duplicated and unexpected requests. check_convergence() verifies that all replicas
+/// have the same contents. The caller identifies each request by an arbitrary unique string. Both
+/// functions are pure.
 
 #include <cstddef>
 #include <map>
@@ -15,37 +14,53 @@
 
 namespace understudy::checkers {
 
-/// What became of the requests, as their clients were told.
+/// The outcomes that clients observed. Rejected requests belong in neither set.
 struct request_outcomes {
+  /// The acknowledged requests. The final state must contain each request exactly once.
   std::set<std::string> acknowledged;
-  std::set<std::string> unknown;  ///< may be in the final state, once
+  /// The requests with an unknown outcome. The final state may contain each request at most once.
+  std::set<std::string> unknown;
 };
 
+/// The differences between the observed outcomes and the final state.
 struct reconciliation_result {
-  std::vector<std::string> lost;        ///< acknowledged, and not there
-  std::vector<std::string> duplicated;  ///< there more than once
-  std::vector<std::string> unexpected;  ///< there, though rejected or never asked
-  std::string explanation;              ///< empty when all is as it should be
+  /// The acknowledged requests that are missing from the final state.
+  std::vector<std::string> lost;
+  std::vector<std::string> duplicated;  ///< The requests that were applied more than once.
+  /// The requests that were applied although the requests were rejected or never sent.
+  std::vector<std::string> unexpected;
+  /// One human-readable line per kind of difference. Empty if ok() is true.
+  std::string explanation;
+  /// Returns true if no request is lost, duplicated or unexpected.
   bool ok() const { return lost.empty() && duplicated.empty() && unexpected.empty(); }
 };
 
-/// `applied`: the requests whose effect the final state has, in any order, each as often as it has
-/// it.
+/// Compares `outcomes` with `applied`, which lists the requests whose effects are in the final
+/// state. `applied` may be in any order, and must list a request once for each time that the
+/// request was applied.
 reconciliation_result reconcile(const request_outcomes& outcomes,
                                 const std::vector<std::string>& applied);
 
-using replica_contents = std::map<std::string, std::string>;  ///< key to value, or key to digest
+/// The contents of one replica. Maps each key to a value or to a digest of the value.
+using replica_contents = std::map<std::string, std::string>;
 
+/// The result of check_convergence(). The replica names and the key are empty if `converged` is
+/// true.
 struct convergence_result {
+  /// True if all replicas have the same contents.
   bool converged = true;
-  std::string first_replica;  ///< the two that differ first, by name
+  std::string first_replica;  ///< The replica with the lowest name, which serves as the reference.
+  /// The first replica, in name order, that differs from `first_replica`.
   std::string second_replica;
-  std::string key;          ///< the first key on which they differ
-  std::string explanation;  ///< empty when converged
+  /// The first key on which the two replicas differ. Empty if digests were compared.
+  std::string key;
+  /// A human-readable description of the difference. Empty if `converged` is true.
+  std::string explanation;
 };
 
+/// Checks that all replicas have the same contents. `replicas` is keyed by replica name.
 convergence_result check_convergence(const std::map<std::string, replica_contents>& replicas);
-/// By one digest per replica.
+/// Checks that all replicas have the same digest. `digests` is keyed by replica name.
 convergence_result check_convergence(const std::map<std::string, std::string>& digests);
 
 }  // namespace understudy::checkers

@@ -11,7 +11,7 @@ using guarantee = enum session_violation::guarantee;
 
 constexpr std::size_t explained_max = 10;
 
-/// The newest that one session knows of one key.
+/// The read and the write with the highest version, for one session and one key.
 struct session_state {
   std::optional<history::index> last_read;
   std::optional<history::index> last_write;

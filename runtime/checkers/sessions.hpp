@@ -1,12 +1,10 @@
 #pragma once
-/// What a client may count on within its own session, whatever the others see: monotonic reads
-/// (what it reads never gets older) and read-your-writes (it never reads what is older than what it
-/// wrote).
+/// Checks a history for two session guarantees: monotonic reads and read-your-writes.
 ///
-/// Versioned: every done read, get, write, put, append and cas of the history carries the version
-/// of what it returned or left (operation::version, from 1; larger is newer), as a replicated
-/// object's log index or logical clock. Operations with version 0 tell nothing and are passed over.
-/// A session is a process.
+/// Each process of the history is one session, and each key is checked separately. The checker
+/// compares `operation::version`, which the system under test must report for each successful read
+/// and write. A version can be a log index or a logical clock, starts at 1, and increases with
+/// newer values. Operations with version 0 are ignored.
 ///
 /// Source: Terry et al., Session guarantees for weakly consistent replicated data, 1994.
 
@@ -18,19 +16,30 @@
 
 namespace understudy::checkers {
 
+/// A read that returned an older version than an earlier operation of the same session.
 struct session_violation {
-  enum class guarantee { monotonic_reads, read_your_writes };
+  /// The session guarantees that check_sessions() verifies.
+  enum class guarantee {
+    monotonic_reads,   ///< A read returns no older version than an earlier read of the session.
+    read_your_writes,  ///< A read returns no older version than an earlier write of the session.
+  };
+  /// The violated guarantee.
   enum guarantee guarantee = guarantee::monotonic_reads;
-  history::index earlier = 0;  ///< what the session had read or written
-  history::index later = 0;    ///< the read that returned something older
+  history::index earlier = 0;  ///< The earlier read or write, which has the newer version.
+  history::index later = 0;    ///< The read that returned the older version.
 };
 
+/// The result of check_sessions().
 struct session_result {
-  std::vector<session_violation> violations;  ///< in the order in which they happened
-  std::string explanation;                    ///< a line for each of the first; empty when none
+  /// All violations, in the invocation order of the offending reads.
+  std::vector<session_violation> violations;
+  /// One human-readable line for each of the first ten violations. Empty if ok() is true.
+  std::string explanation;
+  /// Returns true if the history has no violations.
   bool ok() const { return violations.empty(); }
 };
 
+/// Checks all successful operations of `hist` for monotonic reads and read-your-writes.
 session_result check_sessions(const history& hist);
 
 }  // namespace understudy::checkers

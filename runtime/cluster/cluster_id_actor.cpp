@@ -25,10 +25,10 @@ class cluster_id_actor final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     register_as(cluster_id_actor_key());
-    if (known_id().is_none())
-      query_peers();
+    if (known_id().is_none()) query_peers();
+    // Store the id again, because the data directory may have been deleted since the node started.
     else
-      persist(known_id());  // the data directory may have been deleted since the node's start
+      persist(known_id());
     return serve(dispatch_table{{
         on<message::ClusterIdQuery>([this](auto query, const understudy::sender& from) {
           (void)send_frame<message::ClusterIdReply>(from.reply_address(), {}, [&](auto reply) {
@@ -71,7 +71,8 @@ class cluster_id_actor final : public node_actor {
       persist({node().ports.random->next() | 1});
   }
 
-  /// On the disk first: what others have learnt must not be made anew after a crash.
+  /// Stores `id` on disk and only then publishes the id. Otherwise a crash could make this node
+  /// generate a second id after other nodes have adopted the first id.
   void persist(cluster_id id) {
     if (std::exchange(storing_, true)) return;
     run_job(
@@ -81,7 +82,7 @@ class cluster_id_actor final : public node_actor {
                                               : store_cluster_id(*disk, id);
         },
         [this, id](const status& stored) {
-          storing_ = false;  // after a failure the next round or start tries again
+          storing_ = false;  // After a failed write, the next query round or restart retries.
           if (!stored) return;
           node().identity->set_id(id);
           node().ports.log->write(severity::info, "cluster_id", {{"id", format_cluster_id(id)}});
@@ -90,14 +91,15 @@ class cluster_id_actor final : public node_actor {
   }
 
   std::uint64_t round_ = 0;
-  std::set<node_id> peers_without_id_;  ///< who answered this round that it has none
+  /// The peers that replied in the current round that they have no cluster id.
+  std::set<node_id> peers_without_id_;
   bool storing_ = false;
 };
 
 }  // namespace
 
 caf::actor spawn_cluster_id_actor(caf::actor_system& system, const node_ptr& node) {
-  // Another directory may have been put in the place of the one that the node has read it from.
+  // Reload the id, because the data directory may have been replaced since the node started.
   if (const auto id = load_cluster_id(*node->ports.disk); !id.is_none()) node->identity->set_id(id);
   return system.spawn<cluster_id_actor>(node);
 }

@@ -1,13 +1,16 @@
 #pragma once
-/// Finds out the cluster's id for a node that has none, and tells it to others.
+/// The actor that determines the cluster id for a node that has no id yet, and that replies to the
+/// id queries of other nodes. Each node runs one such actor.
 ///
-/// An actor per node. Sends ClusterQuery to all other nodes again and again until the id is known;
-/// answers theirs. Takes the id of whoever has one. When every node of the configuration has
-/// answered one and the same round, and none has an id, the first by name makes it. So there is
-/// never more than one: it is told to others only once it lies on that node's disk, and a node that
-/// lost its disk asks the others first. While any node is missing,
-/// there is no id, and clusters of the same name are told apart by addresses only.
-/// Tells the links when the id is known (cluster_id_known).
+/// Until the id is known, the actor periodically sends ClusterIdQuery to all other nodes, and
+/// adopts the id from any ClusterIdReply that contains an id. If all other configured nodes reply
+/// in the same round that they have no id, the node with the smallest name generates a random id.
+/// Once the id is durable, the actor sends cluster_id_known to the link broker.
+///
+/// Invariant: a cluster has at most one id. A node discloses the id only after storing the id on
+/// disk, and a node that has lost its disk queries all other nodes before generating an id. No id
+/// is generated while a node is missing. Until then, only node addresses distinguish two clusters
+/// with the same name.
 
 #include "runtime/node/context.hpp"
 
@@ -20,7 +23,8 @@ namespace understudy {
 
 caf::actor spawn_cluster_id_actor(caf::actor_system& system, const node_ptr& node);
 
-/// To the links: who is linked and said another id is a stranger.
+/// Notifies the link broker that this node knows its cluster id. The broker then disconnects the
+/// peers whose handshake contained a different id.
 struct cluster_id_known {};
 
 }  // namespace understudy

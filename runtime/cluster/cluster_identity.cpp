@@ -13,7 +13,8 @@ namespace {
 
 constexpr const char* id_file = "cluster_id";
 constexpr std::size_t id_digits = 16;
-/// A stranger dials again after a second at most.
+/// How long a contact with a foreign node is reported. A running foreign node reconnects at least
+/// once per second.
 constexpr std::chrono::seconds foreign_contact_ttl{10};
 
 cluster_id read_cluster_id(disk& storage) {
@@ -64,16 +65,18 @@ std::string check_same_cluster(const std::string& cluster, const node_identity& 
     return "node '" + other.name + "' (cluster id " + format_cluster_id(other.id) + ") and node '" +
            self.name + "' (" + format_cluster_id(self.id) +
            ") belong to two clusters that are both named '" + cluster +
-           "': correct the address in the configuration file of one of them, or the data "
-           "directory if it was taken from the other cluster";
+           "': correct the address in the configuration file of one of the nodes, or replace the "
+           "data "
+           "directory if it was copied from the other cluster";
   }
   if (other.address.empty()) return {};
   const auto claimed = parse_endpoint(other.address);
   if (claimed && may_be_same_endpoint(*claimed, expected_address)) return {};
-  return "node '" + other.name + "' is at " + other.address +
-         " by its own configuration file and at " + to_string(expected_address) +
-         " by that of node '" + self.name + "': they belong to two clusters named '" + cluster +
-         "', or the files have to be made the same";
+  return "node '" + other.name + "' has the address " + other.address +
+         " in its own configuration file but " + to_string(expected_address) +
+         " in the file of node '" + self.name +
+         "': either the nodes belong to two clusters named '" + cluster +
+         "', or one of the configuration files must be corrected";
 }
 
 }  // namespace rules

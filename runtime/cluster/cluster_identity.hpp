@@ -1,14 +1,17 @@
 #pragma once
-/// Which cluster a node belongs to. The name does not say it: a test system made from production's
-/// configuration file has the same one.
+/// Identifies the cluster that a node belongs to. The cluster name is not sufficient, because a
+/// test cluster that was created from the production configuration file has the same name.
 ///
-/// All nodes of a cluster share a random id, which lies in the file `cluster_id` of each data
-/// directory and is said in every greeting. Nodes with different ids never talk to each other. The
-/// id is made once, when all nodes are there and none has one; a node without an id learns it from
-/// the others (cluster_id_actor.hpp). Until both sides have one a node is let in if it is where the
-/// configuration file has it: a new node of a test system would otherwise learn production's id.
+/// All nodes of a cluster share a random id. Each node stores the id in the file `cluster_id` in
+/// the data directory and sends the id in every handshake. Nodes with different ids reject each
+/// other. The id is generated once, when all nodes are reachable and no node has an id. A node
+/// without an id obtains the id from its peers (see cluster_id_actor.hpp).
 ///
-/// cluster_identity is thread-safe; the functions on files block.
+/// Unless both sides of a handshake have an id, a peer is admitted only if the peer's address
+/// matches the configuration file. Without this rule, a new node of a test cluster could adopt the
+/// production cluster's id.
+///
+/// The class cluster_identity is thread-safe. The functions that access files block.
 
 #include <understudy/config.hpp>
 
@@ -23,15 +26,19 @@
 
 namespace understudy {
 
-/// What a node knows of its own cluster, and of strangers that it met.
+/// Holds this node's cluster id and the recent contacts with foreign nodes (nodes of another
+/// cluster).
 class cluster_identity {
  public:
   cluster_id id() const { return id_; }
   void set_id(cluster_id id) { id_ = id; }
 
-  /// A node that calls itself `node` was refused, or refused this one, as one of another cluster.
+  /// Records that a handshake with a node that identifies itself as `node` was rejected, by either
+  /// side, because the two nodes belong to different clusters.
   void record_foreign_node(node_id node, std::string reason, time_point time);
-  /// Why, if that was in the last seconds: a stranger tries again and again. Empty: none.
+  /// Returns the reason recorded for `node` in the last 10 seconds, or an empty string if there is
+  /// no such record. A foreign node that is still running reconnects often enough to renew the
+  /// record.
   std::string foreign_reason(node_id node, time_point now) const;
 
  private:
@@ -45,25 +52,29 @@ class cluster_identity {
   std::map<node_id, foreign_contact> foreign_nodes_;
 };
 
-/// None: there is no file, it is damaged, or two readings differ. The others know the id then; with
-/// a wrong one all of them would refuse this node.
+/// Reads the cluster id from the data directory. Returns the null id if the file is missing or
+/// corrupt, or if two consecutive reads differ. A null id is safe because the node then obtains the
+/// id from its peers, whereas all peers would reject a node with a wrong id.
 cluster_id load_cluster_id(disk& storage);
-/// Durable on return.
+/// Writes the cluster id to the data directory. The id is durable when the function returns.
 status store_cluster_id(disk& storage, cluster_id id);
-/// As people see it: 16 hexadecimal digits.
+/// Formats `id` for display as 16 hexadecimal digits.
 std::string format_cluster_id(cluster_id id);
 
 namespace rules {
 
-/// What a node tells another one in its greeting.
+/// The identity that a node presents in a handshake.
 struct node_identity {
   std::string name;
   cluster_id id;
-  std::string address;  ///< from the node's own configuration; empty: already verified
+  /// The address in the node's own configuration file. Empty if the address is already verified.
+  std::string address;
 };
 
-/// Why `other` is taken for a node of another cluster named `cluster`; empty: it is not.
-/// `known_at`: where this node's configuration has it.
+/// Checks that `other` belongs to the same cluster as `self`, given that both nodes use the cluster
+/// name `cluster`. `expected_address` is the address of `other` in this node's configuration.
+/// @returns the reason why `other` is considered a foreign node, or an empty string if the check
+///   passes.
 std::string check_same_cluster(const std::string& cluster, const node_identity& self,
                                const node_identity& other, const endpoint& expected_address);
 

@@ -1,10 +1,12 @@
 #pragma once
-/// Health checks: what is asked how often, and what the answers mean (rise and fall). Pure.
+/// Defines health checks and evaluates their results with rise and fall thresholds, as HAProxy
+/// does. The module performs no I/O.
 ///
-/// Nothing is known of a target until its first result, and that decides. From then on `fall` bad
-/// results in a row turn it down and `rise` good ones turn it up. A target that stops answering
-/// at any moment is down after at most fall * interval, plus what the last probe takes:
-/// nothing when connections are refused, up to `timeout` when nothing answers at all.
+/// A target's state is unknown until the first probe result, which sets the state directly. After
+/// that, `fall` consecutive failures mark the target down, and `rise` consecutive successes mark
+/// the target up. A target that stops responding is marked down after at most fall * interval plus
+/// the duration of the last probe. That probe ends immediately if the connection is refused, and
+/// after `timeout` if the target does not respond.
 
 #include "runtime/ports/prober.hpp"
 
@@ -14,30 +16,42 @@
 
 namespace understudy {
 
-/// How a target is checked. Probes start every `interval`; timeout <= interval, so that there is
-/// never more than one of a target under way.
+/// The health check settings of one target. A probe starts every `interval`. `timeout` must not
+/// exceed `interval`, so that at most one probe per target is in flight.
 struct check_config {
+  /// The request that each probe makes.
   understudy::probe_request probe;
+  /// The time between the starts of two probes.
   std::chrono::milliseconds interval{1000};
+  /// The time after which a probe without a response fails.
   std::chrono::milliseconds timeout{500};
-  std::uint32_t rise = 2;  ///< from 1
-  std::uint32_t fall = 3;  ///< from 1
+  std::uint32_t rise = 2;  ///< Consecutive successes that mark a target up. At least 1.
+  std::uint32_t fall = 3;  ///< Consecutive failures that mark a target down. At least 1.
 };
 
+/// A server to check, with the settings of the check.
 struct check_target {
-  std::string name;  ///< unique within a checker
+  std::string name;  ///< Unique among the targets of one health checker.
+  /// The probe, the interval and the thresholds.
   check_config check;
 };
 
-enum class check_state : unsigned char { unknown, up, down };
+/// The health of a target, according to the probes of one node.
+enum class check_state : unsigned char {
+  unknown,  ///< No probe has completed yet.
+  up,       ///< The target is healthy.
+  down,     ///< The target is unhealthy.
+};
+/// Returns "unknown", "up" or "down".
 std::string to_string(check_state state);
 
-/// What is known of one target.
+/// Tracks the health state of one target across probe results.
+/// @internal
 class check_history {
  public:
   check_history(std::uint32_t rise, std::uint32_t fall) : rise_(rise), fall_(fall) {}
 
-  /// Takes a result. True: the state has changed.
+  /// Records a probe result. Returns true if the target's state has changed.
   bool record(bool healthy);
   check_state state() const { return state_; }
 
@@ -45,7 +59,8 @@ class check_history {
   std::uint32_t rise_;
   std::uint32_t fall_;
   check_state state_ = check_state::unknown;
-  std::uint32_t contrary_results_ = 0;  ///< results in a row that speak against the state
+  /// The number of consecutive results that contradict `state_`.
+  std::uint32_t contrary_results_ = 0;
 };
 
 }  // namespace understudy

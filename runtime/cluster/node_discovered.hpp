@@ -1,7 +1,7 @@
 #pragma once
-/// A node that was added to a group while this one runs. This node's configuration file may lack
-/// it, or have another address for it. Sent to the heartbeat monitor and to the links; sending it
-/// again does no harm.
+/// A local message that announces a node that was added to a replication group at run time. This
+/// node's configuration file may lack the new node or list a different address. The heartbeat
+/// monitor and the link broker receive the message, and handle duplicates idempotently.
 
 #include "messages/ids.hpp"
 
@@ -15,7 +15,8 @@ struct node_discovered {
   std::string address;  ///< "host:port"
 };
 
-/// The links are listed under this key, where there are any (live).
+/// Returns the key of the link broker in the actor registry. Only live nodes with TCP links have a
+/// link broker.
 inline actor_key links_key() {
   return actor_key_of("links");
 }

@@ -1,11 +1,13 @@
 #pragma once
-/// What the heartbeat monitor says about the members of the cluster, and how to hear it.
+/// The interface of the heartbeat monitor, which is the failure detector for the nodes of the
+/// cluster.
 ///
-/// Subscribe:   post(monitor, watch_members{self})       -> member_changed for each other member
-///              at once, then on every change.
-/// Look:        member_table, shared between the monitor (writes) and, say, the status page.
-/// Versions grow with every change of any member on this node; they order what one monitor
-/// says and mean nothing to another node.
+/// An actor subscribes with post(monitor, watch_nodes{self}). The monitor immediately sends one
+/// node_status_changed per other node, and another message on every change. Readers such as the
+/// status page can instead query the node_status_table that the monitor maintains.
+///
+/// The monitor increments a version number whenever the state of any node changes. Versions order
+/// the messages of one monitor and are not comparable between nodes.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -20,58 +22,77 @@
 
 namespace understudy {
 
+/// The failure detector's opinion of another node.
 enum class node_state : unsigned char {
-  unknown,    ///< never heard since this node started; or alive, and doubted (watch_members::early)
-  alive,      ///< its heartbeats come
-  suspected,  ///< its heartbeats stopped, its process is gone, or it said goodbye
+  /// No heartbeat has arrived since this node started. Early watchers (see watch_nodes::early) also
+  /// receive this state for an alive node that may have failed.
+  unknown,
+  alive,  ///< The node's heartbeats arrive.
+  /// The node's heartbeats have stopped, the process has exited, or the node has sent Leave.
+  suspected,
 };
+/// Returns the name of `state` for status output and log messages.
 std::string to_string(node_state state);
 
-/// From the monitor to those who watch.
+/// Sent by the heartbeat monitor to each watcher when the state of a node changes.
 struct node_status_changed {
+  /// The node whose state has changed.
   node_id node;
+  /// The new state.
   node_state state = node_state::unknown;
+  /// Orders the changes that one monitor reports. A later change has a higher version.
   std::uint64_t version = 0;
-  std::string reason;          ///< plain words to follow its name: "was not heard for 412 ms"
-  bool process_ended = false;  ///< the process that was heard before has died, as it seems
+  /// A human-readable explanation of the change, phrased to follow the node's name in a sentence.
+  std::string reason;
+  /// True if the node's previously known process appears to have exited.
+  bool process_ended = false;
 };
 
-/// To the monitor: tell me. The watcher is dropped when it ends.
+/// Subscribes `watcher` to the heartbeat monitor. The subscription ends when the watcher
+/// terminates.
 struct watch_nodes {
+  /// The local actor that receives the node_status_changed messages.
   caf::actor watcher;
-  /// Is told `unknown` of a member as soon as its connection is closed, and of a silent one after
-  /// half of the usual time; more often wrongly, for watchers that lose little by that.
+  /// If true, the watcher receives the state `unknown` as soon as the connection to a node closes,
+  /// or after half of the usual time without heartbeats. Early notifications have more false
+  /// positives, so they suit watchers for which a false alarm is cheap.
   bool early = false;
 };
 
-/// To the monitor, from the links: the connection to `node` is closed.
+/// Sent by the link broker to the heartbeat monitor when the connection to `node` is closed.
+/// @internal
 struct link_down {
   node_id node;
-  bool refused = false;  ///< and the machine refuses a new one: no process listens there
+  /// True if reconnecting failed with "connection refused", so no process listens at the address.
+  bool refused = false;
 };
 
-/// To the monitor: a connection to `node` stands.
+/// Sent by the link broker to the heartbeat monitor when a connection to `node` is established.
+/// @internal
 struct link_up {
   node_id node;
 };
 
-/// The monitor listens under this key on every node.
+/// Returns the key of the heartbeat monitor in the actor registry of every node.
 actor_key monitor_key();
 
+/// The heartbeat monitor's view of one other node.
+/// @internal
 struct node_status {
   node_id node;
   std::string name;
   node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;
-  std::optional<time_point> last_contact;  ///< on this node's clock
+  std::optional<time_point> last_contact;  ///< Measured by this node's clock.
 };
 
-/// The current state of every other member. Thread-safe.
+/// Holds the current status of every other node. Thread-safe.
+/// @internal
 class node_status_table {
  public:
-  std::vector<node_status> snapshot() const;  ///< in the order they were put
-  void put(const node_status& info);          ///< replaces what is there for info.node
+  std::vector<node_status> snapshot() const;  ///< Returns a copy of all entries in insertion order.
+  void put(const node_status& info);          ///< Inserts or replaces the entry for `info.node`.
   void record_contact(node_id node, time_point time);
 
  private:

@@ -10,7 +10,7 @@ namespace understudy {
 
 namespace {
 
-/// Heartbeats in a lease: about as long as an election takes.
+/// The default lease duration in heartbeat intervals, which is about the duration of an election.
 constexpr unsigned address_lease_heartbeats = 5;
 
 }  // namespace
@@ -22,7 +22,7 @@ std::vector<ip_prefix> read_addresses(const toml_reader& from) {
     if (!address) from.fail("addresses", address.error().text);
     if (std::ranges::any_of(addresses,
                             [&](const auto& each) { return is_same_address(each, *address); }))
-      from.fail("addresses", text + " stands twice");
+      from.fail("addresses", text + " is listed twice");
     addresses.push_back(*address);
   }
   if (addresses.empty())
@@ -37,8 +37,8 @@ void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix
     for (const auto& address : addresses)
       if (node_address && is_same_address(*node_address, address))
         from.fail("addresses", address_text(address) + " is node " + node + "'s " + key +
-                                   " already; a virtual address must be no machine's own, since it "
-                                   "is taken from one and given to another");
+                                   " already; a virtual address moves between machines and must "
+                                   "not be the permanent address of a node");
   };
   for (const auto& node : nodes) {
     check(node.name, "address", node.address);

@@ -1,6 +1,6 @@
 #pragma once
-/// Virtual addresses in a configuration: those of a service that follow its leader, with how the
-/// nodes decide who holds them.
+/// The configuration of virtual IP addresses, which move with the active node of an active-passive
+/// group.
 
 #include "runtime/config/group_config.hpp"
 #include "runtime/config/ip_prefix.hpp"
@@ -13,27 +13,35 @@ namespace understudy {
 
 struct node_config;
 
+/// The virtual IP addresses of a group, together with the group's failover settings.
 struct address_config : group_config {
-  std::vector<ip_prefix> addresses;  ///< at least one
-  /// The kernel removes them by itself when they are not renewed for so long. 0: never.
+  std::vector<ip_prefix> addresses;  ///< The virtual addresses. Never empty.
+  /// The lifetime of an address in the kernel, in seconds. The kernel removes an address that is
+  /// not renewed within this time, for example after a crash of the process. 0 means no expiry.
   unsigned kernel_lifetime_s = 2;
+  /// The interval at which the active node announces the addresses to the network again (the key
+  /// `announce_every_s`).
   std::chrono::seconds announce_interval{60};
 };
 
-/// The keys of [service.NAME] that belong to them.
+/// The keys of `[service.NAME]` that configure virtual addresses.
 constexpr std::array<const char*, 9> address_keys{
-    "addresses", "interface", "safety",           "heartbeat_ms",     "missed",
+    "addresses", "interface", "safety",           "heartbeat_ms",     "missed_heartbeats",
     "lease_ms",  "drift_ppm", "announce_every_s", "kernel_lifetime_s"};
 
-/// The key `addresses`: at least one, none twice; throws config_error.
+/// Reads the key `addresses` of the table `from`.
+/// @throws config_error if the list is missing or empty, or has an invalid or duplicate address.
 std::vector<ip_prefix> read_addresses(const toml_reader& from);
 
-/// None of them may be what a node listens at: it is on one machine at a time. Throws config_error,
-/// with the place of `addresses`.
+/// Checks that no node listens on one of the virtual `addresses`. A virtual address exists on only
+/// one machine at a time, so it cannot be a node's permanent address.
+/// @throws config_error at the location of the key `addresses` if a node uses a virtual address.
 void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix>& addresses,
                             const std::vector<node_config>& nodes);
 
-/// All of them but `interface`; throws config_error.
+/// Reads all `address_keys` except `interface` from the table `from`. The defaults depend on the
+/// number of nodes and on `timings`; see default_group().
+/// @throws config_error if a value is invalid.
 address_config read_address_group(const toml_reader& from, std::size_t nodes,
                                   const timing& timings);
 

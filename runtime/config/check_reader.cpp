@@ -29,7 +29,8 @@ void require_probe_kind(const toml_reader& from, std::initializer_list<const cha
                          name_of(actual) + "\"");
 }
 
-// What goes into a request line or a header is a line of its own.
+// Reads a string that is inserted into an HTTP request line or header. Spaces and control
+// characters are rejected, because they would break the request.
 std::string read_printable(const toml_reader& from, const char* key, const std::string& fallback) {
   auto text = from.string_or(key, fallback);
   for (const char c : text)

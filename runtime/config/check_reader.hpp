@@ -1,17 +1,19 @@
 #pragma once
-/// Reads health checks from a configuration:
-///   check = { type = "http", path = "/healthz", interval_ms = 100, timeout_ms = 50, rise = 2, fall
-///   = 3 }
-/// type: "tcp" (default), "http" (path, host, status_min, status_max) or "command" (command =
-/// ["/path", "argument"]). What a check does not say is as in `otherwise`.
-/// Errors: throws config_error.
+/// Reads the definition of a health check from a TOML table, for example:
+///
+///   check = { type = "http", path = "/healthz", interval_ms = 100, timeout_ms = 50, rise = 2 }
+///
+/// The `type` is "tcp" (the default), "http" or "command". An HTTP check also accepts `path`,
+/// `host`, `status_min` and `status_max`. A command check requires `command = ["/path",
+/// "argument"]`.
 
 #include "runtime/cluster/health_check.hpp"
 #include "runtime/config/toml_reader.hpp"
 
 namespace understudy {
 
-/// `where` is what tcp and http ask; it stays as it is in `otherwise` when there is none.
+/// Reads a health check from `from`. Missing keys, and the endpoint to probe, are copied from
+/// `fallback`. Throws config_error for an unknown key or an invalid value.
 check_config read_check(const toml_reader& from, const check_config& fallback);
 
 }  // namespace understudy

@@ -20,8 +20,9 @@ std::string unknown_name_message(const cluster_config& config, std::string_view 
 }  // namespace
 
 void reserve_standard_descriptors() {
+  // open() returns the lowest free descriptor.
   for (const int each : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
-    if (::fcntl(each, F_GETFD) < 0) (void)::open("/dev/null", O_RDWR);  // takes the lowest number
+    if (::fcntl(each, F_GETFD) < 0) (void)::open("/dev/null", O_RDWR);
 }
 
 std::string default_config_file(const std::string& program) {

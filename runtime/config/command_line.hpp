@@ -1,7 +1,7 @@
 #pragma once
-/// What every program does before its command: it takes standard descriptors of its own, finds its
-/// configuration file, and says what is wrong with a name. A command that was given a wrong name
-/// must say so, and never that all is well.
+/// Startup helpers that all command-line programs share: securing the standard file descriptors,
+/// locating the configuration file, and reporting unknown names. A command that is given an unknown
+/// node or service name must fail, and must never report success.
 
 #include <understudy/config.hpp>
 
@@ -10,18 +10,19 @@
 
 namespace understudy {
 
-/// First of all in main(). A program may be started with standard descriptors closed (`kv run
-/// >&-`). The next files that it opens would take their numbers, and what is printed would be
-/// written into these: log lines into the change log. So closed ones lead to /dev/null.
+/// Opens /dev/null for each of stdin, stdout and stderr that is closed. Call this function first in
+/// main(). If a program is started with a closed descriptor (`kv run >&-`), the next opened file
+/// would get that descriptor, and log output could then overwrite the change log.
 void reserve_standard_descriptors();
 
-/// The file that is read without --config: the one that UNDERSTUDY_CONFIG names, else PROGRAM.toml
-/// in the working directory.
+/// Returns the configuration file to use without --config: the value of UNDERSTUDY_CONFIG if set,
+/// otherwise PROGRAM.toml in the working directory.
 std::string default_config_file(const std::string& program);
 
-/// "demo.toml: there is no node x; it has a, b, c"
+/// Returns the error message for an unknown node name. The message lists the configured nodes.
 std::string unknown_node_message(const cluster_config& config, std::string_view name);
-/// The same of a service.
+/// Returns the error message for an unknown service name. The message lists the configured
+/// services.
 std::string unknown_service_message(const cluster_config& config, std::string_view name);
 
 }  // namespace understudy

@@ -17,28 +17,29 @@ void read_duration(const toml_reader& from, const char* key, milliseconds& out) 
 }
 
 void read_timing(const toml_reader& from, timing& out) {
-  from.allow_only({"heartbeat_ms", "heartbeat_silence_max_ms", "phi_threshold", "leader_beat_ms",
-                   "election_timeout_min_ms", "work_max_ms", "request_timeout_ms"});
+  from.allow_only({"heartbeat_ms", "heartbeat_timeout_ms", "phi_threshold", "leader_heartbeat_ms",
+                   "election_timeout_min_ms", "stall_timeout_ms", "request_timeout_ms"});
   read_duration(from, "heartbeat_ms", out.heartbeat);
-  read_duration(from, "heartbeat_silence_max_ms", out.heartbeat_timeout);
+  read_duration(from, "heartbeat_timeout_ms", out.heartbeat_timeout);
   out.phi_threshold = from.number_or("phi_threshold", 1, 100, out.phi_threshold);
-  read_duration(from, "leader_beat_ms", out.leader_heartbeat);
+  read_duration(from, "leader_heartbeat_ms", out.leader_heartbeat);
   read_duration(from, "election_timeout_min_ms", out.election_timeout_min);
-  read_duration(from, "work_max_ms", out.stall_timeout);
+  read_duration(from, "stall_timeout_ms", out.stall_timeout);
   read_duration(from, "request_timeout_ms", out.request_timeout);
-  // Otherwise clients would send the next leader the request that made the last one fail.
-  if (!from.has("work_max_ms"))
+  // The stall timeout must exceed the request timeout. Otherwise a client would retry the request
+  // that stalled one leader on the next leader.
+  if (!from.has("stall_timeout_ms"))
     out.stall_timeout = std::max(out.stall_timeout, 2 * out.request_timeout);
   if (out.stall_timeout <= out.request_timeout)
-    from.fail("work_max_ms", "must be more than request_timeout_ms (" +
-                                 std::to_string(out.request_timeout.count()) + "), is " +
-                                 std::to_string(out.stall_timeout.count()));
+    from.fail("stall_timeout_ms", "must be more than request_timeout_ms (" +
+                                      std::to_string(out.request_timeout.count()) + "), is " +
+                                      std::to_string(out.stall_timeout.count()));
   if (out.heartbeat_timeout < 2 * out.heartbeat)
-    from.fail("heartbeat_silence_max_ms", "must be at least twice heartbeat_ms (" +
-                                              std::to_string(out.heartbeat.count()) + "), is " +
-                                              std::to_string(out.heartbeat_timeout.count()));
+    from.fail("heartbeat_timeout_ms", "must be at least twice heartbeat_ms (" +
+                                          std::to_string(out.heartbeat.count()) + "), is " +
+                                          std::to_string(out.heartbeat_timeout.count()));
   if (out.election_timeout_min < 2 * out.leader_heartbeat)
-    from.fail("election_timeout_min_ms", "must be at least twice leader_beat_ms (" +
+    from.fail("election_timeout_min_ms", "must be at least twice leader_heartbeat_ms (" +
                                              std::to_string(out.leader_heartbeat.count()) +
                                              "), is " +
                                              std::to_string(out.election_timeout_min.count()));
@@ -80,16 +81,16 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
   }
   const auto policy = parse_read_policy(from.string_or("reads", "quorum"));
   if (!policy)
-    from.fail("reads", "must be quorum, all, local, or how old an answer may be, as 50ms or 2s");
+    from.fail("reads", "must be quorum, all, local, or a staleness bound such as 50ms or 2s");
   return *policy;
 }
 
-/// 0: fsync.
+/// Returns the fsync interval, or 0 for `durability = "fsync"`, which syncs before acknowledging.
 milliseconds read_sync_interval(const toml_reader& from) {
   const bool interval = from.choice_or("durability", {"fsync", "interval"}, "fsync") == "interval";
   if (!interval && from.has("sync_interval_ms"))
     from.fail("sync_interval_ms",
-              "belongs to durability = \"interval\"; set that, or leave this out");
+              "requires durability = \"interval\"; set that or remove this key");
   if (!interval) return milliseconds{0};
   return milliseconds{from.integer_or("sync_interval_ms", 1, 60'000, 100)};
 }
@@ -97,7 +98,7 @@ milliseconds read_sync_interval(const toml_reader& from) {
 void read_lease(const toml_reader& from, service_config& service) {
   service.read_lease = from.boolean_or("read_lease", traits_of(service.replication).read_lease);
   if (!service.read_lease && from.has("clock_drift_ppm"))
-    from.fail("clock_drift_ppm", "belongs to read_lease = true; set that, or leave this out");
+    from.fail("clock_drift_ppm", "requires read_lease = true; set that or remove this key");
   service.clock_drift_ppm = static_cast<std::uint32_t>(
       from.integer_or("clock_drift_ppm", 1, 500'000, service.clock_drift_ppm));
 }
@@ -108,11 +109,11 @@ std::uint32_t read_partitions(const std::string& name, const toml_reader& from, 
   if (count == 1) return 1;
   if (passive)
     from.fail("partitions",
-              "addresses follow one leader, and each partition has a leader of its own; leave it "
-              "out or use failover = \"active-active\"");
+              "virtual addresses follow a single leader, but each partition has its own leader; "
+              "remove this key or use failover = \"active-active\"");
   if (const auto it = schema.unpartitionable.find(name); it != schema.unpartitionable.end())
-    from.fail("partitions", "must be 1: " + name + " does not say which records its request " +
-                                it->second + " touches; its program needs touches<" + it->second +
+    from.fail("partitions", "must be 1: " + name + " does not declare the keys of its request " +
+                                it->second + "; the program must call declare_keys<" + it->second +
                                 ">()");
   return static_cast<std::uint32_t>(count);
 }
@@ -148,7 +149,7 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   service.in_sync_lag = std::max(service.in_sync_lag, 4 * timing.leader_heartbeat);
   read_duration(from, "in_sync_lag_ms", service.in_sync_lag);
   if (service.in_sync_lag < 2 * timing.leader_heartbeat)
-    from.fail("in_sync_lag_ms", "must be at least twice leader_beat_ms (" +
+    from.fail("in_sync_lag_ms", "must be at least twice leader_heartbeat_ms (" +
                                     std::to_string(timing.leader_heartbeat.count()) + "), is " +
                                     std::to_string(service.in_sync_lag.count()));
   return service;
@@ -215,7 +216,7 @@ void read_nodes(const toml_reader& file, const config_schema& schema, cluster_co
   if (out.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");
 }
 
-/// Once the nodes are known.
+/// Reads the replication factor of each service. Requires that the nodes have been read.
 void read_replicas(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     if (!from.has("replicas")) continue;
@@ -225,7 +226,7 @@ void read_replicas(const toml_reader& file, cluster_config& out) {
   }
 }
 
-/// Once the nodes are known.
+/// Reads the witnesses of each service. Requires that the nodes have been read.
 void read_witnesses(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     if (!from.has("witnesses")) continue;
@@ -235,18 +236,19 @@ void read_witnesses(const toml_reader& file, cluster_config& out) {
     for (const auto& each : service.witnesses) {
       if (out.find_node(each) == nullptr)
         from.fail("witnesses", "there is no node \"" + each + "\"");
-      if (!unique.insert(each).second) from.fail("witnesses", "\"" + each + "\" is in it twice");
+      if (!unique.insert(each).second) from.fail("witnesses", "\"" + each + "\" is listed twice");
     }
     const auto nodes = out.nodes.size();
     if (2 * unique.size() >= nodes)
       from.fail("witnesses",
                 "fewer than half of the nodes may be witnesses, so that every majority "
-                "has one that keeps the records: " +
+                "includes a full replica: " +
                     std::to_string(unique.size()) + " of " + std::to_string(nodes));
   }
 }
 
-/// Once nodes and witnesses are known: somebody has to lead.
+/// Checks that each leader-follower service has a node that may lead. Requires that the nodes and
+/// witnesses have been read.
 void check_priorities(const toml_reader& file, const cluster_config& config) {
   for (const auto& [name, from] : file.tables_of("service")) {
     const auto& service = *config.find_service(name);
@@ -256,12 +258,13 @@ void check_priorities(const toml_reader& file, const cluster_config& config) {
           return each.priority > 0 && std::ranges::find(witnesses, each.name) == witnesses.end();
         }))
       from.fail("",
-                "no node may lead: each has priority = 0 or is a witness; give a node that is no "
-                "witness a priority above 0");
+                "no node may lead: every node has priority = 0 or is a witness; set a priority "
+                "above 0 on a node that is not a witness");
   }
 }
 
-/// Each would take the address away from the other.
+/// Rejects a virtual address that another service already uses. The leaders of the two services
+/// would take the address from each other.
 void check_addresses_unique(const toml_reader& from, const std::vector<ip_prefix>& addresses,
                             const std::vector<service_config>& others) {
   for (const auto& other : others)
@@ -273,7 +276,8 @@ void check_addresses_unique(const toml_reader& from, const std::vector<ip_prefix
                   address_text(address) + " is an address of " + other.name + " already");
 }
 
-/// Once the nodes are known: how many there are, and what their interfaces are called.
+/// Reads the virtual addresses of each active-passive service. Requires that the nodes have been
+/// read, because the defaults depend on the node count and each node needs an interface.
 void read_service_addresses(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     const auto it = std::ranges::find(out.services, name, &service_config::name);
@@ -296,7 +300,7 @@ void read_service_addresses(const toml_reader& file, cluster_config& out) {
 
 void read_log(const toml_reader& from, log_config& out) {
   from.allow_only({"retain_bytes", "retain_seconds", "snapshot_bytes", "snapshot_bytes_per_second",
-                   "snapshots_at_once", "segment_bytes", "losses_bytes"});
+                   "snapshot_transfers_max", "segment_bytes", "loss_journal_bytes"});
   const auto bytes = [&from](const char* key, std::int64_t low, std::uint64_t& value) {
     value = static_cast<std::uint64_t>(
         from.integer_or(key, low, std::int64_t{1} << 40, static_cast<std::int64_t>(value)));
@@ -304,12 +308,12 @@ void read_log(const toml_reader& from, log_config& out) {
   bytes("retain_bytes", 0, out.retain_bytes);
   bytes("segment_bytes", 1 << 16, out.segment_bytes);
   bytes("snapshot_bytes", 1 << 16, out.snapshot_bytes);
-  bytes("losses_bytes", 1 << 16, out.loss_journal_bytes);
+  bytes("loss_journal_bytes", 1 << 16, out.loss_journal_bytes);
   bytes("snapshot_bytes_per_second", 1 << 16, out.snapshot_rate);
   out.retain_for = std::chrono::seconds{
       from.integer_or("retain_seconds", 0, 10 * 366 * 86'400, out.retain_for.count())};
   out.snapshot_transfers_max = static_cast<std::uint64_t>(from.integer_or(
-      "snapshots_at_once", 1, 64, static_cast<std::int64_t>(out.snapshot_transfers_max)));
+      "snapshot_transfers_max", 1, 64, static_cast<std::int64_t>(out.snapshot_transfers_max)));
 }
 
 cluster_config read_file(const toml_reader& from, const std::string& file,

@@ -23,7 +23,7 @@ bool is_name_character(char c) {
          c == '.';
 }
 
-// Digits and dots alone are a mistyped IPv4 address, not a name.
+// A host that consists only of digits and dots is a mistyped IPv4 address, not a DNS name.
 bool is_dns_name(const std::string& host) {
   if (host.empty() || host.size() > 253 || host.front() == '-' || host.front() == '.') return false;
   if (host.find("..") != std::string::npos) return false;
@@ -32,8 +32,8 @@ bool is_dns_name(const std::string& host) {
 }
 
 failure invalid_endpoint(std::string_view text, const char* reason) {
-  return {errc::invalid_config, "\"" + std::string{text} + "\" is no host:port (" + reason +
-                                    "), such as \"127.0.0.1:7101\""};
+  return {errc::invalid_config, "\"" + std::string{text} + "\" is not a valid host:port (" +
+                                    reason + "), such as \"127.0.0.1:7101\""};
 }
 
 }  // namespace
@@ -60,11 +60,12 @@ result<endpoint> parse_endpoint(std::string_view text) {
     return invalid_endpoint(text, "the port must be 1 to 65535");
   if (host.size() > 2 && host.front() == '[' && host.back() == ']') {
     host = host.substr(1, host.size() - 2);
-    if (!is_ipv6(host)) return invalid_endpoint(text, "what is in brackets is no IPv6 address");
+    if (!is_ipv6(host))
+      return invalid_endpoint(text, "the host in brackets is not an IPv6 address");
     return endpoint{host, port};
   }
   if (host.find(':') != std::string::npos)
-    return invalid_endpoint(text, "an IPv6 address stands in brackets");
+    return invalid_endpoint(text, "an IPv6 address must be in brackets");
   if (!is_ipv4(host) && !is_dns_name(host))
     return invalid_endpoint(text, "the host is neither an address nor a DNS name");
   return endpoint{host, port};

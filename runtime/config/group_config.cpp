@@ -31,7 +31,7 @@ void read_group(const toml_reader& from, std::size_t nodes, group_config& out) {
     from.fail("safety", "\"lease\" needs three nodes, so that a majority is left when one fails");
   out.heartbeat = read_ms(from, "heartbeat_ms", out.heartbeat, 5);
   out.missed_heartbeats =
-      static_cast<unsigned>(from.integer_or("missed", 2, 100, out.missed_heartbeats));
+      static_cast<unsigned>(from.integer_or("missed_heartbeats", 2, 100, out.missed_heartbeats));
   out.lease_duration = read_ms(from, "lease_ms", out.heartbeat * out.lease_heartbeats, 15);
   if (out.lease_duration < 3 * out.heartbeat)
     from.fail("lease_ms",

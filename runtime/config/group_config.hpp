@@ -1,6 +1,6 @@
 #pragma once
-/// How the nodes of an active-passive group decide who is active: the keys that every table of such
-/// a group has, and their defaults.
+/// The failure detection and lease settings with which an active-passive group selects its active
+/// node. Virtual addresses and singletons share these settings.
 
 #include "runtime/node/timing.hpp"
 
@@ -11,19 +11,31 @@ namespace understudy {
 
 class toml_reader;
 
+/// The failover settings of an active-passive group.
 struct group_config {
-  bool uses_lease = true;  ///< else "heartbeat": two may be active on two sides of a partition
+  /// True for `safety = "lease"`: the active node needs a lease from a majority. False for `safety
+  /// = "heartbeat"`, which allows an active node on each side of a network partition (split brain).
+  bool uses_lease = true;
+  /// The interval between heartbeats (the key `heartbeat_ms`).
   std::chrono::milliseconds heartbeat{100};
-  unsigned missed_heartbeats = 4;  ///< heartbeats: then the active one's node is taken for gone
-  unsigned lease_heartbeats = 10;  ///< of the default of lease_length
+  /// The number of consecutive missed heartbeats after which the active node is considered failed.
+  unsigned missed_heartbeats = 4;
+  unsigned lease_heartbeats = 10;  ///< The default of `lease_duration`, in heartbeat intervals.
+  /// The duration of a lease (the key `lease_ms`). At least three heartbeat intervals.
   std::chrono::milliseconds lease_duration{1000};
-  std::int64_t drift_ppm = 10'000;  ///< no clock runs faster or slower than that
+  /// The maximum clock drift that leases tolerate, in parts per million.
+  std::int64_t drift_ppm = 10'000;
 };
 
-/// With `nodes` nodes: a lease from three on, heartbeats else. The times follow the profile.
+/// Returns the default settings for a group of `nodes` nodes. A group of three or more nodes uses
+/// leases, and a smaller group uses only heartbeats. The heartbeat interval is a quarter of
+/// `timings.heartbeat_timeout`, and a lease lasts `lease_heartbeats` intervals.
 group_config default_group(std::size_t nodes, const timing& timings, unsigned lease_heartbeats);
 
-/// safety, heartbeat_ms, missed, lease_ms, drift_ppm, over what `into` has; throws config_error.
+/// Overrides the defaults in `out` with the keys `safety`, `heartbeat_ms`, `missed_heartbeats`,
+/// `lease_ms` and `drift_ppm` of the table `from`.
+/// @throws config_error if a value is invalid, or if leases are selected and `nodes` is less than
+///   3.
 void read_group(const toml_reader& from, std::size_t nodes, group_config& out);
 
 }  // namespace understudy

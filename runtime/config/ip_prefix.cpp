@@ -10,7 +10,7 @@ namespace understudy {
 namespace {
 
 failure invalid_prefix(std::string_view text, const char* reason) {
-  return {errc::invalid_config, "\"" + std::string{text} + "\" is no address of an interface (" +
+  return {errc::invalid_config, "\"" + std::string{text} + "\" is not a valid interface address (" +
                                     reason + "), such as \"10.0.0.100/24\" or \"fd00::100/64\""};
 }
 
@@ -41,7 +41,7 @@ result<ip_prefix> parse_ip_prefix(std::string_view text) {
   ip_prefix parsed;
   parsed.v6 = host.find(':') != std::string::npos;
   if (::inet_pton(parsed.v6 ? AF_INET6 : AF_INET, host.c_str(), parsed.bytes.data()) != 1)
-    return invalid_prefix(text, "no IP address");
+    return invalid_prefix(text, "not an IP address");
   const unsigned length_max = parsed.v6 ? 128 : 32;
   parsed.length = length_max;
   if (slash != std::string_view::npos) {
@@ -53,7 +53,7 @@ result<ip_prefix> parse_ip_prefix(std::string_view text) {
           text, parsed.v6 ? "the prefix must be 1 to 128" : "the prefix must be 1 to 32");
   }
   if (is_reserved(parsed))
-    return invalid_prefix(text, "multicast, loopback and unspecified do not move");
+    return invalid_prefix(text, "multicast, loopback and unspecified addresses are not allowed");
   return parsed;
 }
 

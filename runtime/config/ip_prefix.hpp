@@ -1,8 +1,6 @@
 #pragma once
-/// An IPv4 or IPv6 address of an interface, with its prefix length: "10.0.0.100/24",
-/// "fd00::100/64".
-///
-/// Errors: parse_ip_prefix() says what is wrong with the text and shows a right one.
+/// IP addresses with a prefix length (CIDR notation), such as "10.0.0.100/24" or "fd00::100/64",
+/// and Ethernet addresses.
 
 #include <understudy/error.hpp>
 
@@ -13,28 +11,32 @@
 
 namespace understudy {
 
+/// An IPv4 or IPv6 address of a network interface, with its prefix length.
 struct ip_prefix {
   bool v6 = false;
-  std::array<unsigned char, 16> bytes{};  ///< network order; IPv4 uses the first four
-  unsigned length = 0;                    ///< of the prefix, in bits
+  /// The address in network byte order. IPv4 uses the first four bytes.
+  std::array<unsigned char, 16> bytes{};
+  unsigned length = 0;  ///< The prefix length in bits.
 
   friend auto operator<=>(const ip_prefix&, const ip_prefix&) = default;
 };
 
-/// The same address, whatever the prefixes.
+/// Returns true if `a` and `b` have the same address, ignoring the prefix lengths.
 inline bool is_same_address(const ip_prefix& a, const ip_prefix& b) {
   return a.v6 == b.v6 && a.bytes == b.bytes;
 }
-/// With the prefix length.
+/// Formats the address with its prefix length, such as "10.0.0.100/24".
 std::string to_string(const ip_prefix& address);
-/// Without it.
+/// Formats the address without its prefix length, such as "10.0.0.100".
 std::string address_text(const ip_prefix& address);
-/// Without a length it is 32 or 128. Refused: multicast, loopback, unspecified.
+/// Parses an address with an optional prefix length, which defaults to 32 (IPv4) or 128 (IPv6).
+/// Returns `errc::invalid_config` for malformed text and for multicast, loopback and unspecified
+/// addresses.
 result<ip_prefix> parse_ip_prefix(std::string_view text);
 
-/// Of an Ethernet interface.
+/// The MAC address of an Ethernet interface.
 using hardware_address = std::array<unsigned char, 6>;
-/// "02:42:ac:11:00:02"
+/// Formats a MAC address, such as "02:42:ac:11:00:02".
 std::string to_string(const hardware_address& address);
 
 }  // namespace understudy

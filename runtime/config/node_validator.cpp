@@ -11,7 +11,7 @@ bool is_wildcard(const endpoint& e) {
   return e.host == "0.0.0.0" || e.host == "::";
 }
 
-// One spelling per address, as far as that shows without asking DNS.
+// Normalizes a host for comparison, as far as possible without a DNS lookup.
 std::string canonical_host(const std::string& host) {
   return host == "localhost" ? "127.0.0.1" : host;
 }
@@ -23,7 +23,7 @@ void check_name(const config_location& place, const std::string& name) {
     return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-';
   };
   if (name.empty() || name.size() > 63 || !std::all_of(name.begin(), name.end(), allowed))
-    place.fail("\"" + name + "\" is no name: 1 to 63 of a-z, 0-9 and -");
+    place.fail("\"" + name + "\" is not a valid name: use 1 to 63 characters from a-z, 0-9 and -");
 }
 
 endpoint read_endpoint(const config_location& place, const std::string& text) {
@@ -40,7 +40,7 @@ void node_validator::add(const toml_reader& from, const node_config& node) {
     from.fail("name", "\"" + node.name + "\" has the same id as \"" + it->second +
                           "\"; choose another name");
   if (is_wildcard(node.address))
-    from.fail("address", "others cannot reach a node at " + node.address.host +
+    from.fail("address", "peers cannot connect to " + node.address.host +
                              "; name one address of this machine");
   add_listener(from, node, "address", node.address);
   if (node.admin.port != 0) add_listener(from, node, "admin", node.admin);
@@ -48,7 +48,9 @@ void node_validator::add(const toml_reader& from, const node_config& node) {
   add_data_directory(from, node);
 }
 
-// Two nodes on two machines may both listen at the wildcard address, but not one node twice.
+// Two nodes may listen on the wildcard address with the same port, because the nodes may be on
+// different machines. Within one node, the wildcard address conflicts with every address on the
+// same port.
 void node_validator::add_listener(const toml_reader& from, const node_config& node,
                                   const std::string& key, const endpoint& address) {
   for (const auto& other : listeners_) {
@@ -63,7 +65,7 @@ void node_validator::add_listener(const toml_reader& from, const node_config& no
       std::find(public_keys_.begin(), public_keys_.end(), key) != public_keys_.end();
   if (!address.is_loopback() && !insecure_ && !is_public)
     from.fail(key, to_string(address) +
-                       " is beyond loopback: that needs TLS, which is not available yet, or "
+                       " is not a loopback address: that needs TLS, which is not available yet, or "
                        "insecure = true in [cluster] on a network that you trust");
   listeners_.push_back({node.name, key, address});
 }

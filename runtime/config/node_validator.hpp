@@ -1,6 +1,6 @@
 #pragma once
-/// Compares the nodes of a configuration: no two may share a name, a listener or a data directory.
-/// Used only inside runtime/config; throws config_error.
+/// Validates the `[[node]]` tables of a configuration against each other. No two nodes may share a
+/// name, a listening endpoint or a data directory. All functions throw config_error on failure.
 
 #include <understudy/config.hpp>
 
@@ -14,15 +14,19 @@
 
 namespace understudy {
 
-/// Names of clusters and nodes are 1 to 63 of a-z, 0-9 and '-': fit for DNS labels.
+/// Checks that a cluster or node name is usable as a DNS label: 1 to 63 characters from a-z, 0-9
+/// and '-'. Reports an error at `place`.
 void check_name(const config_location& place, const std::string& name);
+/// Parses `text` as "host:port". Reports an error at `place`.
 endpoint read_endpoint(const config_location& place, const std::string& text);
 
 class node_validator {
  public:
-  /// `open_keys`: what strangers are meant to reach.
+  /// `public_keys` lists the frontend keys that are meant for external clients. These endpoints may
+  /// be non-loopback addresses even if `insecure` is false.
   node_validator(bool insecure, std::vector<std::string> public_keys)
       : insecure_(insecure), public_keys_(std::move(public_keys)) {}
+  /// Checks `node`, which was read from the table `from`, against all nodes added earlier.
   void add(const toml_reader& from, const node_config& node);
 
  private:
@@ -39,8 +43,8 @@ class node_validator {
   std::vector<std::string> public_keys_;
   std::map<node_id, std::string> names_;
   std::vector<listener> listeners_;
-  std::map<std::pair<std::string, std::string>, std::string>
-      data_directories_;  ///< (host, directory): node
+  /// Maps (host, directory) to the name of the node that uses the directory.
+  std::map<std::pair<std::string, std::string>, std::string> data_directories_;
 };
 
 }  // namespace understudy

@@ -10,28 +10,29 @@ namespace {
 using rejected_key = pattern_traits::rejected_key;
 
 constexpr std::string_view needs_replication_to_acknowledge =
-    "there is nothing to acknowledge with replication = \"none\"; leave it out";
+    "does not apply to replication = \"none\", which acknowledges no writes; remove this key";
 constexpr std::string_view needs_replication =
-    "there is nothing to keep with replication = \"none\"; leave it out";
+    "does not apply to replication = \"none\", which stores no records; remove this key";
 constexpr std::string_view needs_leader_follower =
-    "needs replication = \"leader-follower\"; leave it out";
+    "needs replication = \"leader-follower\"; remove this key";
 
 constexpr std::string_view needs_multi_writer =
-    "conflicts arise only with replication = \"leader-leader\" or \"leaderless\"; leave it out";
+    "conflicts arise only with replication = \"leader-leader\" or \"leaderless\"; remove this key";
 
 constexpr std::string_view replicas_need_leaderless =
-    "every node has all partitions; only replication = \"leaderless\" knows replicas; leave it out";
+    "needs replication = \"leaderless\"; otherwise every node stores all partitions; remove this "
+    "key";
 
 constexpr std::string_view coordinator_needs_leaderless =
-    "only with replication = \"leaderless\" does somebody coordinate several owners; leave it out";
+    "needs replication = \"leaderless\"; remove this key";
 
 constexpr rejected_key none_rejects[]{
     {"replicas", "", needs_replication},
     {"coordinator", "", coordinator_needs_leaderless},
     {"conflicts", "", needs_multi_writer},
     {"failover", "active-passive",
-     "\"active-passive\" needs replication, as whoever executes the requests is the active; for a "
-     "server without replication there is guard"},
+     "\"active-passive\" needs replication, because the active node is the replica that executes "
+     "requests; use the guard program for a server without replication"},
     {"acknowledge", "", needs_replication_to_acknowledge},
     {"in_sync_lag_ms", "", needs_replication_to_acknowledge},
     {"durability", "", needs_replication},
@@ -48,40 +49,41 @@ constexpr rejected_key leader_follower_rejects[]{
     {"coordinator", "", coordinator_needs_leaderless},
     {"conflicts", "", needs_multi_writer},
     {"reads", "local",
-     "with replication = \"leader-follower\" each request chooses its own reads; leave it out"}};
+     "with replication = \"leader-follower\" each request selects its own read policy; remove this "
+     "key"}};
 
 constexpr std::string_view only_local_reads =
-    "only \"local\" holds with replication = \"leader-leader\": another leader may have taken a "
-    "newer write that is not here yet; use \"leader-follower\" or \"leaderless\", or leave it out "
-    "and read what the node that is asked has";
+    "replication = \"leader-leader\" supports only \"local\" reads, because another leader may "
+    "have a newer write that is not replicated yet; use \"leader-follower\" or \"leaderless\", or "
+    "remove this key";
 
 constexpr rejected_key leader_leader_rejects[]{
     {"replicas", "", replicas_need_leaderless},
     {"coordinator", "", coordinator_needs_leaderless},
     {"reads", "linearizable", only_local_reads},
     {"reads", "quorum", only_local_reads},
-    {"in_sync_lag_ms", "", "\"all\" waits for every leader that is heard; leave it out"},
+    {"in_sync_lag_ms", "", "\"all\" waits for every reachable leader; remove this key"},
     {"read_lease", "", needs_leader_follower},
     {"clock_drift_ppm", "", needs_leader_follower},
-    {"witnesses", "", "nobody votes with replication = \"leader-leader\"; leave it out"},
+    {"witnesses", "", "replication = \"leader-leader\" has no elections; remove this key"},
     {"state", "rocksdb",
      "\"rocksdb\" is not available with replication = \"leader-leader\"; use \"memory\""}};
 
 constexpr rejected_key leaderless_rejects[]{
-    {"in_sync_lag_ms", "", "\"all\" waits for every owner; leave it out"},
+    {"in_sync_lag_ms", "", "\"all\" waits for every replica; remove this key"},
     {"clock_drift_ppm", "", needs_leader_follower},
-    {"witnesses", "", "nobody votes with replication = \"leaderless\"; leave it out"},
+    {"witnesses", "", "replication = \"leaderless\" has no elections; remove this key"},
     {"state", "rocksdb",
      "\"rocksdb\" is not available with replication = \"leaderless\"; use \"memory\""}};
 
 constexpr pattern_labels stateless_labels{
     "active",
     "active",
-    "answers",
-    "answers",
+    "serves",
+    "serves",
     "LEADER",
-    "is not replicated: every node answers, and nobody leads it",
-    "is not replicated: the configuration file says which nodes run it"};
+    "is not replicated: every node serves requests, and there is no leader",
+    "is not replicated: the configuration file determines its nodes"};
 
 constexpr pattern_labels leader_follower_labels{"leader", "follower", "leads", "follows",
                                                 "LEADER", "",         ""};
@@ -92,19 +94,19 @@ constexpr pattern_labels leader_leader_labels{
     "leads",
     "leads",
     "LEADER",
-    "is led by every node: there is nobody to choose",
-    "is on the nodes that the configuration file names: change it, and restart the nodes one after "
-    "another"};
+    "is led by every node: there is no single leader to select",
+    "runs on the nodes listed in the configuration file: edit the file and restart the nodes one "
+    "at a time"};
 
 constexpr pattern_labels leaderless_labels{
-    "executing",
-    "owner",
+    "replica",
+    "replica",
     "executes",
     "stands by",
-    "EXECUTES",
-    "has owners and no leader: when the one that executes requests goes, the next one goes on by "
-    "itself",
-    "stays on the nodes that it began with: its copies do not move"};
+    "LEADER",
+    "is leaderless: if the replica that executes requests fails, the next replica takes over "
+    "automatically",
+    "has a fixed placement: its replicas cannot be moved to other nodes"};
 
 constexpr std::array<pattern_traits, 4> patterns{{
     {replication_pattern::none, "none", acknowledgement::quorum, none_rejects, std::nullopt,

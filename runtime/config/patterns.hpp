@@ -1,6 +1,7 @@
 #pragma once
-/// The patterns of replication, as the configuration, commands and the data directory know them:
-/// one row each. How a pattern's seat is started stands in actors/node/program.cpp.
+/// The table of replication patterns. For each pattern, the table holds the configuration rules,
+/// the name of the data directory and the terms for command output. actors/node/program.cpp starts
+/// the replicas of each pattern.
 
 #include "runtime/service/acknowledgement.hpp"
 
@@ -11,45 +12,68 @@
 
 namespace understudy {
 
-enum class replication_pattern : unsigned char { none, leader_follower, leader_leader, leaderless };
-
-/// How people speak of a pattern's replicas, in status, events, errors and what commands print.
-struct pattern_labels {
-  std::string_view leader_role;    ///< role of a replica that executes clients' requests
-  std::string_view follower_role;  ///< what any other one is
-  std::string_view leader_verb;    ///< "a leads"
-  std::string_view follower_verb;  ///< "b follows"
-  std::string_view leader_column;  ///< over the names of those that execute
-  std::string_view
-      lead_unsupported;  ///< behind the service's name: why `lead` chooses nobody; empty: it does
-  std::string_view members_unsupported;  ///< likewise: why `members` changes nothing
+/// How a service's records are replicated (the key `replication`).
+enum class replication_pattern : unsigned char {
+  none,             ///< The service stores no records, and every node executes requests.
+  leader_follower,  ///< Raft: one leader per partition executes writes and replicates its log.
+  leader_leader,    ///< Multi-leader: every node executes writes, and concurrent writes are merged.
+  leaderless        ///< Dynamo-style: reads and writes use quorums of a partition's replicas.
 };
 
+/// The pattern-specific terms for replicas in status output, events and error messages.
+struct pattern_labels {
+  std::string_view leader_role;    ///< The role of a replica that executes client requests.
+  std::string_view follower_role;  ///< The role of every other replica.
+  /// The verb for a replica that executes requests, as in "a leads".
+  std::string_view leader_verb;
+  std::string_view follower_verb;  ///< The verb for every other replica, as in "b follows".
+  /// The heading of the status column that names the executing replica.
+  std::string_view leader_column;
+  /// The reason why the `lead` command does not apply, printed after the service name. Empty if the
+  /// pattern supports the command.
+  std::string_view lead_unsupported;
+  /// The reason why the `members` command cannot change the members, printed after the service
+  /// name. Empty if the pattern supports membership changes.
+  std::string_view members_unsupported;
+};
+
+/// The properties of one replication pattern.
 struct pattern_traits {
-  /// A key of [service.NAME] that the pattern refuses, whatever its value, or with one value.
+  /// A key of `[service.NAME]`, or one value of such a key, that is an error with this pattern.
   struct rejected_key {
+    /// The name of the key.
     std::string_view key;
-    std::string_view value;   ///< empty: any
-    std::string_view reason;  ///< and what to do
+    std::string_view value;   ///< The rejected value. Empty rejects every value.
+    std::string_view reason;  ///< The error message, including the remedy.
   };
 
+  /// The pattern that this entry describes.
   replication_pattern pattern;
+  /// The value of the key `replication` that selects the pattern.
   std::string_view name;
-  acknowledgement acknowledge;  ///< unless the configuration says otherwise
+  acknowledgement acknowledge;  ///< The default acknowledgement level.
+  /// The keys and values that are errors with this pattern.
   std::span<const rejected_key> rejected_keys;
-  /// Behind the service's name: where a node has the service's files. No pattern takes those of
-  /// another for its own. nullopt: it has none.
+  /// The suffix that is appended to the service name to form the service's directory. Each pattern
+  /// has a different suffix, so no pattern opens the files of another pattern. nullopt if the
+  /// pattern stores no files.
   std::optional<std::string_view> directory_suffix;
+  /// The terms for status output, events and error messages.
   pattern_labels labels;
-  bool read_lease = false;       ///< unless the configuration says otherwise
-  bool has_read_policy = false;  ///< false: the key `reads` only states what holds anyway
+  bool read_lease = false;  ///< The default of the key `read_lease`.
+  /// True if the key `reads` selects a default read policy. If false, the key may only restate the
+  /// pattern's fixed behavior.
+  bool has_read_policy = false;
 
+  /// Returns the directory of `service` under this pattern, relative to the node's data directory.
   std::string directory(const std::string& service) const {
     return service + std::string{directory_suffix.value_or("")};
   }
 };
 
+/// Returns the properties of all replication patterns.
 std::span<const pattern_traits> all_patterns();
+/// Returns the properties of `pattern`.
 const pattern_traits& traits_of(replication_pattern pattern);
 
 }  // namespace understudy

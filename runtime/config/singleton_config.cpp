@@ -10,7 +10,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// Heartbeats in a lease. More than for an address, because moving an instance costs more.
+/// The default lease duration in heartbeat intervals. The lease is longer than for a virtual
+/// address, because moving an instance is more expensive.
 constexpr unsigned singleton_lease_heartbeats = 10;
 
 }  // namespace
@@ -23,8 +24,8 @@ singleton_config default_singleton(std::string name, std::size_t nodes, const ti
 
 singleton_config read_singleton(std::string name, const toml_reader& from, std::size_t nodes,
                                 const timing& timings) {
-  from.allow_only(
-      {"safety", "heartbeat_ms", "missed", "lease_ms", "drift_ppm", "drain_ms", "requests_max"});
+  from.allow_only({"safety", "heartbeat_ms", "missed_heartbeats", "lease_ms", "drift_ppm",
+                   "drain_ms", "requests_max"});
   auto config = default_singleton(std::move(name), nodes, timings);
   read_group(from, nodes, config);
   config.drain_timeout =

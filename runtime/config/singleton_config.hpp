@@ -1,6 +1,6 @@
 #pragma once
-/// [singleton.NAME]: how an actor of which one lives in the cluster is kept alive. Every key has a
-/// default, so the table may be missing.
+/// The settings of a cluster singleton, from a `[singleton.NAME]` table. Every key has a default,
+/// so the table is optional.
 
 #include "runtime/config/group_config.hpp"
 
@@ -10,16 +10,23 @@
 
 namespace understudy {
 
+/// The failover settings and limits of one singleton.
 struct singleton_config : group_config {
+  /// The name of the singleton.
   std::string name{};
-  std::chrono::milliseconds drain_timeout{5000};  ///< what an instance may take to end in order
-  std::uint64_t requests_max = 10'000;            ///< that a node keeps without outcome
+  /// How long an instance may take to shut down gracefully before it is killed (the key
+  /// `drain_ms`).
+  std::chrono::milliseconds drain_timeout{5000};
+  /// The maximum number of pending requests per node. Further requests are rejected as overloaded.
+  std::uint64_t requests_max = 10'000;
 };
 
-/// See default_group().
+/// Returns the default settings of the singleton `name` in a cluster of `nodes` nodes. A lease
+/// lasts 10 heartbeat intervals. See default_group().
 singleton_config default_singleton(std::string name, std::size_t nodes, const timing& timings);
 
-/// The defaults with what the table says; throws config_error.
+/// Returns the default settings of the singleton `name`, overridden by the table `from`.
+/// @throws config_error if a key is unknown or a value is invalid.
 singleton_config read_singleton(std::string name, const toml_reader& from, std::size_t nodes,
                                 const timing& timings);
 

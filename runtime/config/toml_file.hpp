@@ -1,8 +1,8 @@
 #pragma once
-/// Reads a TOML file into a value, and turns any mistake into one line for a person.
+/// Parses TOML files and converts every error into a one-line `errc::invalid_config` failure.
 ///
-/// Errors: invalid_config: "file: cannot be read: why", "file:line: not valid TOML: why", or what
-/// the reader threw as config_error.
+/// The failure's text is "file: cannot be read: reason", "file:line: not valid TOML: reason", or
+/// the message of a config_error that the caller's read function threw.
 
 #include <understudy/error.hpp>
 
@@ -15,13 +15,14 @@
 
 namespace understudy {
 
+/// Returns the contents of `file`, or a failure if the file cannot be read.
 result<std::string> load_text(const std::string& file);
 
-/// Calls `read` with the root table; nullopt, or what is wrong.
+/// Parses `text` and calls `read` with the root table. Returns the error, or nullopt on success.
 std::optional<failure> parse_toml(std::string_view text, const std::string& file,
                                   const std::function<void(const toml_reader&)>& read);
 
-/// What `read(root)` makes of the text. `file` is what errors call it.
+/// Parses `text` and returns the result of `read(root)`. `file` is the name for error messages.
 template <class Read>
 auto read_toml(std::string_view text, const std::string& file, Read read)
     -> result<std::invoke_result_t<Read, const toml_reader&>> {
@@ -31,7 +32,7 @@ auto read_toml(std::string_view text, const std::string& file, Read read)
   return std::move(*value);
 }
 
-/// The same for a file.
+/// Reads and parses `file`, and returns the result of `read(root)`.
 template <class Read>
 auto load_toml(const std::string& file, Read read)
     -> result<std::invoke_result_t<Read, const toml_reader&>> {

@@ -38,7 +38,7 @@ const char* type_name(const toml::node& node) {
   }
 }
 
-// Enough digits for limits as people write them: 1, 0.5.
+// Formats `number` without trailing zeros, for example "1" or "0.5".
 std::string format_number(double number) {
   auto text = std::to_string(number);
   text.erase(text.find_last_not_of('0') + 1);

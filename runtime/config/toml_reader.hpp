@@ -1,9 +1,8 @@
 #pragma once
-/// Typed reading of TOML tables with the place of every value, for configurations that
-/// refuse what they do not know.
+/// Typed, validated access to TOML tables, for configuration files that reject unknown keys.
 ///
-/// Errors: throws config_error, whose text is "file:line: key: what is wrong"; read_toml() turns it
-/// into a result.
+/// Every error is thrown as a config_error with the message `file:line: key: problem`.
+/// `read_toml()` converts the exception into a `result`.
 
 #include <understudy/error.hpp>
 
@@ -18,57 +17,91 @@
 
 namespace understudy {
 
-constexpr std::int64_t hour_ms = 3'600'000;  ///< the longest duration that a file may name in ms
+/// One hour in milliseconds, the upper bound of durations in a configuration file.
+constexpr std::int64_t hour_ms = 3'600'000;
 
+/// An error in a configuration file. The message has the form `file:line: key: problem`.
 struct config_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Where a value stands.
+/// The position of a value in a configuration file, for error messages.
 struct config_location {
+  /// The name of the file. Not owned.
   const std::string* file;
+  /// The line number, starting at 1.
   std::uint32_t line;
-  std::string key;  ///< dotted, as it is shown
+  std::string key;  ///< The full dotted name of the key, such as "service.kv.replicas".
 
+  /// Reports `problem` at this position.
+  /// @throws config_error always.
   [[noreturn]] void fail(const std::string& problem) const;
 };
 
+/// A read-only view of one TOML table that checks the type and range of each value.
+///
+/// The functions whose names end in `_or` return `fallback` if the key is absent.
 class toml_reader {
  public:
-  /// `path` is the table's dotted name, empty for the file itself. Both arguments outlive this.
+  /// Creates a view of `table`. `path` is the table's dotted name, or empty for the root table.
+  /// `file` is the file name for error messages. `table` and `file` must outlive the reader.
   toml_reader(const toml::table& table, std::string path, const std::string& file)
       : table_(&table), path_(std::move(path)), file_(&file) {}
 
-  /// Refuses the first key, in the file's order, that is not among these.
+  /// Checks that the table contains no keys other than `keys`.
+  /// @throws config_error for the first unknown key in file order, with a spelling suggestion if a
+  ///   known key is similar.
   void allow_only(const std::vector<std::string>& keys) const;
 
+  /// Returns true if the table contains `key`.
   bool has(std::string_view key) const { return table_->contains(key); }
-  /// The place of a key, or of the table when it does not have the key.
+  /// Returns the position of `key`, or the position of the table if the key is absent.
   config_location location(std::string_view key) const;
+  /// Reports `problem` at the position of `key`. An empty key refers to the table itself.
+  /// @throws config_error always.
   [[noreturn]] void fail(std::string_view key, const std::string& problem) const;
 
-  /// Required.
+  /// Returns the required string at `key`.
+  /// @throws config_error if the key is absent or the value is not a string.
   std::string string(std::string_view key) const;
+  /// Returns the string at `key`, or `fallback`.
+  /// @throws config_error if the value is not a string.
   std::string string_or(std::string_view key, std::string fallback) const;
-  /// Required: an array of strings.
+  /// Returns the required array of strings at `key`.
+  /// @throws config_error if the key is absent or the value is not an array of strings.
   std::vector<std::string> strings(std::string_view key) const;
-  /// One of `choices`.
+  /// Returns the string at `key`, or `fallback`.
+  /// @throws config_error if the result is not one of `choices`.
   std::string choice_or(std::string_view key, const std::vector<std::string>& choices,
                         std::string fallback) const;
+  /// Returns the integer at `key`, or `fallback`.
+  /// @throws config_error if the value is not an integer from `low` to `high`, inclusive.
   std::int64_t integer_or(std::string_view key, std::int64_t low, std::int64_t high,
                           std::int64_t fallback) const;
+  /// Returns the integer or floating-point number at `key`, or `fallback`.
+  /// @throws config_error if the value is not a finite number from `low` to `high`, inclusive.
   double number_or(std::string_view key, double low, double high, double fallback) const;
+  /// Returns the boolean at `key`, or `fallback`.
+  /// @throws config_error if the value is not a boolean.
   bool boolean_or(std::string_view key, bool fallback) const;
 
-  /// An array of strings.
+  /// Returns the array of strings at `key`, or `fallback`.
+  /// @throws config_error if the value is not an array of strings.
   std::vector<std::string> strings_or(std::string_view key,
                                       std::vector<std::string> fallback) const;
-  /// Every key, in alphabetical order.
+  /// Returns all keys of the table in alphabetical order.
   std::vector<std::string> keys() const;
 
-  /// The tables below a key, in the file's order of keys or elements.
+  /// Returns the subtable at `key`, or nullopt if the key is absent.
+  /// @throws config_error if the value is not a table.
   std::optional<toml_reader> table(std::string_view key) const;
+  /// Returns each table `[key.NAME]` with its name, in file order. The result is empty if the key
+  /// is absent.
+  /// @throws config_error if the value or one of its entries is not a table.
   std::vector<std::pair<std::string, toml_reader>> tables_of(std::string_view key) const;
+  /// Returns each table of the array `[[key]]`, in file order. The result is empty if the key is
+  /// absent.
+  /// @throws config_error if the value is not an array of tables.
   std::vector<toml_reader> elements_of(std::string_view key) const;
 
  private:
@@ -83,9 +116,10 @@ class toml_reader {
   const std::string* file_;
 };
 
-/// The candidate that `word` is most likely a slip of; empty when none is near.
+/// Returns the candidate with the smallest edit distance to the misspelled `word`, or an empty
+/// string if no candidate is similar enough.
 std::string closest_match(std::string_view word, const std::vector<std::string>& candidates);
-/// "a, b or c"
+/// Joins `words` in the form "a, b or c".
 std::string join_with_or(const std::vector<std::string>& words);
 
 }  // namespace understudy

@@ -29,7 +29,7 @@ void add_increment(cell& target, const cell_change::counter_increment& increment
   if (existing != target.contributions.end()) {
     existing->tag = tag;
     existing->total = increment.total;
-  } else {  // what it had added before was taken, if anything
+  } else {  // Any earlier increments of this origin have been reset.
     target.contributions.push_back({tag, increment.total, writer_entry.id.number - 1,
                                     wrapping_sub(increment.total, increment.amount)});
   }

@@ -1,14 +1,17 @@
 #pragma once
-/// The parts of a record that merge by themselves, and what a write does to them.
+/// Cells are the independently merged parts of a CRDT record. This module defines cells and the
+/// effect of a write on cells.
 ///
-/// A cell is a field, an element of a set or an entry of a map. It holds the versions that live, by
-/// the one rule of records.hpp, and what each origin has added to it, if it is a counter. Knows no
-/// schema: every replica does the same to cells, whatever its service knows of the record.
+/// A cell is a field, a set element or a map entry. Each cell is a multi-value register that
+/// follows the rule of records.hpp: a version survives until a write that has observed the version
+/// replaces it. A counter cell also holds one contribution per origin (writer). Cells are
+/// independent of the schema, so replicas with different schema versions apply a write identically.
 ///
-/// An addition replaces nothing, and a write takes only the additions that it had seen. Keeping
-/// them one by one would cost memory for each; so of each origin a cell keeps the sum of all that
-/// it ever added, and what that sum was at the last addition that was taken. The difference counts.
-/// Whoever takes additions therefore says what the sums were that it saw.
+/// Counters are observed-reset counters. An increment replaces nothing, and an overwrite resets
+/// only the increments that the overwrite has observed. To avoid storing each increment, a cell
+/// keeps two numbers per origin: the running total of all increments, and the running total at the
+/// last reset. The difference is the origin's contribution. A write that resets a counter must
+/// therefore include the running totals that the write observed.
 
 #include "runtime/crdt/entry.hpp"
 
@@ -21,45 +24,49 @@
 
 namespace understudy::crdt {
 
-/// A version as it lies in a state. The value is a view of that: valid until the record is written.
+/// One surviving version of a record or cell. `value` points into the stored record and is valid
+/// until the record is next written.
 struct sibling {
   crdt::hlc_timestamp timestamp;
-  std::uint64_t tag = 0;  ///< see sibling_store.hpp
+  /// Compact id of the entry that wrote the version. See sibling_store.hpp.
+  std::uint64_t tag = 0;
   std::string_view value;
 };
 
-/// What one origin has added to a cell: `sum - taken`.
+/// The contribution of one origin (writer) to a counter cell. The contribution's value is `total -
+/// reset_total`.
 struct contribution {
-  std::uint64_t tag = 0;          ///< of the entry with its last addition
-  std::int64_t total = 0;         ///< of all its additions
-  std::uint64_t reset_until = 0;  ///< all additions up to this entry of the origin were taken
-  std::int64_t reset_total = 0;   ///< what the sum was then
+  std::uint64_t tag = 0;          ///< Tag of the entry with the origin's latest increment.
+  std::int64_t total = 0;         ///< Running total of all increments by the origin.
+  std::uint64_t reset_until = 0;  ///< The origin's increments up to this entry number were reset.
+  std::int64_t reset_total = 0;   ///< The running total at entry `reset_until`.
 
   std::int64_t net_value() const;
 };
 
 struct cell {
   std::string_view id;
-  std::vector<sibling> siblings = {};  ///< in no order
+  std::vector<sibling> siblings = {};  ///< Concurrent versions, in no guaranteed order.
   std::vector<contribution> contributions = {};
 
   bool empty() const { return siblings.empty() && contributions.empty(); }
-  /// `base` and all that was added to it. Where that is beyond 64 bits, their largest or smallest
-  /// number: the same at every replica.
+  /// Returns `base` plus all contributions. The sum saturates at the limits of int64_t, so that
+  /// every replica computes the same value on overflow.
   std::int64_t counter_value(std::int64_t base) const;
 };
 
-/// What a write had seen of an origin's additions.
+/// The running total of one origin's counter increments, as a resetting write observed the total.
 struct observed_total {
   origin_id origin;
   std::int64_t total = 0;
 };
 
-/// What one write does to one cell, in this order: it takes what it saw, sets a value, adds.
+/// The effect of one write on one cell. The steps apply in this order: remove the observed versions
+/// and increments (if `resets` is true), add `value`, apply `increment`.
 struct cell_change {
   struct counter_increment {
     std::int64_t amount = 0;
-    std::int64_t total = 0;  ///< of all that the origin has added, with this
+    std::int64_t total = 0;  ///< The origin's running total, including this increment.
   };
 
   std::string_view id;
@@ -69,49 +76,56 @@ struct cell_change {
   std::optional<counter_increment> increment = std::nullopt;
 };
 
-/// What one write does to the cells of a record.
+/// The effect of one write on all cells of a record.
 struct cell_delta {
-  bool resets_all = false;                ///< also of cells that are not named
-  std::vector<cell_change> changes = {};  ///< by id
+  bool resets_all = false;  ///< If true, cells that are not in `changes` are reset too.
+  std::vector<cell_change> changes = {};  ///< Sorted by cell id.
 
   void encode(std::string& out) const;
-  /// Views of the bytes. nullopt: malformed.
+  /// Decodes the output of encode(). The result points into `bytes`. Returns nullopt if the input
+  /// is malformed.
   static std::optional<cell_delta> decode(std::string_view bytes);
 };
 
-/// The cell of all fields that declare nothing of how they merge (lww_fields.hpp). The names of
-/// others begin with their field's number, from 1.
+/// Id of the cell that holds all last-write-wins fields, which are the fields without a merge
+/// annotation (see lww_fields.hpp). The id of any other field's cell starts with the field's
+/// number, counted from 1.
 constexpr std::string_view lww_cell_id{"\0\0", 2};
 
 using field_numbers = std::vector<std::uint64_t>;
-/// Of the cell's value: the fields that were changed with it. nullopt: all.
+/// Returns the numbers of the fields that a write changed, given the value that the write stored in
+/// the last-write-wins cell. Returns nullopt if the write replaced all fields.
 std::optional<field_numbers> changed_fields(std::string_view value);
 
-/// What a change does to its record, or to a part of it that merges by itself: a field or an entry
-/// of a map.
+/// The effect of a change on a whole record, or on one independently merged part of the record (a
+/// field or a map entry).
 struct write_effect {
-  std::string path;  ///< empty: all of the record
-  change_kind kind;  ///< no merge
+  std::string path;  ///< Identifies the affected part. Empty for the whole record.
+  change_kind kind;  ///< Never change_kind::merge.
 };
-/// Additions, and elements of sets, are none: no write of others undoes them.
+/// Returns the effects of a change that a concurrent write could overwrite. Counter increments and
+/// set elements are omitted, because a concurrent write never undoes either.
 std::vector<write_effect> effects_of(const change& record_change);
-/// Whether a write of the one part may undo what was written to the other.
+/// Returns true if a write to one of the two write_effect paths can overwrite a write to the other
+/// path.
 bool paths_overlap(std::string_view path, std::string_view other);
 
-/// The cells of one record, as views of the bytes that they were read from.
+/// The cells of one record. Cell ids and values point into the bytes that the cells were decoded
+/// from.
 class cell_map {
  public:
-  /// The entry that a tag stands for.
+  /// Maps a compact tag to the dot (origin and number) of the entry that the tag identifies.
   using tag_resolver = std::function<dot(std::uint64_t tag)>;
 
   const std::vector<cell>& items() const { return cells_; }
   std::vector<cell>& items() { return cells_; }
   const cell* find(std::string_view id) const;
-  /// It is there from now on; drop_empty() ends that if nothing was put into it.
+  /// Returns the cell with this id, inserting an empty cell if necessary. drop_empty() removes the
+  /// cell again if the cell stays empty.
   cell& get_or_insert(std::string_view id);
   void drop_empty();
 
-  /// f(std::uint64_t& tag), of each version and share.
+  /// Calls visit(std::uint64_t& tag) for each sibling and each counter contribution.
   template <class F>
   void for_each_tag(F&& visit) {
     for (auto& each : cells_) {
@@ -120,16 +134,20 @@ class cell_map {
     }
   }
 
-  /// `tag`: of the entry. Values become views of the change.
+  /// Applies `delta`, which belongs to `writer_entry`. `tag` is the tag of that entry. The new cell
+  /// values point into the bytes of the delta.
   void apply(const cell_delta& delta, const entry& writer_entry, std::uint64_t tag,
              const tag_resolver& dot_of);
-  /// Takes the versions that the entry had seen. Who takes shares has to say their sums: apply().
+  /// Removes the versions that `writer_entry` has observed. Counter contributions stay, because
+  /// resetting a counter requires the observed totals that are passed to apply().
   void remove_superseded(const entry& writer_entry, const tag_resolver& dot_of);
-  /// What a write that takes everything says of what it saw.
+  /// Returns a delta that resets all cells. The delta includes the current running totals of every
+  /// counter.
   cell_delta make_reset_delta(const tag_resolver& dot_of) const;
-  /// What this origin adds to a counter that its handler was shown at `was` and left at `now`.
-  /// nullopt: 64 bits cannot tell the difference, or `was` may stand for more (cell::sum()). Then
-  /// the counter has to be written anew, as the handler left it.
+  /// Returns the increment by which `origin` changes counter cell `id` from `old_value`, which the
+  /// handler read, to `new_value`. Returns nullopt if the arithmetic would overflow 64 bits, or if
+  /// `old_value` may be saturated (see cell::counter_value()). The caller must then overwrite the
+  /// counter with `new_value`.
   std::optional<cell_change::counter_increment> make_increment(origin_id origin,
                                                                std::string_view id,
                                                                std::int64_t old_value,
@@ -137,18 +155,21 @@ class cell_map {
                                                                const tag_resolver& dot_of) const;
 
   void encode(std::string& out) const;
-  /// Of encode()'s bytes. nullopt: malformed, which only a peer's bytes can be.
+  /// Decodes the output of encode(). Returns nullopt if the input is malformed, which can happen
+  /// only with input from a peer.
   static std::optional<cell_map> decode(std::string_view bytes);
 
  private:
-  std::vector<cell> cells_;  ///< by id
+  std::vector<cell> cells_;  ///< Sorted by cell id.
 };
 
-/// What a write that takes a cell says of the additions that it saw.
+/// Returns each origin's running total in a counter cell. A write that resets the cell must include
+/// these totals.
 std::vector<observed_total> observed_totals_of(const cell& observed,
                                                const cell_map::tag_resolver& dot_of);
 
-/// The origin's additions up to that entry, whose sum was `sum`, are taken.
+/// Resets the increments that `until.origin` made to the cell up to entry `until.number`. `total`
+/// is the origin's running total at that entry.
 void reset_contribution(cell& target, const dot& until, std::int64_t total,
                         const cell_map::tag_resolver& dot_of);
 

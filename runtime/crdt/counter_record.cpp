@@ -10,7 +10,8 @@
 namespace understudy::crdt {
 namespace {
 
-/// What a counter stands at. nullopt: a text that is no number, or not as one is printed.
+/// Returns the value of a counter field. An empty text counts as 0. Returns nullopt if the text is
+/// not a decimal number in canonical form.
 std::optional<std::int64_t> counter_value(const capnp::DynamicValue::Reader& counter) {
   if (counter.getType() == capnp::DynamicValue::INT) return counter.as<std::int64_t>();
   const auto text = counter.getType() == capnp::DynamicValue::TEXT
@@ -83,7 +84,7 @@ std::string apply_contributions(const merge_plan& plan, std::optional<std::strin
     if (merged.kind != merge_kind::counter) continue;
     const auto* cell = record_cells.find(cell_id(merged.field));
     const auto base = counter_value(record.asReader().get(merged.field));
-    if (cell == nullptr || !base) continue;  // nobody can add to what is no number
+    if (cell == nullptr || !base) continue;  // A non-numeric value cannot be incremented.
     set_counter_value(cell->counter_value(*base), merged.field, record);
   }
   return to_bytes(builder);

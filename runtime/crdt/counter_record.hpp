@@ -1,9 +1,11 @@
 #pragma once
-/// Records that are nothing but counters, and maybe an expiry: a value that can be added to.
+/// Support for counter records: CRDT records that consist only of counters and an optional expiry
+/// time.
 ///
-/// Such a record is written whole, as one without merges, and takes 16 bytes as that. Only what a
-/// handler adds to it lies beside it, as shares of cells (cells.hpp), until somebody writes it
-/// whole again. A counter may be an Int64, or a Text or Data that holds a decimal number.
+/// A counter record is stored as a single value, like a record without merge annotations, and has
+/// the same 16 bytes of overhead. Increments are stored next to that value as per-origin
+/// contributions (see cells.hpp) until a write replaces the whole record. A counter is an Int64, or
+/// a Text or Data that holds a decimal number.
 
 #include "runtime/crdt/crdt_codec.hpp"
 
@@ -13,13 +15,14 @@
 
 namespace understudy::crdt {
 
-/// The change of a handler that did nothing but add to counters, as a cells_change's bytes.
-/// nullopt: it did something else, and writes the record whole.
+/// Returns an encoded cell_delta if the write only increments counters. Returns nullopt for any
+/// other write, which must then replace the whole record.
 std::optional<std::string> encode_increments(const merge_plan& plan, const record_write& write,
                                              const cell_map& current,
                                              const cell_map::tag_resolver& dot_of);
 
-/// The record with what was added to it. `whole`: as it was written last; nullopt: nobody did.
+/// Returns the record with all counter contributions added. `base_record` is the last value that
+/// was written as a whole, or nullopt if the record was only ever incremented.
 std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,
                                 const cell_map& record_cells);
 

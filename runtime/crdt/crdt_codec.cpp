@@ -10,22 +10,24 @@
 #include <deque>
 #include <span>
 
-// A cell is named by its field's place in the schema (2 bytes, from 1; 0: the fields that declare
-// nothing) and, in a set or a map, by the element's key behind it. The cell "" is the whole record
-// as one value: written before its type declared merges.
+// A cell id starts with the field's position in the schema (2 bytes, counted from 1). Position 0 is
+// the cell of the last-write-wins fields. For a set or map, the element's key follows. The cell
+// with the empty id holds the whole record as one value, written before the record's type had merge
+// annotations.
 
 namespace understudy::crdt {
 namespace {
 
 constexpr std::string_view whole_record_cell_id{};
 
-/// A message whose root is null.
+/// Returns a serialized Cap'n Proto message whose root pointer is null.
 std::string_view empty_record() {
   alignas(capnp::word) static constexpr char message[16]{0, 0, 0, 0, 1};
   return {message, sizeof message};
 }
 
-/// Numbers with the highest byte first, and negative ones before the others: in order as bytes.
+/// Encodes the key of a set element or map entry so that byte order equals key order. Integers are
+/// big endian, and signed integers have the sign bit flipped.
 std::string encode_element_key(const capnp::DynamicValue::Reader& value) {
   constexpr auto sign = std::uint64_t{1} << 63;
   std::uint64_t number = 0;
@@ -46,7 +48,7 @@ std::string encode_element_key(const capnp::DynamicValue::Reader& value) {
   return key;
 }
 
-/// Sets an element of the list to the value that the key was made of.
+/// Decodes a key from encode_element_key() and stores the value in `list` at `index`.
 void set_element_from_key(capnp::DynamicList::Builder list, unsigned index,
                           const std::string& key) {
   const auto type = list.getSchema().getElementType();
@@ -61,19 +63,20 @@ void set_element_from_key(capnp::DynamicList::Builder list, unsigned index,
   list.set(index, static_cast<std::int64_t>(number ^ std::uint64_t{1} << 63));
 }
 
-/// A part of a record as a handler sees it.
+/// One counter, set element or map entry of a record, as a handler sees the record.
 struct leaf {
   std::string id;
   merge_kind kind;
-  std::string value = {};   ///< of an entry of a map: its canonical bytes
-  std::int64_t number = 0;  ///< of a counter
+  std::string value = {};   ///< For a map entry: the entry's canonical encoding.
+  std::int64_t number = 0;  ///< For a counter: the counter's value.
 
   bool has_same_value(const leaf& other) const {
     return value == other.value && number == other.number;
   }
 };
 
-/// In order, and each once: the first of elements with the same key.
+/// Returns the counters, set elements and map entries of a record, sorted by cell id. Of several
+/// elements with the same key, only the first element is kept.
 std::vector<leaf> flatten_record(const merge_plan& plan, capnp::DynamicStruct::Reader record) {
   std::vector<leaf> leaves;
   for (const auto& merged : plan.merged_fields) {
@@ -99,7 +102,8 @@ std::vector<leaf> flatten_record(const merge_plan& plan, capnp::DynamicStruct::R
   return leaves;
 }
 
-/// Compares what a handler was shown with what it left.
+/// Computes a cell_delta by comparing the record that a handler read with the record that the
+/// handler wrote.
 class delta_builder {
  public:
   delta_builder(const merge_plan& plan, const record_write& update, const cell_map& current,
@@ -134,7 +138,8 @@ class delta_builder {
     return a.id == b.id && a.has_same_value(b);
   }
 
-  /// A record has at least one cell, also when its sets are empty.
+  /// Returns true if the record needs the last-write-wins cell. A record without counters always
+  /// has that cell, so that the record still exists when all of its sets are empty.
   bool has_lww_cell() const {
     return !plan_.lww_fields.empty() ||
            std::ranges::none_of(plan_.merged_fields, [](const merge_plan::merged_field& each) {
@@ -153,7 +158,8 @@ class delta_builder {
         retain(encode_lww_cell(plan_, before, std::move(timestamps), after));
   }
 
-  /// `all`: also those that are as they were.
+  /// Adds the differences between before_ and after_ to the delta. If `rewrite_all` is true, also
+  /// writes the unchanged leaves.
   void write_leaves(bool rewrite_all) {
     auto old = before_.begin();
     for (const auto& new_leaf : after_) {
@@ -183,19 +189,19 @@ class delta_builder {
     }
   }
 
-  /// The change of a cell, which takes what is there.
-  cell_change& overwrite_cell(std::string_view dot_of) {
-    auto& change = change_for(dot_of);
+  // Returns the change for cell `id`, marked to reset the cell's current contents.
+  cell_change& overwrite_cell(std::string_view id) {
+    auto& change = change_for(id);
     if (!change.resets)
-      if (const auto* cell = current_.find(dot_of))
+      if (const auto* cell = current_.find(id))
         change.observed_totals = observed_totals_of(*cell, dot_of_);
     change.resets = true;
     return change;
   }
-  cell_change& change_for(std::string_view dot_of) {
+  cell_change& change_for(std::string_view id) {
     auto& changes = delta_.changes;
-    const auto it = std::ranges::lower_bound(changes, dot_of, {}, &cell_change::id);
-    return it != changes.end() && it->id == dot_of ? *it : *changes.insert(it, cell_change{dot_of});
+    const auto it = std::ranges::lower_bound(changes, id, {}, &cell_change::id);
+    return it != changes.end() && it->id == id ? *it : *changes.insert(it, cell_change{id});
   }
   std::string_view retain(std::string bytes) { return retained_.emplace_back(std::move(bytes)); }
 
@@ -203,7 +209,7 @@ class delta_builder {
   const record_write& write_;
   const cell_map& current_;
   const cell_map::tag_resolver& dot_of_;
-  bool replaces_all_;  ///< it replaces all that is there
+  bool replaces_all_;  ///< True if the write resets all existing cells.
   std::vector<leaf> before_;
   std::vector<leaf> after_;
   std::deque<std::string> retained_;
@@ -225,7 +231,8 @@ void materialize_field(const merge_plan::merged_field& merged, cell_span field_c
     return record.set(merged.field, counter_cell_value(field_cells.front(), initial));
   }
   std::vector<const cell*> live_cells;
-  for (const auto& each : field_cells)  // a peer with another schema may have added to one
+  // A cell can lack a value if a peer with a different schema incremented the cell.
+  for (const auto& each : field_cells)
     if (!each.siblings.empty()) live_cells.push_back(&each);
   auto list =
       record.init(merged.field, static_cast<unsigned>(live_cells.size())).as<capnp::DynamicList>();
@@ -243,7 +250,7 @@ void materialize_field(const merge_plan::merged_field& merged, cell_span field_c
 }  // namespace
 
 std::string cell_id(capnp::StructSchema::Field field) {
-  const auto number = field.getIndex() + 1;  // the same for ever, whatever fields are added
+  const auto number = field.getIndex() + 1;  // The index stays stable when the schema gains fields.
   return {static_cast<char>(number >> 8), static_cast<char>(number)};
 }
 

@@ -1,13 +1,19 @@
 #pragma once
-/// Cuts records into cells and puts them together again, as their type's merge_plan says. Which of
-/// two writes replaces the other is told by records.hpp; which is shown, by sibling_store.hpp.
+/// Converts between Cap'n Proto records and CRDT cells (independently merged parts), according to
+/// the merge_plan of the record's type. records.hpp decides which versions survive, and
+/// sibling_store.hpp decides which concurrent version wins.
 ///
-/// What a handler did to a record is told by comparing what it was shown with what it left: a
-/// counter that it raised from 5 to 7 is an addition of 2, elements of a set have come or gone.
-/// Handlers know nothing of it. The fields that declare nothing lie in one cell, which each write
-/// writes whole, so that a record never comes back in pieces; it notes of each of them how old its
-/// value is, and the newest is shown. A record that is stored just as it was is wanted as it is:
-/// all of its elements are written again.
+/// Request handlers are unaware of CRDTs. The codec derives the CRDT operations by comparing the
+/// record that a handler read with the record that the handler wrote. For example, a counter that
+/// went from 5 to 7 becomes an increment of 2, and differences in a set become additions and
+/// removals.
+///
+/// All fields without a merge annotation share one cell. Every write stores that cell in full, so
+/// that a write which survives a concurrent delete restores all of these fields. The cell has a
+/// timestamp per field, and the newest value of each field wins.
+///
+/// Storing a record unchanged rewrites all set elements and map entries, so that the elements and
+/// entries survive a concurrent removal.
 
 #include "runtime/crdt/cells.hpp"
 #include "runtime/crdt/merge_plan.hpp"
@@ -21,17 +27,22 @@
 
 namespace understudy::crdt {
 
+/// A request handler's write of one record, from which the CRDT delta is computed.
 struct record_write {
   origin_id origin;
-  std::optional<std::string_view> before;  ///< what its handler was shown; nullopt: no record
-  std::optional<std::string_view> after;   ///< what it left; nullopt: it erased it
-  bool replaces_record = false;            ///< `after` was written from nothing
+  /// The record that the handler read, or nullopt if the record did not exist.
+  std::optional<std::string_view> before;
+  /// The record that the handler wrote, or nullopt if the handler erased the record.
+  std::optional<std::string_view> after;
+  bool replaces_record = false;  ///< True if `after` was not derived from `before`.
 };
 
-/// The name of a field's cell; what is in a set or a map has its key behind that.
+/// Returns the id of a field's cell. The cell id of a set element or map entry is this id followed
+/// by the element's key.
 std::string cell_id(capnp::StructSchema::Field field);
 
-/// Reads a record by its schema; where there is none, the type's defaults.
+/// Reads a serialized record through Cap'n Proto's dynamic API. A missing record (nullopt) reads as
+/// the default values of the type.
 class record_message {
  public:
   explicit record_message(std::optional<std::string_view> bytes);
@@ -43,12 +54,13 @@ class record_message {
   capnp::FlatArrayMessageReader reader_;
 };
 
-/// What a write does to the cells of a record, as a cells_change's bytes. `seen`: the cells that
-/// are there. Records are Cap'n Proto stream messages, 8-byte aligned.
+/// Returns the encoded cell_delta for a write. `current` holds the record's cells before the write.
+/// The records in `update` must be serialized Cap'n Proto messages, 8-byte aligned.
 std::string encode_delta(const merge_plan& plan, const record_write& update,
                          const cell_map& current, const cell_map::tag_resolver& dot_of);
 
-/// The record as handlers are shown it. The versions of each cell are in order, the newest first.
+/// Assembles the record that handlers read from the record's cells. The siblings of each cell must
+/// be sorted newest first.
 std::string materialize(const merge_plan& plan, const cell_map& record_cells);
 
 }  // namespace understudy::crdt

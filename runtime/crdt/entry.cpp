@@ -6,26 +6,27 @@
 #include <algorithm>
 #include <bit>
 
-// Encoding of a bundle: the format version (1 byte), then the entries. An origin is encoded as its
-// position, from 1, among the origins that the bundle has named so far. Position 0 introduces a new
-// origin, whose 8 bytes follow. Each entry consists of:
+// Encoding of an entry batch: the format version (1 byte), then the entries. An origin is encoded
+// as its position, from 1, among the origins that the batch has named so far. Position 0 introduces
+// a new origin, whose 8 bytes follow. Each entry consists of:
 //
-// - The origin. The origin's first entry in the bundle adds the node name and 1 byte that says
-//   whether `seen` is relative to a landmark. If so, the landmark's origin and number follow.
-// - The number, minus the number of the origin's previous entry in the bundle, minus 1.
-// - The stamp, minus the stamp of the previous entry in the bundle (zigzag encoding).
-// - `seen`, as a delta to the origin's previous entry or to the landmark: a count, then pairs of an
-//   origin and an increment. The entry's own origin is omitted.
-// - The count of changes. Each change has 1 byte (kind, form of the base, `settles`), then the key,
-//   the value and the base.
-// - The notes, delta-encoded: their length, a bit mask of the 8-byte words that differ from the
-//   previous notes (initially zeros), then those words. Notes over 512 bytes follow their length
-//   verbatim.
+// - The origin. The origin's first entry in the batch adds the node name and 1 byte that says
+//   whether the context is relative to a base vector. If so, the base vector's origin and number
+//   follow.
+// - The number, minus the number of the origin's previous entry in the batch, minus 1.
+// - The timestamp, minus the timestamp of the previous entry in the batch (zigzag encoding).
+// - The context, as a delta to the origin's previous entry or to the base vector: a count, then
+//   pairs of an origin and an increment. The entry's own origin is omitted.
+// - The count of changes. Each change has 1 byte (kind, form of the base, `resolves_siblings`),
+//   then the key, the value and the base.
+// - The metadata, delta-encoded: the length, a bit mask of the 8-byte words that differ from the
+//   previous metadata (initially zeros), then those words. Metadata over 512 bytes follows the
+//   length verbatim.
 
 namespace understudy::crdt {
 namespace {
 
-constexpr unsigned char bundle_format_version = 1;
+constexpr unsigned char batch_format_version = 1;
 
 constexpr std::size_t word_count(std::size_t bytes) {
   return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t);
@@ -47,7 +48,7 @@ bool has_value(change_kind kind) {
   return kind == change_kind::put || kind == change_kind::merge;
 }
 
-/// f(position) for each bit that is set, the lowest first.
+/// Calls visit(position) for each set bit, starting with the lowest bit.
 template <class F>
 void for_each_set_bit(std::uint64_t bits, F&& visit) {
   for (; bits != 0; bits &= bits - 1) visit(static_cast<std::size_t>(std::countr_zero(bits)));
@@ -77,7 +78,7 @@ std::size_t entry_batch_writer::put_origin(origin_id origin) {
 [[gnu::flatten]] void entry_batch_writer::add(const entry& source) {
   ensure(source.id.number > 0 && source.id.number <= dot_number_max, source.id.number);
   ensure(source.context[source.id.origin] == source.id.number - 1, source.id.number);
-  if (origins_.empty()) out_.byte(bundle_format_version);
+  if (origins_.empty()) out_.byte(batch_format_version);
   const auto origin_index = put_origin(source.id.origin);
   const auto previous_number = origins_[origin_index].number;
   ensure(previous_number < source.id.number, previous_number, source.id.number);
@@ -117,7 +118,8 @@ void entry_batch_writer::put_context(std::size_t origin_index, const entry& sour
     }
     origins_[origin_index].context.merge(source.context);
   }
-  origins_[origin_index].context.advance_to(source.id);  // the next entry has seen this one
+  // The origin's next entry depends on this entry.
+  origins_[origin_index].context.advance_to(source.id);
 }
 
 void entry_batch_writer::put_change(const change& record_change, const dot& entry_id) {
@@ -148,7 +150,7 @@ void entry_batch_writer::put_metadata(std::string_view metadata) {
                    [&](std::size_t i) { out_.fixed64(last_metadata_[i] = words[i]); });
 }
 
-/// Reads one entry; what is malformed shows in number_reader::sound().
+/// Parses one entry of a batch. read() returns false if the entry is malformed.
 class entry_batch_reader::parser {
  public:
   explicit parser(entry_batch_reader& batch) : reader_(batch), in_(batch.remaining_) {}
@@ -221,7 +223,7 @@ class entry_batch_reader::parser {
     }
     reader_.origins_[origin_index].context.advance_to({id.origin, id.number - 1});
   }
-  /// Valid until the next ones are read.
+  /// Reads the entry's metadata. The returned view is valid until the next call.
   std::string_view read_metadata() {
     auto& words = reader_.last_metadata_;
     const auto size = in_.varint();
@@ -270,18 +272,17 @@ const base_vector_set& entry_batch_reader::no_base_vectors() {
 
 result<bool> entry_batch_reader::next(entry& out) {
   if (!format_checked_) {
-    if (remaining_.empty()) return failure{errc::corrupted, "a bundle of entries has no head"};
+    if (remaining_.empty()) return failure{errc::corrupted, "entry batch has no header"};
     const auto format = static_cast<unsigned char>(remaining_.front());
-    if (format != bundle_format_version)
-      return failure{errc::newer_format, "a bundle of entries has format " +
-                                             std::to_string(format) +
-                                             ", which this program does not know"};
+    if (format != batch_format_version)
+      return failure{errc::newer_format, "entry batch has unsupported format version " +
+                                             std::to_string(format) + "; upgrade this program"};
     remaining_.remove_prefix(1);
     format_checked_ = true;
   }
   if (remaining_.empty()) return false;
   if (parser{*this}.read(out)) return true;
-  return failure{errc::corrupted, "an entry in a bundle is malformed"};
+  return failure{errc::corrupted, "entry batch contains a malformed entry"};
 }
 
 }  // namespace understudy::crdt

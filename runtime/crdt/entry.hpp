@@ -1,11 +1,15 @@
 #pragma once
-/// Entries: what one request changed at the replica that executed it, and what that replica had
-/// applied before. They travel and lie in logs in bundles: several behind one another, each told by
-/// its difference to those before it in the same bundle (a dozen bytes beside key and value). What
-/// the first one had seen is told by its difference to a landmark, once there is one.
+/// The log entries of multi-writer replication, and their encoding. An entry holds the changes of
+/// one request and the request's causal context: the version vector that the executing replica had
+/// applied.
 ///
-/// Keys, values and names are views: of whoever made the entry, or of the bundle's bytes.
-/// Errors: what a bundle says is checked, since it comes from peers and disks.
+/// Entries are sent and logged in batches. Each entry is delta-encoded against the earlier entries
+/// of the batch, which leaves about a dozen bytes of overhead besides key and value. The context of
+/// an origin's first entry in a batch is encoded relative to a base vector (see
+/// version_vector.hpp), if a base vector exists.
+///
+/// Keys, values and node names are views, either into memory of the entry's creator or into the
+/// encoded batch. Batches come from peers and disks, so the reader validates all input.
 
 #include <understudy/error.hpp>
 
@@ -20,38 +24,44 @@
 
 namespace understudy::crdt {
 
-/// `clear`: every record; it has neither key nor value. `merge`: of a record whose parts merge by
-/// themselves; the value is a cells_change. `landmark`: no record; others tell from now on what
-/// they had seen by their difference to this entry.
+/// The operation of a change. Besides `put` and `erase` of one record, there are:
+/// - `clear` erases all records, and has neither key nor value.
+/// - `merge` changes a record whose parts merge independently. The value is an encoded cell_delta.
+/// - `base_vector` changes no record. The change declares the entry's context as a base vector,
+///   relative to which later entries encode their contexts.
 enum class change_kind : unsigned char { put, erase, clear, merge, base_vector };
 
 struct change {
   change_kind kind = change_kind::put;
   std::string_view key;
   std::string_view value;
-  /// The version that the handler was shown; none: there was no record.
+  /// The version of the record that the handler read. None if the record did not exist.
   dot base;
-  /// The handler was shown all versions that this takes, or one that was merged of them: it builds
-  /// on each, not only on its base.
+  /// True if the handler read all siblings that this change replaces, or a merge of those siblings.
+  /// The change is then based on every sibling, not only on `base`.
   bool resolves_siblings = false;
 };
 
 struct entry {
-  dot id;                         ///< its origin, and which of its entries it is: 1, 2, 3, ...
-  crdt::hlc_timestamp timestamp;  ///< larger than those of all that it had seen
-  std::string_view node;  ///< its origin's name: of equal stamps the higher name is the newer
-  /// All that had been applied when its handler was given the records: of its own origin the entry
-  /// before it, always.
+  dot id;  ///< The origin, and the entry's number within that origin (1, 2, 3, ...).
+  crdt::hlc_timestamp timestamp;  ///< Greater than the timestamp of every entry in `context`.
+  /// Name of the origin's node. If timestamps are equal, the higher name wins.
+  std::string_view node;
+  /// The causal context: all entries that the replica had applied when the handler ran. The context
+  /// always includes the previous entry of the same origin.
   version_vector context;
-  std::vector<change> changes;  ///< in order: a later one replaces what an earlier one did
-  std::string metadata;         ///< the pattern's own: replies, requests for the loss journal
-  /// As read: a landmark that its reader does not know; `seen` has only what is beyond it.
+  std::vector<change> changes;  ///< Applied in order. A later change overrides an earlier change.
+  /// Opaque data of the replication pattern, such as replies and the requests for the loss journal.
+  std::string metadata;
+  /// Set by entry_batch_reader if the context refers to a base vector that the reader does not
+  /// know. `context` then holds only the part beyond that base vector.
   dot missing_base = {};
 
   bool is_base_vector() const {
     return !changes.empty() && changes.front().kind == change_kind::base_vector;
   }
-  /// Whether it replaces that version: its handler was given it, or it is of this same entry.
+  /// Returns true if this entry replaces the given version. That is the case if the entry's context
+  /// covers the version, or if this entry wrote the version.
   bool supersedes(const dot& version_id) const {
     return version_id == id || context.covers(version_id);
   }
@@ -59,20 +69,23 @@ struct entry {
 
 constexpr std::size_t node_name_bytes_max = 255;
 
-/// What the next notes are compared with. Longer notes are always written whole.
+/// The previous entry's metadata, against which the next metadata is delta-encoded. Metadata that
+/// does not fit into this array is written verbatim.
 using metadata_words = std::array<std::uint64_t, 64>;
 
+/// Encodes entries into one batch. entry.cpp describes the format.
 class entry_batch_writer {
  public:
-  /// A bundle that begins at the end of `to`, which stays as it is but for what add() appends.
+  /// Starts a batch at the end of `out`. The existing contents of `out` are preserved.
   explicit entry_batch_writer(std::string& out) : out_(out) {}
-  /// Entries of one origin in their order; those of several may be mixed.
+  /// Appends an entry. The entries of one origin must be added in order. Entries of different
+  /// origins may be interleaved.
   void add(const entry& source);
 
  private:
   struct origin_state {
     origin_id origin;
-    std::uint64_t number = 0;  ///< of its last entry in this bundle; 0: it has none yet
+    std::uint64_t number = 0;  ///< Number of the origin's last entry in this batch, or 0 if none.
     version_vector context;
   };
   std::size_t put_origin(origin_id origin);
@@ -87,14 +100,16 @@ class entry_batch_writer {
   metadata_words last_metadata_{};
 };
 
+/// Decodes and validates the entries of one batch.
 class entry_batch_reader {
  public:
-  /// `known`: outlives this.
+  /// `batch` and `bases` must outlive the reader.
   explicit entry_batch_reader(std::string_view batch,
                               const base_vector_set& bases = no_base_vectors())
       : remaining_(batch), base_vectors_(bases) {}
-  /// Reads the next entry into `into`, whose memory is used again; false: there are no more.
-  /// Errors: corrupted, newer_format. What was read before them is sound.
+  /// Reads the next entry into `out`, reusing the memory of `out`. Returns false at the end of the
+  /// batch. Fails with `corrupted` or `newer_format`. Entries that were read before an error are
+  /// valid.
   result<bool> next(entry& out);
 
  private:

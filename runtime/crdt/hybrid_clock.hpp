@@ -1,16 +1,19 @@
 #pragma once
-/// Stamps of entries: a hybrid logical clock (Kulkarni et al. 2014).
+/// A hybrid logical clock (Kulkarni et al. 2014) that timestamps the entries of multi-writer
+/// replication.
 ///
-/// A stamp is larger than all that its writer had made or heard of. So it tells, of versions that
-/// were written without knowing each other, which one is the newer; between a version and its
-/// successor it decides nothing (see records.hpp). Pure: who asks gives the time.
+/// Each new timestamp is greater than all timestamps that the clock has issued or observed.
+/// Timestamps only select the winner among concurrent versions of a record. Whether one version
+/// replaces another is decided by version vectors (see records.hpp). The clock never reads the
+/// system time: the caller passes the time in.
 
 #include <compare>
 #include <cstdint>
 
 namespace understudy::crdt {
 
-/// Milliseconds since 1970 in the upper 48 bits, a counter in the lower 16.
+/// A hybrid logical clock timestamp: milliseconds since 1970 in the upper 48 bits, and a logical
+/// counter in the lower 16 bits.
 struct hlc_timestamp {
   std::uint64_t value = 0;
 
@@ -20,16 +23,19 @@ struct hlc_timestamp {
 
 class hybrid_clock {
  public:
-  /// No stamp is made beyond the middle of the range (the year 6429): one wrong clock, whose stamps
-  /// all others go on from, could else bring everybody to the end, where none is larger.
+  /// The largest timestamp that the clock issues: the middle of the 64-bit range (the year 6429).
+  /// All nodes advance to the highest timestamp that they observe, so without this limit one faulty
+  /// wall clock could make every node's clock overflow.
   static constexpr hlc_timestamp timestamp_max{std::uint64_t{1} << 63};
 
-  /// For an entry that is being made. Larger than any before; the same again only at
-  /// last_possible. `now_ms`: wall time, in milliseconds since 1970; it may jump.
+  /// Returns the timestamp for a new entry. The result is greater than all earlier timestamps,
+  /// unless the clock has reached timestamp_max. `now_ms` is the wall clock time in milliseconds
+  /// since 1970, and may jump in either direction.
   hlc_timestamp next(std::int64_t now_ms);
-  /// Of an entry that came, or that is read back from the log after a start.
+  /// Advances the clock to the timestamp of an entry that was received from a peer or recovered
+  /// from the log.
   void observe(hlc_timestamp timestamp);
-  /// The largest that was made or heard of.
+  /// Returns the highest timestamp that the clock has issued or observed.
   hlc_timestamp last() const { return last_; }
 
  private:

@@ -8,15 +8,16 @@
 
 #include <cstring>
 
-// The cell's value: how old its fields are, but those that are listed; how many are; of each its
-// number and age; then the record's canonical bytes. An age is a stamp, or 0: this version changed
-// it. The members of a union count as one field.
+// Encoding of the last-write-wins cell: the fallback timestamp for unlisted fields, the count of
+// listed fields, the number and timestamp of each listed field, and then the record's canonical
+// bytes. A timestamp of 0 means that this version changed the field, so the version's own timestamp
+// applies. All members of a union count as one field.
 
 namespace understudy::crdt {
 namespace {
 
 using field = capnp::StructSchema::Field;
-constexpr std::uint64_t union_field_number = 0xffff;  // no field has it
+constexpr std::uint64_t union_field_number = 0xffff;  // No real field has this index.
 
 std::uint64_t field_number(field schema_field) {
   return is_in_union(schema_field) ? union_field_number : schema_field.getIndex();
@@ -33,7 +34,8 @@ void copy_field(field schema_field, capnp::DynamicStruct::Reader from,
   }
 }
 
-/// That field alone.
+/// Returns the canonical encoding of a record that contains only `schema_field`, copied from
+/// `from`.
 std::string encode_single_field(const merge_plan& plan, field schema_field,
                                 capnp::DynamicStruct::Reader from) {
   small_message_builder builder;
@@ -42,7 +44,7 @@ std::string encode_single_field(const merge_plan& plan, field schema_field,
   return canonical_bytes(root.asReader());
 }
 
-/// Takes them off the front of the version's value.
+/// Decodes the field timestamps at the front of `bytes`, and advances `bytes` past the timestamps.
 field_timestamps read_timestamps(const sibling& version, std::string_view& bytes) {
   varint_reader in{bytes};
   const auto read_timestamp = [&] {

@@ -1,7 +1,10 @@
 #pragma once
-/// The fields of a record that declare nothing of how they merge, as the value of one cell: the
-/// record without its merged fields, and how old the value of each field is. For crdt_codec.cpp,
-/// and for whoever asks what a write did.
+/// Per-field last-write-wins (LWW) merging for the fields of a CRDT record that have no merge
+/// annotation.
+///
+/// All such fields are stored together as the value of one cell. The value holds a timestamp per
+/// field, and the record with its counters, sets and maps cleared. crdt_codec.cpp is the main user
+/// of this module.
 
 #include "runtime/crdt/cells.hpp"
 #include "runtime/crdt/merge_plan.hpp"
@@ -17,10 +20,12 @@
 
 namespace understudy::crdt {
 
-/// A struct's content, in Cap'n Proto's canonical form: of equal content the same bytes.
+/// Returns the canonical Cap'n Proto encoding of a struct. Structs with equal contents yield equal
+/// bytes.
 std::string canonical_bytes(capnp::DynamicStruct::Reader record);
 
-/// Reads those, wherever they lie.
+/// Reads a struct from the output of canonical_bytes(). The input is copied, so the input need not
+/// be aligned.
 class canonical_message {
  public:
   explicit canonical_message(std::string_view bytes);
@@ -36,11 +41,11 @@ class canonical_message {
   capnp::SegmentArrayMessageReader reader_;
 };
 
-/// When the value of each field was last changed. Fields that this program's schema does not know
-/// keep theirs.
+/// The time of the last change to each last-write-wins field. Timestamps of fields that this
+/// program's schema does not know are preserved.
 struct field_timestamps {
-  hlc_timestamp fallback;                           ///< of all that are not listed
-  std::map<std::uint64_t, hlc_timestamp> by_field;  ///< by the field's number
+  hlc_timestamp fallback;  ///< Timestamp of every field that is not in by_field.
+  std::map<std::uint64_t, hlc_timestamp> by_field;  ///< Keyed by field number.
 
   hlc_timestamp get(std::uint64_t number) const {
     const auto it = by_field.find(number);
@@ -48,16 +53,18 @@ struct field_timestamps {
   }
 };
 
-/// Makes the message's root what is shown of these versions, the newest first. No versions: the
-/// type's defaults.
+/// Merges the siblings of the last-write-wins cell field by field, and sets the root of `out` to
+/// the result. `siblings` must be sorted newest first. Without siblings, the result has the type's
+/// default values. Returns the timestamp of each winning field.
 field_timestamps merge_lww_fields(const merge_plan& plan, const std::vector<sibling>& siblings,
                                   capnp::MessageBuilder& out);
 
-/// The record without its merged fields.
+/// Returns the canonical encoding of `record` with all counters, sets and maps cleared.
 std::string lww_bytes(const merge_plan& plan, capnp::DynamicStruct::Reader record);
 
-/// The cell's value. `before`: what the handler was shown; `ages`: of that; nullopt: it does not
-/// count, and all fields are new.
+/// Encodes the last-write-wins cell for a write that changes the record from `before` to `after`.
+/// `timestamps` are the field timestamps of `before`, which unchanged fields keep. If `timestamps`
+/// is nullopt, `before` is ignored and all fields count as changed.
 std::string encode_lww_cell(const merge_plan& plan, capnp::DynamicStruct::Reader before,
                             std::optional<field_timestamps> timestamps,
                             capnp::DynamicStruct::Reader after);

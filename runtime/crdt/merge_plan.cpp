@@ -7,7 +7,8 @@ namespace {
 
 using field = capnp::StructSchema::Field;
 
-// Of messages/merge.capnp: annotations have no names in C++.
+// The annotation ids from understudy/merge.capnp. The Cap'n Proto compiler generates no C++ names
+// for annotations.
 constexpr std::uint64_t annotation_counter = 0xe41b7a90d35c26f8u;
 constexpr std::uint64_t annotation_set = 0x9c05e8d1427fb36au;
 constexpr std::uint64_t annotation_map = 0xb86d2f4ea1907c53u;
@@ -29,32 +30,32 @@ result<merge_plan::merged_field> plan_counter(field annotated) {
   const auto type = annotated.getType();
   if (!type.isInt64() && !type.isText() && !type.isData())
     return annotation_error(
-        annotated, "$Merge.counter is for an Int64, or a Text or Data that holds a number");
+        annotated, "$Merge.counter requires an Int64, or a Text or Data that holds a number");
   return merge_plan::merged_field{annotated, merge_kind::counter};
 }
 
 result<merge_plan::merged_field> plan_set(field annotated) {
   if (!annotated.getType().isList() || !can_be_key(annotated.getType().asList().getElementType()))
-    return annotation_error(annotated, "$Merge.set is for a List of Text, Data or integers");
+    return annotation_error(annotated, "$Merge.set requires a List of Text, Data or integers");
   return merge_plan::merged_field{annotated, merge_kind::set};
 }
 
 result<merge_plan::merged_field> plan_map(field annotated, const char* key) {
   if (!annotated.getType().isList() || !annotated.getType().asList().getElementType().isStruct())
-    return annotation_error(annotated, "$Merge.map is for a List of structs");
+    return annotation_error(annotated, "$Merge.map requires a List of structs");
   merge_plan::merged_field built{annotated, merge_kind::map};
   KJ_IF_MAYBE (named, annotated.getType().asList().getStructElementType().findFieldByName(key))
     built.key = *named;
   if (!built.key || !can_be_key(built.key->getType()))
-    return annotation_error(
-        annotated,
-        "$Merge.map names a field of the list's structs, which is a Text, a Data or an "
-        "integer; \"" +
-            std::string{key} + "\" is none");
+    return annotation_error(annotated,
+                            "$Merge.map requires a key field of type Text, Data or integer, but "
+                            "the list's struct has no such field named \"" +
+                                std::string{key} + "\"");
   return built;
 }
 
-/// Adds one field to the plan.
+/// Adds a field to the merge plan according to the field's annotations. Fails if an annotation is
+/// invalid.
 status add_field(field schema_field, merge_plan& plan) {
   std::optional<result<merge_plan::merged_field>> merged;
   for (const auto annotation : schema_field.getProto().getAnnotations()) {
@@ -66,7 +67,7 @@ status add_field(field schema_field, merge_plan& plan) {
         break;
       case annotation_expires:
         if (!schema_field.getType().isInt64())
-          return annotation_error(schema_field, "$Merge.expires is for an Int64");
+          return annotation_error(schema_field, "$Merge.expires requires an Int64");
         plan.expiry_field = schema_field;
         return done{};
       default: break;
@@ -78,7 +79,7 @@ status add_field(field schema_field, merge_plan& plan) {
   }
   if (!*merged) return merged->error();
   if (is_in_union(schema_field))
-    return annotation_error(schema_field, "a field of a union cannot merge by itself");
+    return annotation_error(schema_field, "a union member cannot have a merge annotation");
   plan.merged_fields.push_back(std::move(**merged));
   return done{};
 }
@@ -105,11 +106,13 @@ result<merge_plan> merge_plan::from_schema(capnp::StructSchema type) {
   built.uses_cells = !built.is_counter_record && (!built.merged_fields.empty() || merges_per_field);
   if (!built.uses_cells) return built;
   if (built.expiry_field)
-    return annotation_error(*built.expiry_field,
-                            "$Merge.expires is for records that are one value");
+    return annotation_error(
+        *built.expiry_field,
+        "$Merge.expires requires a record that merges as a single value, not field by field");
   for (const auto& merged : built.merged_fields)
     if (is_counter(merged) && !merged.field.getType().isInt64())
-      return annotation_error(merged.field, "beside other fields $Merge.counter is for an Int64");
+      return annotation_error(
+          merged.field, "$Merge.counter requires an Int64 in a record that merges field by field");
   return built;
 }
 
@@ -123,10 +126,11 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
     if (!plan) return plan.error();
     plan->custom_merge = kind.merge;
     if (plan->custom_merge && !plan->merged_fields.empty())
-      return failure{errc::invalid_input,
-                     kind.display_name() +
-                         " has annotations of messages/merge.capnp, so the service's "
-                         "merge() would not be asked: leave out one or the other"};
+      return failure{
+          errc::invalid_input,
+          kind.display_name() +
+              " has both merge annotations (understudy/merge.capnp) and a merge() function, which "
+              "would never be called; remove the annotations or the function"};
     trivial = trivial && plan->is_trivial();
     plans.push_back({kind.prefix(), std::move(*plan)});
   }

@@ -1,8 +1,10 @@
 #pragma once
-/// How records of one type merge, as their schema (messages/merge.capnp) and their service say.
+/// A merge plan describes how concurrent writes to the records of one type are merged. The plan is
+/// derived from the schema's annotations (understudy/merge.capnp) and from the service's merge
+/// function.
 ///
-/// Pure, and made once for a service. Errors: a schema that asks for what there is not, as a
-/// counter of text, is refused with the field's name.
+/// Plans are built once per service. An unsupported annotation, such as a counter on a list, is
+/// rejected with an error that names the field.
 
 #include <understudy/error.hpp>
 #include <understudy/service.hpp>
@@ -19,7 +21,8 @@
 
 namespace understudy::crdt {
 
-/// Whether it is a member of its struct's union: those count as one field.
+/// Returns true if the field is a member of its struct's union. All members of a union merge as one
+/// field.
 bool is_in_union(capnp::StructSchema::Field field);
 
 enum class merge_kind : unsigned char { counter, set, map };
@@ -28,20 +31,23 @@ struct merge_plan {
   struct merged_field {
     capnp::StructSchema::Field field;
     merge_kind kind;
-    std::optional<capnp::StructSchema::Field> key = {};  ///< of a map's entries
+    std::optional<capnp::StructSchema::Field> key = {};  ///< For a map: the entries' key field.
   };
 
   capnp::StructSchema type;
-  std::vector<merged_field> merged_fields = {};  ///< in the schema's order
-  /// The fields that declare nothing: each is shown as it was changed last.
+  std::vector<merged_field> merged_fields = {};  ///< Counters, sets and maps, in schema order.
+  /// The fields without a merge annotation. For each of these fields, the last write wins.
   std::vector<capnp::StructSchema::Field> lww_fields = {};
-  /// Its fields merge by themselves, see crdt_codec.hpp. Otherwise the record is one value.
+  /// True if the record's fields merge independently (see crdt_codec.hpp). If false, the record is
+  /// a single value.
   bool uses_cells = false;
-  bool is_counter_record = false;  ///< that one value can be added to, see counter_record.hpp
+  /// True if the record is a single value that supports increments (see counter_record.hpp).
+  bool is_counter_record = false;
   std::optional<capnp::StructSchema::Field> expiry_field = {};
-  record_merger custom_merge = nullptr;  ///< of the service, for records without such fields
+  /// The service's merge function, or null. Allowed only if merged_fields is empty.
+  record_merger custom_merge = nullptr;
 
-  /// There is nothing to do but to show the newest.
+  /// Returns true if plain last-write-wins on the whole record is sufficient.
   bool is_trivial() const {
     return !uses_cells && !is_counter_record && !expiry_field && !custom_merge;
   }
@@ -49,25 +55,26 @@ struct merge_plan {
   static result<merge_plan> from_schema(capnp::StructSchema type);
 };
 
-/// The plans of all records of a service. Cheap to copy.
+/// The merge plans for all record types of a service. Cheap to copy.
 class merge_plans {
  public:
-  /// Of a service whose records are one value each.
+  /// Creates plans under which every record is a single last-write-wins value.
   merge_plans() = default;
   static result<merge_plans> from_service(const service& definition, conflict_policy policy);
 
-  /// Null: the newest is shown.
+  /// Returns the merge plan for the record with this key, or null if the record uses plain
+  /// last-write-wins.
   const merge_plan* find(std::string_view key) const;
   bool exposes_siblings() const { return policy_ == conflict_policy::siblings; }
 
  private:
   struct prefixed_plan {
-    std::string prefix;  ///< of its records' keys
+    std::string prefix;  ///< Key prefix of the records that the plan applies to.
     merge_plan plan;
   };
 
   conflict_policy policy_ = conflict_policy::newest;
-  /// The longest prefix first. Null: all are trivial.
+  /// Sorted by prefix length, longest first. Null if all plans are trivial.
   std::shared_ptr<const std::vector<prefixed_plan>> plans_;
 };
 

@@ -19,7 +19,7 @@ conflict_kind classify_conflict(const change& record_change, bool has_sibling, b
   return record_change.base.none() ? conflict_kind::created_both : conflict_kind::updated_both;
 }
 
-constexpr char piece_format_version = 1;
+constexpr char chunk_format_version = 1;
 
 struct chunk_origin {
   dot last_dot;
@@ -85,11 +85,10 @@ std::string record_store::fingerprint(std::string_view key) const {
 result<apply_outcome> record_store::apply(const entry& incoming, std::vector<conflict>* conflicts) {
   if (incoming.id.none() || incoming.id.origin.none() || incoming.id.number > dot_number_max ||
       incoming.context[incoming.id.origin] != incoming.id.number - 1)
-    return failure{errc::corrupted, "an entry does not say which one of its origin it is"};
+    return failure{errc::corrupted, "entry has an invalid origin or sequence number"};
   if (applied_.covers(incoming.id) && !mutant(bug::echo_applied)) return apply_outcome::duplicate;
   if (!incoming.missing_base.none() && applied_.covers(incoming.missing_base))
-    return failure{errc::corrupted,
-                   "an entry tells what it had seen by a landmark that is forgotten here"};
+    return failure{errc::corrupted, "entry refers to a base vector that this replica has evicted"};
   const bool dependencies_applied =
       applied_.covers(incoming.context) || mutant(bug::causal_order_ignored);
   if (!incoming.missing_base.none() || !dependencies_applied)
@@ -97,16 +96,16 @@ result<apply_outcome> record_store::apply(const entry& incoming, std::vector<con
   return apply_changes(incoming, incoming.context.covers(applied_), conflicts);
 }
 
-/// Applies an entry that is new and whose causal dependencies are applied. `saw_all` is true if the
-/// entry had seen every applied entry, so that no write is concurrent.
+/// Applies an entry that is new and whose causal dependencies are applied. `context_covers_all` is
+/// true if the entry has observed every applied entry, so that no write is concurrent.
 result<apply_outcome> record_store::apply_changes(const entry& incoming, bool context_covers_all,
                                                   std::vector<conflict>* conflicts) {
   if (auto decoded = decode_merges(incoming); !decoded) return decoded.error();
   const auto tag = siblings_.make_tag(incoming.id, incoming.node);
   if (!tag)
-    return failure{errc::corrupted, "node " + std::string{incoming.node} +
-                                        " has an entry of another node's origin, or there are "
-                                        "more origins than a partition can have"};
+    return failure{errc::corrupted, "entry from node " + std::string{incoming.node} +
+                                        " uses an origin that belongs to another node, or the "
+                                        "partition has reached the limit of origins"};
   const bool no_concurrent_writes = is_consistent() && context_covers_all;
   const auto conflicts_before = conflicts == nullptr ? 0 : conflicts->size();
   auto merge = deltas_.begin();
@@ -127,14 +126,14 @@ result<apply_outcome> record_store::apply_changes(const entry& incoming, bool co
   if (conflicts != nullptr && conflicts->size() > conflicts_before &&
       !incoming.context.covers(stable_))
     for (auto& each : std::span{*conflicts}.subspan(conflicts_before)) each.is_late = true;
-  if (incoming.is_base_vector()) add_landmark(incoming);
+  if (incoming.is_base_vector()) add_base_vector(incoming);
   latest_timestamp_ = std::max(latest_timestamp_, incoming.timestamp);
   if (!is_consistent()) finish_merge_if_complete();
   return apply_outcome::applied;
 }
 
-/// Within a batch, the entries of one origin share their node and landmark, and the last entry has
-/// the largest `seen`. Checking the last entry is therefore enough.
+/// Within a batch, the entries of one origin share their node and base vector, and the last entry
+/// has the largest context. Checking the last entry is therefore enough.
 bool record_store::can_apply_rest(std::span<const entry> batch) const {
   const auto is_merge = [](const change& record_change) {
     return record_change.kind == change_kind::merge;
@@ -156,14 +155,14 @@ status record_store::decode_merges(const entry& incoming) {
   for (const auto& each : incoming.changes) {
     if (each.kind != change_kind::merge) continue;
     auto decoded = cell_delta::decode(each.value);
-    if (!decoded)
-      return failure{errc::corrupted, "an entry's change of a record's parts is malformed"};
+    if (!decoded) return failure{errc::corrupted, "entry contains a malformed cell delta"};
     deltas_.push_back(std::move(*decoded));
   }
   return done{};
 }
 
-/// Applies a change to a record of cells. `made` is null for a put or an erase of the whole record.
+/// Applies a change to a record of cells. `delta` is null for a put or an erase of the whole
+/// record.
 void record_store::apply_to_cells(const entry& writer_entry, const change& record_change,
                                   const cell_delta* delta, std::uint64_t tag,
                                   std::vector<conflict>* conflicts) {
@@ -213,10 +212,10 @@ void record_store::record_resets(const entry& writer_entry, std::string_view key
                      {writer_entry.id, writer_entry.context[sum.origin], sum.total}, stable_);
 }
 
-void record_store::add_landmark(const entry& writer_entry) {
-  auto record_cells = writer_entry.context;
-  record_cells.advance_to(writer_entry.id);
-  bases_.add(std::make_shared<base_vector>(base_vector{writer_entry.id, record_cells.dots()}));
+void record_store::add_base_vector(const entry& writer_entry) {
+  auto covered = writer_entry.context;
+  covered.advance_to(writer_entry.id);
+  bases_.add(std::make_shared<base_vector>(base_vector{writer_entry.id, covered.dots()}));
   applied_.rebase(bases_.preferred());
 }
 
@@ -248,9 +247,9 @@ void record_store::change_value(const entry& writer_entry, const change& record_
     scratch_siblings_.push_back({writer_entry.timestamp, tag, record_change.value});
   if (superseded_any || record_change.kind == change_kind::put)
     siblings_.write(record_change.key, scratch_siblings_);
+  // Two concurrent erases do not conflict.
   const bool conflict_free =
-      concurrent.none() &&
-      (has_base || record_change.kind != change_kind::put);  // concurrent erases agree
+      concurrent.none() && (has_base || record_change.kind != change_kind::put);
   if (conflicts == nullptr || !is_consistent() || conflict_free) return;
   const bool cleared = std::ranges::any_of(clears_.dots(), [&](const dot& each) {
     return each != writer_entry.id && !writer_entry.context.covers(each);
@@ -261,8 +260,8 @@ void record_store::change_value(const entry& writer_entry, const change& record_
        scratch_siblings_.empty() ? dot{} : siblings_.dot_of(scratch_siblings_.front().tag)});
 }
 
-/// Removes from every record the versions that the entry had seen. `all` is true if the entry had
-/// seen every version.
+/// Removes from every record the versions that the entry has observed. `context_covers_all` is true
+/// if the entry has observed every version.
 void record_store::apply_clear(const entry& writer_entry, bool context_covers_all,
                                std::vector<conflict>* conflicts) {
   clears_.advance_to(writer_entry.id);
@@ -280,17 +279,17 @@ void record_store::apply_clear(const entry& writer_entry, bool context_covers_al
 
 // -- snapshot chunks
 //
-// Encoding of a chunk (a "piece"):
+// Encoding of a chunk:
 //
 // - The format version (1 byte), the first slot, and the slot after the last.
-// - The version vector of the records, and the highest stamp.
+// - The version vector of the records, and the highest timestamp.
 // - The origins that the versions refer to, each with its node name.
 // - The count of records. Each record has its key and its count of versions. Each version has the
-//   position of its origin in the list above, its number, its stamp and its value. A count of 0
-//   marks a record of cells; the encoded cells follow, with positions and numbers as tags.
+//   position of its origin in the list above, its number, its timestamp and its value. A count of 0
+//   marks a record of cells. The encoded cells follow, with positions and numbers as tags.
 // - The count of recent counter resets. Each reset has the record's key, the resetting write, the
-//   cell, the origin, the origin's last entry that the reset covers, and the sum.
-// - The landmarks, only in the chunk that begins at slot 0.
+//   cell, the origin, the origin's last entry that the reset covers, and the running total.
+// - The base vectors, only in the chunk that begins at slot 0.
 
 struct record_store::decoded_chunk {
   std::uint32_t begin_slot = 0;
@@ -299,7 +298,7 @@ struct record_store::decoded_chunk {
   hlc_timestamp latest_timestamp = {};
   std::vector<chunk_origin> writers = {};
   std::unordered_map<std::string_view, cell_map> cells_by_key = {};
-  std::vector<std::pair<reset_log::location, reset_log::counter_reset>> reset_log_size = {};
+  std::vector<std::pair<reset_log::location, reset_log::counter_reset>> resets = {};
   crdt::base_vector_set bases = {};
 
   bool contains(std::string_view key) const {
@@ -340,7 +339,7 @@ std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t by
       });
   siblings_.end_chunk(first_slot, next_slot);
   out.reserve(out.size() + body.size() + body.size() / 64);
-  out.push_back(piece_format_version);
+  out.push_back(chunk_format_version);
   put_varint(first_slot, out);
   put_varint(next_slot == 0 ? state::slot_count : next_slot, out);
   applied_.encode(out);
@@ -381,9 +380,8 @@ void record_store::decode_reset(varint_reader& in, decoded_chunk& chunk) {
   const auto until = read_dot(in);
   const auto sum = in.signed_varint();
   in.require(chunk.contains(key) && chunk.context.covers(reset_by));
-  chunk.reset_log_size.push_back(
-      {{state::slot_of(key), std::string{key}, std::string{cell}, until.origin},
-       {reset_by, until.number, sum}});
+  chunk.resets.push_back({{state::slot_of(key), std::string{key}, std::string{cell}, until.origin},
+                          {reset_by, until.number, sum}});
 }
 
 /// Returns the local tag of a version that the chunk identifies by its writer's position and its
@@ -415,20 +413,19 @@ void record_store::read_record(varint_reader& in, decoded_chunk& chunk) {
   for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
     const auto writer_index = in.varint();
     const auto tag = local_tag(chunk, writer_index, in.varint());
-    const hlc_timestamp delta{in.fixed64()};
+    const hlc_timestamp timestamp{in.fixed64()};
     in.require(tag != 0);
-    record.get_or_insert({}).siblings.push_back({delta, tag, in.text()});
+    record.get_or_insert({}).siblings.push_back({timestamp, tag, in.text()});
   }
 }
 
 result<record_store::decoded_chunk> record_store::decode_chunk(std::string_view bytes) {
-  const failure malformed{errc::corrupted, "a piece of a snapshot is malformed"};
+  const failure malformed{errc::corrupted, "snapshot chunk is malformed"};
   varint_reader in{bytes};
   const auto format = in.byte();
-  if (in.ok() && format != piece_format_version)
-    return failure{errc::newer_format, "a piece of a snapshot has format " +
-                                           std::to_string(format) +
-                                           ", which this program does not know"};
+  if (in.ok() && format != chunk_format_version)
+    return failure{errc::newer_format, "snapshot chunk has unsupported format version " +
+                                           std::to_string(format) + "; upgrade this program"};
   const auto begin = in.varint();
   const auto end = in.varint();
   auto context = version_vector::decode(bytes);
@@ -459,16 +456,16 @@ status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* 
   latest_timestamp_ = std::max(latest_timestamp_, decoded->latest_timestamp);
   bases_.merge(decoded->bases);
   if (applied_.covers(decoded->context)) return done{};
-  for (auto& [location, reset] : decoded->reset_log_size)
+  for (auto& [location, reset] : decoded->resets)
     reset_log_.add(std::move(location), reset, stable_);
   std::vector<std::string> local_only_keys;
   for (auto slot = decoded->begin_slot; slot < decoded->end_slot;) {
     scan_budget budget;
-    const auto incoming = siblings_.scan(slot, budget, [&](std::string_view key, const auto&) {
+    const auto next_slot = siblings_.scan(slot, budget, [&](std::string_view key, const auto&) {
       if (state::slot_of(key) < decoded->end_slot && !decoded->cells_by_key.contains(key))
         local_only_keys.emplace_back(key);
     });
-    slot = incoming == 0 ? state::slot_count : incoming;
+    slot = next_slot == 0 ? state::slot_count : next_slot;
   }
   for (const auto& key : local_only_keys) {
     cell_map none;
@@ -557,10 +554,10 @@ void record_store::merge_cell(std::string_view key, cell& local, const cell& rem
     }
     // Both the sum and the reset amount cover a prefix of the origin's entries, so the longer
     // prefix wins.
-    const auto reset_log_size = written->reset_until < each.reset_until ? each : *written;
+    const auto latest_reset = written->reset_until < each.reset_until ? each : *written;
     if (written->tag < each.tag) *written = each;
-    written->reset_until = reset_log_size.reset_until;
-    written->reset_total = reset_log_size.reset_total;
+    written->reset_until = latest_reset.reset_until;
+    written->reset_total = latest_reset.reset_total;
   }
 }
 

@@ -1,19 +1,20 @@
 #pragma once
 /// The records of one partition with several writers: a map of multi-value registers (a CRDT) with
-/// dotted version vectors. A version of a record survives until a write that had seen the version
-/// replaces it.
+/// dotted version vectors. A version of a record survives until a write that has observed the
+/// version replaces it.
 ///
 /// The state depends only on the set of applied entries, not on their order, so replicas with equal
 /// version vectors hold equal records. There are no tombstones: an erase is a write that adds no
-/// version, and the version vector proves which versions the erase had seen. Among concurrent
-/// versions (siblings), reads return the winner: the highest stamp, then node name, then origin.
+/// version, and the version vector proves which versions the erase has observed. Among concurrent
+/// versions (siblings), reads return the winner: the highest timestamp, then node name, then
+/// origin.
 ///
 /// A record whose type declares merge rules (merge_plan.hpp) consists of cells. Each cell follows
 /// the same rule (cells.hpp).
 ///
 /// A record with one version needs 16 bytes in addition to its key and value. At most 65,520
 /// origins can have surviving versions. The class is not thread-safe. Entries and snapshot chunks
-/// come from peers and disks, so they are validated; rejected input changes nothing.
+/// come from peers and disks, so both are validated. Rejected input changes nothing.
 
 #include <understudy/error.hpp>
 
@@ -45,7 +46,8 @@ struct conflict {
   dot incoming;   ///< the entry that was applied
   dot existing;   ///< the concurrent version; none if another write had erased that version
   dot winner_id;  ///< the winning version; none if the record no longer exists
-  /// True if the applied entry had not seen the stable vector, which means that the entry is old.
+  /// True if the applied entry's context does not cover the stable vector (the entries that every
+  /// replica has applied), which means that the entry is old.
   bool is_late = false;
 };
 
@@ -59,13 +61,14 @@ class record_store {
  public:
   // -- reading
   struct winner {
-    record_bytes value;                      ///< 8-byte aligned; valid until this record is changed
-    dot id;                                  ///< the version that a later change names as its base
-    record_form form = record_form::single;  ///< for `parts`, value and id are empty: use parts()
+    record_bytes value;  ///< 8-byte aligned; valid until this record is changed
+    dot id;              ///< the version that a later change names as its base
+    /// If the form is `cells`, `value` and `id` are empty. Use cells_of() instead.
+    record_form form = record_form::single;
   };
   winner get(std::string_view key) const;
   bool contains(std::string_view key) const { return siblings_.find(key).has_value(); }
-  /// Prefetches the records with these key_hash() values. See expect_lookups().
+  /// Prefetches the records with these key_hash() values. See prefetch_keys().
   void prefetch(std::span<const std::uint64_t> hashes) const { siblings_.prefetch(hashes); }
   /// Returns all siblings, the winner first. Returns nothing for a record of cells.
   std::vector<version> siblings_of(std::string_view key) const;
@@ -80,7 +83,7 @@ class record_store {
   std::uint64_t size() const { return siblings_.size(); }
   /// Returns how many origins have written since the last complete snapshot.
   std::size_t new_origin_count() const { return siblings_.new_writer_count(); }
-  /// Scans like state::walk(), and calls f(key, get(key)) for each record.
+  /// Scans like state::scan(), and calls visit(key, get(key)) for each record.
   template <class F>
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, F&& visit) const {
     return siblings_.scan(first_slot, budget,
@@ -89,24 +92,23 @@ class record_store {
                           });
   }
 
-  // -- writing
-  /// Returns the version vector of the applied entries. A new local entry uses this vector as
-  /// `seen`.
+  // Returns the version vector of the applied entries. A new local entry uses this vector as its
+  // causal context.
   const version_vector& applied() const { return applied_; }
-  /// Returns the landmarks, which a bundle_reader needs to decode version vectors.
+  /// Returns the base vectors, which an entry_batch_reader needs to decode the contexts of entries.
   const crdt::base_vector_set& bases() const { return bases_; }
-  /// Returns the highest applied stamp. The stamp_clock must observe this stamp before it issues
-  /// the next.
+  /// Returns the highest applied timestamp. The hybrid_clock must observe this timestamp before
+  /// issuing a new timestamp.
   hlc_timestamp latest_timestamp() const { return latest_timestamp_; }
-  /// Applies a local or remote entry. Appends the concurrent writes that the entry meets to
-  /// `conflicts`.
+  /// Applies a local or remote entry. Appends any conflicts with concurrent writes to `conflicts`.
+  /// Fails with `corrupted` if the entry is invalid.
   result<apply_outcome> apply(const entry& incoming, std::vector<conflict>* conflicts = nullptr);
-  /// Applies a local entry without the checks of apply(). The entry must be the next of its origin,
-  /// and its `seen` must equal applied().
+  /// Applies a local entry without the checks of apply(). The entry must be the next entry of its
+  /// origin, and the entry's context must equal applied().
   result<apply_outcome> apply_local(const entry& incoming) {
     return apply_changes(incoming, true, nullptr);
   }
-  /// Returns true if apply() will accept all remaining entries of `bundle`, given that the first
+  /// Returns true if apply() will accept all remaining entries of `batch`, given that the first
   /// entry is applied. May return false when the check would be expensive.
   bool can_apply_rest(std::span<const entry> batch) const;
   /// Sets the stable vector, which every replica has applied. Discards the metadata that only
@@ -114,13 +116,12 @@ class record_store {
   void set_stable_vector(const version_vector& stable_vector);
   /// Returns how many counter resets are retained for replicas that may not have applied them.
   std::size_t reset_log_size() const { return reset_log_.size(); }
-  /// See state::take_cleared().
+  /// Hands over cleared records for destruction on another thread. See state::release_cleared().
   std::shared_ptr<const void> release_cleared() { return siblings_.release_cleared(); }
 
-  // -- snapshots in chunks, concurrent with writes
-  /// Appends one chunk to `to`. The chunk starts at slot `from`, holds at least one whole slot, and
-  /// ends when it reaches `bytes_max` or the budget is spent. Returns the next slot, or 0 after the
-  /// last chunk. Requires settled().
+  // Appends one snapshot chunk to `out`. The chunk starts at `first_slot`, holds at least one whole
+  // hash slot, and ends when the chunk reaches `bytes_max` or the budget is spent. Returns the next
+  // slot, or 0 after the last chunk. Requires is_consistent().
   std::uint32_t write_chunk(std::uint32_t first_slot, std::size_t bytes_max, scan_budget& budget,
                             std::string& out);
   /// Merges a snapshot chunk into the local records. Chunks may arrive in any order, from several
@@ -145,7 +146,7 @@ class record_store {
   std::optional<conflict> find_cell_conflict(const cell_map& record_cells,
                                              const entry& writer_entry, std::uint64_t tag) const;
   void record_resets(const entry& writer_entry, std::string_view key, const cell_delta& delta);
-  void add_landmark(const entry& writer_entry);
+  void add_base_vector(const entry& writer_entry);
   void apply_clear(const entry& writer_entry, bool context_covers_all,
                    std::vector<conflict>* conflicts);
   /// Returns true if the key's slot has seen the entry, through applied_ or through a merged chunk.
@@ -176,9 +177,10 @@ class record_store {
   version_vector stable_;                  ///< entries that every replica has applied
   reset_log reset_log_;
   version_vector clears_;  ///< each origin's last clear, unless the clear is stable
-  /// For each slot, the entries seen beyond applied_, or null. Empty while settled().
+  /// For each hash slot, the version vector of the merged snapshot chunks, or null. Empty while
+  /// is_consistent() is true.
   std::vector<std::shared_ptr<const version_vector>> slot_contexts_;
-  version_vector ahead_union_;  ///< union of the vectors in ahead_
+  version_vector ahead_union_;  ///< Union of the vectors in slot_contexts_.
 };
 
 }  // namespace understudy::crdt

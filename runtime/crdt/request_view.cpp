@@ -18,7 +18,8 @@ std::uint64_t hash_combine(std::uint64_t hash, const dot& value) {
   return hash_combine(hash_combine(hash, value.origin.value), value.number);
 }
 
-/// Bytes that are made for the handler: aligned, as those of the state are.
+/// Returns an 8-byte aligned copy of `bytes`, because handlers require the same alignment as for
+/// stored records.
 record_bytes aligned_copy(const std::string& bytes) {
   auto buffer = std::make_unique<char[]>(std::max<std::size_t>(bytes.size(), 1));
   std::ranges::copy(bytes, buffer.get());
@@ -33,7 +34,8 @@ bool is_expired(const merge_plan& plan, std::string_view bytes, std::int64_t now
   return expires_at_ms != 0 && expires_at_ms <= now_ms;
 }
 
-/// What replaces all cells of a record by one value, or by nothing.
+/// Returns an encoded delta that resets all cells of a record. If `is_put` is true, the delta also
+/// stores `value` as the whole record.
 std::string encode_overwrite_delta(std::string_view value, bool is_put, const cell_map& current,
                                    const cell_map::tag_resolver& dot_of) {
   auto resets = current.make_reset_delta(dot_of);
@@ -68,8 +70,8 @@ request_view::resolved_record request_view::resolve_cells(std::string_view key) 
   const auto* plan = plans_.find(key);
   if (plan == nullptr || (!plan->uses_cells && !plan->is_counter_record))
     throw std::runtime_error{
-        "a record was written with fields that merge, and this program's schema declares none: "
-        "put their annotations back"};
+        "the record was written with merge annotations, but this program's schema has none; "
+        "restore the annotations"};
   const auto record_cells = records_.cells_of(key);
   if (plan->uses_cells) return {aligned_copy(materialize(*plan, record_cells)), {{}, true}};
   const sibling* winner = nullptr;
@@ -168,14 +170,15 @@ std::uint64_t request_view::revision(std::string_view key) {
   if (write_set_.is_cleared() || write_set_.find(key) != nullptr) return 0;
   const auto found = records_.get(key);
   if (found.form == record_form::cells) {
-    std::uint64_t hash = 0;  // whatever their order
+    std::uint64_t hash = 0;  // A sum, so that the order of the tags does not matter.
     auto record_cells = records_.cells_of(key);
     record_cells.for_each_tag(
         [&, id = records_.tag_resolver()](std::uint64_t tag) { hash += hash_combine(3, id(tag)); });
     return hash | 1;
   }
   if (!found.id.none()) return hash_combine(1, found.id) | 1;
-  std::uint64_t hash = 2;  // that there is none is certain to last only while nothing is applied
+  // A missing record has no version, so its revision must change with every applied entry.
+  std::uint64_t hash = 2;
   for (const auto& each : records_.applied().dots()) hash = hash_combine(hash, each);
   return hash | 1;
 }
@@ -201,7 +204,8 @@ std::vector<change> request_view::changes(const dot& entry_id, std::vector<chang
   return result;
 }
 
-/// What clearing takes of counters has to be said of each.
+/// Appends an explicit reset for each record that has counter contributions. A `clear` change alone
+/// cannot reset counters, because a reset must include the observed totals.
 void request_view::append_counter_resets(std::vector<change>& out) const {
   scan_budget unlimited{std::numeric_limits<std::size_t>::max()};
   records_.scan(0, unlimited, [&](std::string_view key, const record_store::winner& found) {
@@ -214,7 +218,8 @@ void request_view::append_counter_resets(std::vector<change>& out) const {
   });
 }
 
-/// Throws nothing that the handler has not met: only what it was shown is looked at again.
+/// Converts a buffered write to a change. Only resolves records that the handler has already read,
+/// so this function throws no exception that the handler did not already encounter.
 change request_view::make_change(const request_changes::value_type& buffered,
                                  const dot& entry_id) const {
   if (auto merge = make_delta(buffered, entry_id))
@@ -233,7 +238,8 @@ change request_view::make_change(const request_changes::value_type& buffered,
           origin_base.saw_all_siblings};
 }
 
-/// nullopt: the record is written or erased as one value.
+/// Returns the encoded cell delta for a buffered write, or nullopt if the record is written or
+/// erased as a single value.
 std::optional<std::string> request_view::make_delta(const request_changes::value_type& buffered,
                                                     const dot& entry_id) const {
   const auto* plan = plans_.find(buffered.key);

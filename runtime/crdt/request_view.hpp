@@ -1,12 +1,15 @@
 #pragma once
-/// The records as the handler of one request sees them, where several replicas write: of each what
-/// its merge_plan makes of the living versions. What it changes is kept apart until it has
-/// succeeded; then it becomes an entry, which says of each change what it was built on.
+/// The transactional view of the records that one request handler works on under multi-writer
+/// replication.
+///
+/// A read resolves the concurrent versions of a record according to the record's merge_plan. Writes
+/// are buffered until the handler has succeeded. The buffered writes then become the changes of a
+/// log entry, and each change names the version that the handler read.
 ///
 ///   request_view view{records, now_ms, partition, plans};
-///   type.run(view, request, reply);             // throws: drop the view, nothing has changed
-///   entry made{id, clock.next(now_ms), node, records.applied(), view.changes(id), notes};
-///   records.apply(made);
+///   type.run(view, request, reply);  // If the handler throws, drop the view. No record changed.
+///   entry next{id, clock.next(now_ms), node, records.applied(), view.changes(id), metadata};
+///   records.apply(next);
 
 #include <understudy/record.hpp>
 
@@ -21,7 +24,7 @@ namespace understudy::crdt {
 
 class request_view : public request_view_base {
  public:
-  /// `on` stays as it is while this is used.
+  /// `store` must not change while a request is using this view.
   request_view(const record_store& store, std::int64_t now_ms, const partition_id& partition = {},
                const merge_plans& plans = no_plans())
       : request_view_base(now_ms, partition), records_(store), plans_(plans) {}
@@ -39,22 +42,27 @@ class request_view : public request_view_base {
   std::uint64_t size() override;
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) override;
-  /// Of a record that is there: the same at every replica that shows the same version.
+  /// Returns a revision that changes when the record changes. For an existing record, all replicas
+  /// that return the same version return the same revision. Returns 0 if this request has changed
+  /// the record.
   std::uint64_t revision(std::string_view key) override;
 
-  /// Forgets what a handler saw and changed, for the next request. The records may have changed.
+  /// Discards the recorded reads and buffered writes, so that the view can serve the next request.
+  /// The store may change between requests.
   void reset();
 
-  /// For the entry `of`: at most one for each record. Views of this. The memory of `used` is
-  /// used again.
+  /// Returns the buffered writes as the changes of entry `entry_id`, with at most one buffered
+  /// write per record. The changes point into this view. The result reuses the memory of
+  /// `reusable`.
   std::vector<change> changes(const dot& entry_id, std::vector<change> reusable = {}) const;
   bool has_changes() const { return !write_set_.empty(); }
   bool only_erases() const { return write_set_.has_only_deletes(); }
-  std::size_t bytes() const;  ///< of what it changes
+  std::size_t bytes() const;  ///< Returns the size of the buffered changes in bytes.
 
  private:
   static const merge_plans& no_plans();
-  /// What the handler was shown: that version, or all.
+  /// Records which version of a record the handler read, and whether the read included all
+  /// siblings.
   struct read_base {
     dot id;
     bool saw_all_siblings = false;
@@ -63,7 +71,8 @@ class request_view : public request_view_base {
     record_bytes value;
     read_base base;
   };
-  /// Of a record that this request has not changed. Throws what merge functions throw.
+  /// Resolves the stored versions of a record to the value that the handler reads, ignoring
+  /// buffered writes. Propagates exceptions from the service's merge function.
   resolved_record resolve(std::string_view key, record_store::winner found) const;
   resolved_record resolve(std::string_view key) const { return resolve(key, records_.get(key)); }
   resolved_record resolve_cells(std::string_view key) const;
@@ -79,9 +88,9 @@ class request_view : public request_view_base {
   const record_store& records_;
   const merge_plans& plans_;
   request_changes write_set_;
-  std::map<std::string, read_base, std::less<>>
-      read_bases_;                           ///< of records that were no single version
-  mutable std::list<std::string> retained_;  ///< what changes() gave views of
+  /// The versions that the handler read, for records that had siblings or cells.
+  std::map<std::string, read_base, std::less<>> read_bases_;
+  mutable std::list<std::string> retained_;  ///< Owns the bytes that changes() returns views of.
 };
 
 }  // namespace understudy::crdt

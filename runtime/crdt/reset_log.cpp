@@ -10,13 +10,15 @@ namespace understudy::crdt {
 
 namespace {
 
-constexpr std::size_t gc_steps_per_add = 4;  ///< at most a quarter of all shares is needless then
+/// Keeps obsolete resets to at most a quarter of the reset log.
+constexpr std::size_t gc_steps_per_add = 4;
 constexpr std::size_t gc_steps_per_pass = 1000;
 
 }  // namespace
 
 void reset_log::add(location key, const counter_reset& reset, const version_vector& stable_vector) {
-  // Each later entry of an origin has seen its own writes.
+  // A reset of an origin's own increments needs no record, because every later entry of that origin
+  // has observed the reset.
   if (reset.reset_by.origin == key.origin || mutant(bug::counter_reset_ignored)) return;
   origin_contexts_.try_emplace(key.origin);
   const auto [it, added] = resets_.try_emplace(std::move(key), reset);

@@ -1,15 +1,22 @@
 #pragma once
-/// What writes have taken of counters, while a replica may have additions that do not know it.
+/// Retains recent resets of CRDT counters, so that snapshots can be merged with replicas that have
+/// not applied those resets.
 ///
-/// A cell forgets additions once a write has taken them (cells.hpp). A replica that lacks that
-/// write still has them, and its origin goes on from their sum. When both states are merged, only
-/// what was added later may count. So this keeps the sum that was taken. It is needless once the
-/// origin itself has seen the write, and its entries until then are here: who lacks the write can
-/// only have additions that were applied here, and the records tell what became of these. It is
-/// needless, too, once every replica has the write. So an absent replica costs one sum for each
-/// cell to which it had added, however often the others write meanwhile. Of one cell and origin
-/// only the newest sum is kept: it includes the others. Time: each sum that comes pays for a look
-/// at a few others; nothing here ever looks at all.
+/// A cell drops an origin's increments once a write has reset them (see cells.hpp). A replica that
+/// lacks the resetting write still holds the increments, and its origin keeps adding to the old
+/// running total. When the two states are merged, only the increments after the reset may count.
+/// The reset log therefore keeps the running total at the reset.
+///
+/// A reset becomes obsolete in either of two cases:
+/// - Every replica has applied the resetting write.
+/// - This replica has applied an entry of the incrementing origin that observed the resetting
+///   write. A replica that lacks the reset can then hold only increments that this replica has
+///   applied, and the local records show whether those increments survive.
+///
+/// Only the latest reset per cell and origin is kept, because the latest reset subsumes the earlier
+/// resets. An unreachable replica therefore costs one total for each cell that the replica has
+/// incremented, however often the other replicas write. Garbage collection is incremental: each
+/// call examines a bounded number of resets.
 
 #include "runtime/crdt/entry.hpp"
 
@@ -24,28 +31,30 @@ namespace understudy::crdt {
 class reset_log {
  public:
   struct location {
-    std::uint32_t slot = 0;  ///< of the key, as state::slot_of()
+    std::uint32_t slot = 0;  ///< Hash slot of the key, from state::slot_of().
     std::string key = {};
     std::string cell = {};
-    origin_id origin = {};  ///< that had added
+    origin_id origin = {};  ///< The origin whose increments were reset.
 
     friend auto operator<=>(const location&, const location&) = default;
   };
   struct counter_reset {
-    dot reset_by;             ///< the write that took it
-    std::uint64_t until = 0;  ///< the origin's last entry that the write had seen
-    std::int64_t total = 0;   ///< of all that the origin had added by then
+    dot reset_by;             ///< The write that reset the counter.
+    std::uint64_t until = 0;  ///< The origin's last entry that the resetting write observed.
+    std::int64_t total = 0;   ///< The origin's running total at entry `until`.
   };
   using reset_map = std::map<location, counter_reset>;
 
-  /// `everywhere`: what every replica is known to have applied.
+  /// Records a counter reset, and evicts a few obsolete resets. `stable_vector` covers the entries
+  /// that every replica is known to have applied.
   void add(location key, const counter_reset& reset, const version_vector& stable_vector);
-  /// An entry was applied here.
+  /// Records the causal context of an entry that this replica has applied. The context shows which
+  /// resets the entry's origin has observed.
   void on_entry_applied(const entry& applied);
-  /// Forgets what is needless, some at a time.
+  /// Examines a bounded number of resets and evicts the obsolete resets.
   void collect_garbage(const version_vector& stable_vector);
 
-  /// f(place, share), of one key.
+  /// Calls visit(location, counter_reset) for each reset of the record with this key.
   template <class F>
   void for_each_of_key(std::uint32_t slot, std::string_view key, F&& visit) const {
     if (resets_.empty()) return;
@@ -53,7 +62,7 @@ class reset_log {
          it != resets_.end() && it->first.key == key; ++it)
       visit(it->first, it->second);
   }
-  /// The same, of all keys in the slots from `begin` until `end`.
+  /// Calls visit(location, counter_reset) for each reset in the hash slots [begin, end).
   template <class F>
   void for_each_in_slots(std::uint32_t begin, std::uint32_t end, F&& visit) const {
     for (auto it = resets_.lower_bound({begin}); it != resets_.end() && it->first.slot < end; ++it)
@@ -65,9 +74,9 @@ class reset_log {
   void evict_obsolete(std::size_t count, const version_vector& stable_vector);
 
   reset_map resets_;
-  std::map<origin_id, version_vector>
-      origin_contexts_;  ///< by the newest entry of each origin that has a share
-  location gc_cursor_;   ///< to be looked at
+  /// For each origin with a logged reset, the causal context of the origin's latest applied entry.
+  std::map<origin_id, version_vector> origin_contexts_;
+  location gc_cursor_;  ///< The next reset that garbage collection examines.
 };
 
 }  // namespace understudy::crdt

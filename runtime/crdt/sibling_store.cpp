@@ -28,7 +28,8 @@ std::size_t padded_size(std::size_t size) {
   return (size + word_bytes - 1) / word_bytes * word_bytes;
 }
 
-/// The version of several that begins at the front of `left`, which goes on behind it.
+/// Decodes the first version in the encoding of a multi-version record, and advances `remaining`
+/// past that version.
 sibling pop_sibling(std::string_view& remaining) {
   const auto size = word_at(remaining, 2);
   const sibling decoded{
@@ -52,7 +53,8 @@ std::optional<std::uint64_t> sibling_store::make_tag(const dot& entry, std::stri
   return std::uint64_t{last_index_} << 48 | entry.number;
 }
 
-/// Gives a new origin a place. nullopt: the table is full.
+/// Returns the origin's index in the writer table, adding the origin if necessary. Returns nullopt
+/// if the table is full.
 std::optional<std::size_t> sibling_store::intern_origin(origin_id origin, std::string_view node) {
   if (const auto known = writer_indexes_.find(origin.value); known != writer_indexes_.end())
     return known->second;
@@ -71,7 +73,8 @@ std::optional<std::size_t> sibling_store::intern_origin(origin_id origin, std::s
   return index;
 }
 
-/// Two copies may be under way: whichever piece follows the last one that was walked counts.
+/// Two snapshot scans may run concurrently. Any chunk that starts at scanned_to_ advances the
+/// garbage collection of writers, regardless of the scan that the chunk belongs to.
 void sibling_store::begin_chunk(std::uint32_t first_slot) {
   if (first_slot != 0) return;
   scanned_to_ = 0;
@@ -92,7 +95,7 @@ void sibling_store::end_chunk(std::uint32_t first_slot, std::uint32_t next_slot)
   new_writer_count_ = 0;
 }
 
-/// The newest first.
+/// Sorts siblings in descending order of timestamp, then node name, then origin.
 void sibling_store::sort_newest_first(std::vector<sibling>& siblings) const {
   std::ranges::sort(siblings, [this](const sibling& a, const sibling& b) {
     if (a.timestamp != b.timestamp || mutant(bug::tie_by_arrival)) return a.timestamp > b.timestamp;

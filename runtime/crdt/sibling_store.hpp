@@ -1,12 +1,17 @@
 #pragma once
-/// Where the living versions of records lie: in a state, each record behind a head of 16 bytes.
+/// Stores the surviving versions (siblings) of CRDT records in an in-memory key-value state. This
+/// class is the storage layer of record_store (records.hpp), which implements the merge rules.
 ///
-/// One version: [stamp u64][tag u64][value]. Several: [how many u64][tag `several`], then of each
-/// [stamp u64][tag u64][length u64][value, filled up to 8 bytes], what is shown first. Of a record
-/// whose parts merge: [0][tag `parts`][cells]. A tag is the place of its writer's origin in a table
-/// here (16 bits) and the entry's number (48 bits). The places of origins of which no version lives
-/// any more are found when all records are walked for a copy, and used again.
-/// Only for records.hpp, which has the rules.
+/// Each record starts with a 16-byte header and has one of three layouts:
+/// - One version: [timestamp u64][tag u64][value].
+/// - Several versions: [count u64][siblings_tag], then for each version, winner first, [timestamp
+///   u64][tag u64][length u64][value, padded to a multiple of 8 bytes].
+/// - Independently merged cells: [0][cells_tag][encoded cells].
+///
+/// A tag is a compact dot. The upper 16 bits are the index of the origin in this store's writer
+/// table, and the lower 48 bits are the entry's number. The writer table is garbage-collected by
+/// mark and sweep: each complete snapshot scan frees the indexes of origins that have no surviving
+/// version.
 
 #include "runtime/crdt/cells.hpp"
 #include "runtime/storage/state/state.hpp"
@@ -22,49 +27,54 @@
 namespace understudy::crdt {
 
 enum class record_form : unsigned char {
-  single,    ///< version
-  siblings,  ///< versions: what was written without knowing of each other
-  cells      ///< that merge by themselves
+  single,    ///< The record has one version.
+  siblings,  ///< The record has several concurrent versions.
+  cells      ///< The record consists of cells that merge independently.
 };
 
 class sibling_store {
  public:
   struct record_summary {
-    sibling newest;  ///< version; of a record in parts its value is the cells
+    /// The winning version. For a record of cells, the value is the encoded cells.
+    sibling newest;
     record_form form;
   };
   struct writer {
-    origin_id origin;  ///< none: the place is free
+    origin_id origin;  ///< None if this index of the writer table is free.
     std::string node;
-    bool referenced = true;  ///< since the present walk over all records began
+    /// True if the writer was referenced since the current snapshot scan began.
+    bool referenced = true;
   };
 
   sibling_store();
 
-  /// Of an entry of that origin and node. nullopt: the origin is another node's, or the table is
+  /// Returns the tag for an entry that `node` wrote, and adds the entry's origin to the writer
+  /// table if necessary. Returns nullopt if the origin belongs to another node or the table is
   /// full.
   std::optional<std::uint64_t> make_tag(const dot& entry, std::string_view node);
   dot dot_of(std::uint64_t tag) const { return {writer_of(tag).origin, tag & dot_number_max}; }
   const writer& writer_of(std::uint64_t tag) const { return writers_[tag >> 48]; }
   const std::vector<writer>& writers() const { return writers_; }
 
-  /// nullopt: there is no such record.
+  /// Returns the record's form and winning version, or nullopt if the record does not exist.
   std::optional<record_summary> find(std::string_view key) const;
-  /// What is shown first. Uses the memory of `into` again. Not of a record in parts.
+  /// Replaces the contents of `out` with the record's versions, winner first. Must not be called
+  /// for a record of cells.
   void read(std::string_view key, std::vector<sibling>& out) const;
-  /// Of any record: one that is a single value is the cell "".
+  /// Returns the cells of a record of any form. A single-value record yields one cell with the
+  /// empty id.
   cell_map read_cells(std::string_view key) const;
-  /// Puts them in order, and in the place of what the record had; none: erases it. Their values may
-  /// be views of the state.
+  /// Sorts `siblings` newest first and stores the siblings as the record's only versions. An empty
+  /// vector erases the record. The values may point into the stored record.
   void write(std::string_view key, std::vector<sibling>& siblings);
   void write(std::string_view key, const sibling& version);
   void write(std::string_view key, cell_map& record_cells);
   void clear() { apply_change({understudy::change_kind::cleared, {}, {}}); }
 
   std::uint64_t size() const { return state_->size(); }
-  /// See expect_lookups().
+  /// Prefetches the records with these key_hash() values. See prefetch_keys().
   void prefetch(std::span<const std::uint64_t> hashes) const;
-  /// As state::walk(): f(key, what find() gives).
+  /// Scans like state::scan(), and calls visit(key, record_summary) for each record.
   template <class F>
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, F&& visit) const {
     return state_->scan(first_slot, budget, [&](std::string_view key, std::string_view bytes) {
@@ -73,13 +83,14 @@ class sibling_store {
   }
   std::shared_ptr<const void> release_cleared() { return state_->release_cleared(); }
 
-  // -- a walk over all records for a copy: from slot 0, in as many pieces as it takes
-  /// A record of the piece from that slot on names this one.
+  // -- garbage collection of the writer table during a snapshot scan, which starts at slot 0
+  /// Marks the writer of `tag` as still referenced by a record.
   void mark_referenced(std::uint64_t tag) { writers_[tag >> 48].referenced = true; }
   void begin_chunk(std::uint32_t first_slot);
-  /// `next`: what the walk goes on with; 0: that was all.
+  /// Ends a snapshot chunk. `next_slot` is the slot at which the scan resumes, or 0 if the scan is
+  /// complete. A complete scan frees all unreferenced writers.
   void end_chunk(std::uint32_t first_slot, std::uint32_t next_slot);
-  /// How many origins have come since the last walk ended.
+  /// Returns the number of origins that were added since the last complete snapshot scan.
   std::size_t new_writer_count() const { return new_writer_count_; }
 
  private:
@@ -94,12 +105,15 @@ class sibling_store {
 
   std::unique_ptr<state> state_;
   std::vector<writer> writers_;
-  std::vector<std::uint16_t> free_indexes_;  ///< places in writers_
-  std::size_t last_index_ = 0;    ///< that tag() used: the next entry is mostly of that origin
-  std::uint32_t scanned_to_ = 0;  ///< 0: no walk has begun
+  std::vector<std::uint16_t> free_indexes_;  ///< Unused indexes of writers_.
+  /// The writer index that make_tag() used last. Consecutive entries usually share an origin.
+  std::size_t last_index_ = 0;
+  /// The slot at which the snapshot scan resumes, or 0 if no scan is in progress.
+  std::uint32_t scanned_to_ = 0;
   std::size_t new_writer_count_ = 0;
-  std::unordered_map<std::uint64_t, std::uint16_t> writer_indexes_;  ///< of origins in writers_
-  std::string buffer_;                                               ///< of what is being written
+  /// Maps an origin to the origin's index in writers_.
+  std::unordered_map<std::uint64_t, std::uint16_t> writer_indexes_;
+  std::string buffer_;  ///< Scratch space for encoding a record.
 };
 
 }  // namespace understudy::crdt

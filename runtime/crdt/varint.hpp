@@ -1,8 +1,9 @@
 #pragma once
-/// Numbers and texts as entries and pieces of snapshots have them: small numbers in few bytes (7
-/// bits a byte, the lowest first), random ones in 8, texts behind their length.
-/// An entry has some twenty of them. The attributes keep the usual paths inline, and the rare ones
-/// out of the way: left to itself the compiler makes a call for each number.
+/// The primitive encodings of CRDT entries and snapshot chunks: varints (LEB128) for small numbers,
+/// 8 fixed bytes for random numbers, and length-prefixed strings.
+///
+/// An entry contains about twenty such values. The inlining attributes keep the common paths inline
+/// and the rare paths out of line. Without the attributes, the compiler emits a call per value.
 
 #include <cstdint>
 #include <cstring>
@@ -12,8 +13,8 @@
 
 namespace understudy::crdt {
 
-/// Of sums that run on for ever: only the difference of two of them counts, and that is right
-/// although they overflow.
+/// Adds with two's complement wraparound. Running totals of counters may overflow, but only the
+/// difference between two totals is used, and wraparound keeps that difference correct.
 constexpr std::int64_t wrapping_add(std::int64_t a, std::int64_t b) {
   return static_cast<std::int64_t>(static_cast<std::uint64_t>(a) + static_cast<std::uint64_t>(b));
 }
@@ -26,7 +27,7 @@ inline void put_varint(std::uint64_t number, std::string& out) {
   out.push_back(static_cast<char>(number));
 }
 
-/// Small whatever the sign.
+/// Applies zigzag encoding, which maps signed numbers of small magnitude to small unsigned numbers.
 constexpr std::uint64_t zigzag(std::int64_t number) {
   return (static_cast<std::uint64_t>(number) << 1) ^ (number < 0 ? ~std::uint64_t{0} : 0);
 }
@@ -36,7 +37,7 @@ inline void put_signed_varint(std::int64_t number, std::string& out) {
 
 inline void put_fixed64(std::uint64_t number, std::string& out) {
   char bytes[sizeof number];
-  std::memcpy(bytes, &number, sizeof number);  // little endian, as all machines that we build for
+  std::memcpy(bytes, &number, sizeof number);  // All supported platforms are little endian.
   out.append(bytes, sizeof bytes);
 }
 
@@ -45,8 +46,9 @@ inline void put_text(std::string_view text, std::string& out) {
   out.append(text);
 }
 
-/// Appends to `to` as the functions above do, but many small things in one step: each call of
-/// std::string::append() costs more than the bytes. `to` has everything after flush().
+/// Appends the same encodings as the put_ functions, but buffers small values, because a call to
+/// std::string::append() costs more than copying the bytes. The output string is complete only
+/// after flush().
 class varint_writer {
  public:
   explicit varint_writer(std::string& out) : out_(out) {}
@@ -83,8 +85,9 @@ class varint_writer {
   char buffer_[512];
 };
 
-/// Takes them off the front of `from`. Once something is malformed all that follows reads as 0 or
-/// empty, and sound() says so: ask before anything read is used.
+/// Decodes values from the front of `input`, and advances `input`. Errors are sticky: after
+/// malformed input, every read returns 0 or an empty view, and ok() returns false. Check ok()
+/// before using the decoded values.
 class varint_reader {
  public:
   explicit varint_reader(std::string_view& input) : input_(input) {}
@@ -110,7 +113,7 @@ class varint_reader {
     input_.remove_prefix(sizeof value);
     return value;
   }
-  /// A view of the bytes that are read.
+  /// Reads a length-prefixed string. The result points into the input.
   std::string_view text() { return bytes(varint()); }
   std::string_view bytes(std::uint64_t size) {
     if (size > input_.size()) fail();
@@ -131,7 +134,7 @@ class varint_reader {
     const auto remaining = input_;
     for (std::size_t index = 0; index < remaining.size(); ++index) {
       const auto next = static_cast<std::uint8_t>(remaining[index]);
-      if (index == 9 && next > 1) break;  // more than 64 bits
+      if (index == 9 && next > 1) break;  // The varint exceeds 64 bits.
       value |= std::uint64_t{next & 0x7fu} << (7 * index);
       if (next >= 0x80) continue;
       input_.remove_prefix(index + 1);

@@ -106,7 +106,7 @@ std::optional<version_vector> version_vector::decode(std::string_view& input) {
   version_vector decoded;
   varint_reader in{input};
   const auto count = in.varint();
-  if (count > input.size() / 9) return std::nullopt;  // no origin takes less
+  if (count > input.size() / 9) return std::nullopt;  // Each origin takes at least 9 bytes.
   decoded.delta_.reserve(count);
   for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
     const dot next{{in.fixed64()}, in.varint()};
@@ -140,7 +140,8 @@ base_vector_ptr base_vector_set::find(const dot& id) const {
   return found == vectors_.rend() ? nullptr : *found;
 }
 
-/// Of two that were made at once each replica applies another one last.
+/// Replicas may apply concurrent base vectors in different orders, so the choice must not depend on
+/// the order of application.
 base_vector_ptr base_vector_set::preferred() const {
   const auto rank = [](const base_vector_ptr& each) {
     return std::pair{each->dots.size(), each->id};
@@ -153,8 +154,8 @@ void base_vector_set::merge(const base_vector_set& others) {
   for (const auto& each : others.vectors_) add(each);
 }
 
-// How many; of each its entry, whether it covers the one before it, and what it covers (beyond
-// that one).
+// Encodes the count of base vectors. Each base vector has the id of its entry, a flag, and a
+// version vector. If the flag is set, the version vector is a delta to the previous base vector.
 void base_vector_set::encode(std::string& out) const {
   put_varint(vectors_.size(), out);
   version_vector before;

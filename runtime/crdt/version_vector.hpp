@@ -1,13 +1,15 @@
 #pragma once
-/// Who wrote an entry, and what has been applied somewhere: the version vector.
+/// Version vectors, which describe the set of entries that a replica has applied under multi-writer
+/// replication.
 ///
-/// Each start of a replica that takes writes is an origin: a random number. It numbers its entries
-/// 1, 2, 3, ..., and they are applied in that order, so one number for each origin says all.
+/// An origin is a random id for one incarnation of a writing replica. Each origin numbers its
+/// entries 1, 2, 3, and so on. Replicas apply the entries in that order, so one number per origin
+/// describes the applied set exactly.
 ///
-/// Over the years there are thousands of origins, and all but a few have ended. So vectors share
-/// what a landmark covers, and each holds only what is beyond it: that much is copied, compared and
-/// sent. What a vector covers stays exact: nothing is forgotten, and an entry that an old copy of a
-/// disk brings back is known for what it is.
+/// Over the years, a partition accumulates thousands of origins, of which only a few still write.
+/// Version vectors therefore share an immutable base vector, and each version vector stores only
+/// its delta to the base. Only the delta is normally copied, compared and sent. No origin is ever
+/// pruned, so an old entry that reappears from a restored backup is still recognized.
 
 #include <algorithm>
 #include <compare>
@@ -23,8 +25,9 @@
 
 namespace understudy::crdt {
 
-/// 64 random bits, never 0. One that two starts share makes their entries one: draw it anew at the
-/// first write after a start, and after every doubt about the disk.
+/// Identifies one incarnation of a writing replica: 64 random bits, never 0. If two incarnations
+/// shared an origin, their different entries would have equal ids. A replica must therefore draw a
+/// new origin at the first write after a start, and whenever its disk may have been rolled back.
 struct origin_id {
   std::uint64_t value = 0;
 
@@ -32,7 +35,8 @@ struct origin_id {
   friend constexpr auto operator<=>(const origin_id&, const origin_id&) = default;
 };
 
-/// An entry, and with it each version that it wrote. Number 0: none.
+/// Identifies an entry, and every version that the entry wrote, by origin and sequence number.
+/// Number 0 means no entry.
 struct dot {
   origin_id origin;
   std::uint64_t number = 0;
@@ -41,69 +45,75 @@ struct dot {
   friend constexpr auto operator<=>(const dot&, const dot&) = default;
 };
 
-/// Larger numbers do not occur: a record keeps them in 48 bits.
+/// The largest entry number. Stored records have 48 bits for the number.
 constexpr std::uint64_t dot_number_max = (std::uint64_t{1} << 48) - 1;
 
-/// An entry by which others say what they had seen: all that its writer had applied, and itself.
+/// A shared version vector relative to which other version vectors are stored and encoded. The
+/// entry `id` defines the base vector, which covers that entry and the entry's causal context.
 struct base_vector {
   dot id;
-  std::vector<dot> dots;  ///< of each origin, by origin
+  std::vector<dot> dots;  ///< The last covered entry of each origin, sorted by origin.
 };
 using base_vector_ptr = std::shared_ptr<const base_vector>;
 
 class version_vector {
  public:
   version_vector() = default;
-  /// All that the landmark covers.
+  /// Creates a version vector that covers exactly the entries of `base`.
   explicit version_vector(base_vector_ptr base) : base_(std::move(base)) {}
 
-  /// The number of the last entry of an origin; 0: none.
+  /// Returns the number of the origin's last covered entry, or 0 if no entry of the origin is
+  /// covered.
   std::uint64_t operator[](origin_id origin) const {
     const auto it = find_origin(delta_, origin);
     return it != delta_.end() ? it->number : base_ == nullptr ? 0 : number_of(base_->dots, origin);
   }
   bool covers(const dot& entry) const { return (*this)[entry.origin] >= entry.number; }
   bool covers(const version_vector& other) const;
-  /// Adds an entry with all of its origin before it.
+  /// Extends this vector to cover `entry` and all earlier entries of the same origin.
   void advance_to(const dot& entry) {
     const auto it = find_origin(delta_, entry.origin);
     if (it == delta_.end()) return insert_origin(entry);
     it->number = std::max(it->number, entry.number);
   }
-  /// Adds what the other covers.
+  /// Sets this vector to the pointwise maximum of both vectors.
   void merge(const version_vector& other);
-  /// Leaves what the other covers, too.
+  /// Sets this vector to the pointwise minimum of both vectors.
   void intersect(const version_vector& other);
-  /// The origins of which this has more than the other, with the numbers here. Merged into the
-  /// other it makes that cover this one.
+  /// Returns the components of this vector that are greater than in `other`. Merging the result
+  /// into `other` makes `other` cover this vector.
   version_vector difference(const version_vector& other) const;
 
-  /// Null: it holds all by itself.
+  /// Returns the shared base vector, or null if this vector stores all origins itself.
   const base_vector_ptr& base() const { return base_; }
-  /// How many origins it holds beyond its base.
+  /// Returns the number of origins that this vector stores in addition to the base vector.
   std::size_t delta_size() const { return delta_.size(); }
-  /// Says the same by what is beyond that. No effect unless this covers all of it.
+  /// Re-expresses this vector as a delta to `base`, without changing the covered entries. Does
+  /// nothing unless this vector covers `base`.
   void rebase(const base_vector_ptr& base);
 
   bool empty() const { return delta_.empty() && base_ == nullptr; }
-  /// The last entry of each origin, by origin.
+  /// Returns the last covered entry of each origin, sorted by origin.
   std::vector<dot> dots() const;
   friend bool operator==(const version_vector& left, const version_vector& other) {
     return left.base_ == other.base_ ? left.delta_ == other.delta_ : left.dots() == other.dots();
   }
 
-  /// Without landmarks: about 10 bytes an origin.
+  /// Appends the full vector to `out`, without reference to a base vector. Takes about 10 bytes per
+  /// origin.
   void encode(std::string& out) const;
-  /// Takes what encode() wrote off the front of `from`. nullopt: malformed. Needs no more memory
-  /// than twice the bytes that are there, whatever these say.
+  /// Decodes the output of encode() from the front of `input`, and advances `input`. Returns
+  /// nullopt if the input is malformed. Allocates at most twice the size of the input, whatever
+  /// count the input declares.
   static std::optional<version_vector> decode(std::string_view& input);
-  /// Whether two encoded vectors name the same origins, and `later` covers `earlier`. Allocates
-  /// nothing. False if one is malformed.
+  /// Returns true if two encoded vectors have the same origins and `later` covers `earlier`.
+  /// Returns false if either vector is malformed. Does not allocate.
   static bool is_successor(std::string_view earlier, std::string_view later);
 
  private:
-  /// The place of an origin in `all`, or its end. Most vectors have a few origins, and each entry
-  /// asks a dozen times.
+  /// Returns an iterator to the origin's dot, or end() if the origin is absent. Uses linear search
+  /// for small vectors, because most vectors have few origins and each entry causes about a dozen
+  /// lookups.
   template <class Dots>
   static auto find_origin(Dots& sorted_dots, origin_id origin) -> decltype(sorted_dots.begin()) {
     constexpr std::size_t linear_search_max = 8;
@@ -112,38 +122,42 @@ class version_vector {
     while (it != sorted_dots.end() && it->origin.value < origin.value) ++it;
     return it != sorted_dots.end() && it->origin == origin ? it : sorted_dots.end();
   }
-  /// How many origins of `all` are lower.
+  /// Returns the number of dots whose origin is less than `origin`.
   static std::ptrdiff_t lower_bound_index(const std::vector<dot>& sorted_dots, origin_id origin);
-  /// 0: none.
+  /// Returns the entry number of `origin` in `sorted_dots`, or 0 if the origin is absent.
   static std::uint64_t number_of(const std::vector<dot>& sorted_dots, origin_id origin);
-  /// As cover(), for an origin that is not in last_.
+  /// Implements advance_to() for an origin that is not yet in delta_.
   void insert_origin(const dot& entry);
 
   base_vector_ptr base_;
-  std::vector<dot> delta_;  ///< beyond base_, by origin; no number is 0
+  std::vector<dot> delta_;  ///< The dots beyond base_, sorted by origin. No number is 0.
 };
 
-/// The landmarks that a replica has applied. Forgets the oldest: entries that go by them are on all
-/// disks then, unless a node was away for thousands of restarts.
+/// The most recent base vectors that a replica has applied. When the set is full, the oldest base
+/// vector is evicted. By then, all replicas have stored the entries that refer to that base vector,
+/// unless a node was absent for thousands of restarts.
 class base_vector_set {
  public:
   static constexpr std::size_t size_max = 64;
 
   void add(base_vector_ptr next);
-  /// Null: it was not applied, or is forgotten.
+  /// Returns the base vector that entry `id` defined, or null if that entry was not applied or the
+  /// base vector was evicted.
   base_vector_ptr find(const dot& id) const;
-  /// The one that new entries go by, the same at all who have applied the same; null: none.
+  /// Returns the base vector that new entries should refer to, or null if the set is empty.
+  /// Replicas with equal sets choose the same base vector.
   base_vector_ptr preferred() const;
 
   bool empty() const { return vectors_.empty(); }
   void encode(std::string& out) const;
-  /// Takes what encode() wrote off the front of `from`. nullopt: malformed.
+  /// Decodes the output of encode() from the front of `input`, and advances `input`. Returns
+  /// nullopt if the input is malformed.
   static std::optional<base_vector_set> decode(std::string_view& input);
-  /// Adds what the others are beside these.
+  /// Adds the base vectors of `others` that this set lacks.
   void merge(const base_vector_set& others);
 
  private:
-  std::deque<base_vector_ptr> vectors_;  ///< in the order in which they were applied
+  std::deque<base_vector_ptr> vectors_;  ///< In the order of application.
 };
 
 }  // namespace understudy::crdt

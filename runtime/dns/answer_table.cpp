@@ -36,7 +36,6 @@ bool answer_table::is_in_zone(std::string_view wire_name) const {
   return false;
 }
 
-/// Makes one table.
 class table_builder {
  public:
   table_builder(const zone& config, const std::vector<bool>& healthy, std::uint32_t serial)
@@ -48,7 +47,7 @@ class table_builder {
   std::shared_ptr<const answer_table> build();
 
  private:
-  using backend_group = std::vector<std::size_t>;  ///< indexes of backends
+  using backend_group = std::vector<std::size_t>;  ///< Indexes into zone::backends.
 
   void add_apex();
   void add_backend_names();
@@ -137,7 +136,7 @@ void table_builder::add_services() {
   for (const auto& [name, backends] : srvs) add_srv(name, backends);
 }
 
-// Who is answered: those who live; when nobody does, what the zone says for that.
+// Returns the healthy backends. If no backend is healthy, applies the zone's all_down policy.
 table_builder::selection table_builder::select_backends(const backend_group& backends) const {
   selection found;
   for (auto i : backends)
@@ -187,7 +186,7 @@ void table_builder::add_srv(const std::string& name, const backend_group& backen
   entry_for(name).types.push_back(std::move(answers));
 }
 
-// A name below which there are names exists, even without records of its own (RFC 8020).
+// Adds the empty non-terminals: a name that has descendants exists even without records (RFC 8020).
 void table_builder::add_missing_parents() {
   std::vector<std::string> names;
   for (const auto& [name, unused] : table_->names_) names.push_back(name);
@@ -198,7 +197,8 @@ void table_builder::add_missing_parents() {
     }
 }
 
-// One small record instead of everything (RFC 8482). It points at nothing but the question's name.
+// Adds a minimal HINFO answer for ANY queries (RFC 8482). The record's only compression pointer
+// refers to the name in the question, so all names share one encoding.
 void table_builder::add_any() {
   const auto texts = record_texts{
       {zone_.name + ". " + std::to_string(zone_.static_ttl_s) + " IN HINFO \"RFC8482\" \"\""},

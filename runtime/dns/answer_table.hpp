@@ -1,6 +1,7 @@
 #pragma once
-/// Every answer of a zone, encoded when the set of living backends changes, so that a query costs
-/// a look-up and a copy. Immutable once made; read by any number of threads.
+/// The precomputed DNS answers of a zone. All answers are encoded whenever the set of healthy
+/// backends changes, so that a query costs only a lookup and a copy. A table is immutable after
+/// construction, and any number of threads may read the table concurrently.
 
 #include "runtime/dns/record_encoder.hpp"
 #include "runtime/dns/zone.hpp"
@@ -28,10 +29,10 @@ enum class record_type : std::uint16_t {
 
 class answer_table {
  public:
-  /// The answers to one type of question for a name: one after another, in rotation.
+  /// The answers for one name and record type. Successive queries cycle through `rotations`.
   struct answer_set {
     record_type type;
-    bool servfail = false;  ///< SERVFAIL: all are down
+    bool servfail = false;  ///< True if all backends are down and the response is SERVFAIL.
     std::vector<encoded_sections> rotations;
   };
   struct name_entry {
@@ -40,19 +41,22 @@ class answer_table {
     const answer_set* find(record_type type) const;
   };
 
-  /// `living[i]` belongs to z.backends[i]. `serial` is that of the SOA record.
+  /// Builds the table for a zone. `healthy[i]` is the health of `config.backends[i]`, and `serial`
+  /// is the serial number of the SOA record.
   static std::shared_ptr<const answer_table> build(const zone& config,
                                                    const std::vector<bool>& healthy,
                                                    std::uint32_t serial);
 
-  /// Names are as in a question, in lower case. Null: there is no such name.
+  /// Returns the entry for `wire_name`, a lowercase name in DNS wire format, or null if the name
+  /// does not exist.
   const name_entry* find(std::string_view wire_name) const {
     auto it = names_.find(wire_name);
     return it == names_.end() ? nullptr : &it->second;
   }
-  /// Whether this table speaks for a name. Only meaningful for well-formed names.
+  /// Returns true if the table is authoritative for `wire_name`, which must be well-formed.
   bool is_in_zone(std::string_view wire_name) const;
-  /// Behind any question in the zone: SOA for "no such name" and "no such record".
+  /// Returns the authority section with the SOA record for NXDOMAIN and NODATA responses. The
+  /// section is valid after any question in the zone.
   const encoded_sections& negative_answer() const { return negative_answer_; }
 
  private:
@@ -64,12 +68,13 @@ class answer_table {
     }
   };
 
-  std::string zone_;  ///< wire format
+  std::string zone_;  ///< The zone's name in DNS wire format.
   encoded_sections negative_answer_;
   std::unordered_map<std::string, name_entry, hash, std::equal_to<>> names_;
 };
 
-/// Where the current table is found. Thread-safe; empty before the first table.
+/// Publishes the current answer table to the responder threads. Thread-safe. get() returns null
+/// until the first table is set.
 class answer_table_holder {
  public:
   std::shared_ptr<const answer_table> get() const { return table_.load(); }

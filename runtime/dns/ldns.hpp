@@ -1,6 +1,6 @@
 #pragma once
-/// ldns, without the macro that its headers make of `bool`: what is compiled after them would
-/// break.
+/// Includes the ldns library and undefines the macros `bool`, `true` and `false`. The ldns headers
+/// define these macros, which break C++ code that is compiled afterwards.
 
 #include <ldns/ldns.h>
 

@@ -20,7 +20,7 @@ char to_lower(std::uint8_t byte) {
   return static_cast<char>(byte >= 'A' && byte <= 'Z' ? byte + ('a' - 'A') : byte);
 }
 
-// False: no whole question without compression.
+// Parses the question. Returns false if the question is incomplete, malformed or compressed.
 bool read_question(packet_bytes packet, query& out) {
   std::size_t size = 0;
   for (;;) {
@@ -40,7 +40,8 @@ bool read_question(packet_bytes packet, query& out) {
   return true;
 }
 
-// A lone OPT record to the end of the packet (RFC 6891).
+// Parses the OPT record (RFC 6891). Returns false unless the rest of the packet is exactly one OPT
+// record.
 bool read_opt(packet_bytes packet, query& out) {
   const auto offset = header_size + out.question_size;
   if (packet.size() < offset + opt_size || packet[offset] != 0) return false;
@@ -59,7 +60,7 @@ bool read_with_ldns(packet_bytes packet, query& out) {
   const std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)> packet_read{parsed, &ldns_pkt_free};
   out.edns = ldns_pkt_edns(parsed);
   if (!out.edns) return true;
-  // ldns takes OPT out of the additional section. Two are an error.
+  // ldns removes OPT records from the additional section. More than one OPT record is an error.
   if (read_u16(packet, 10) - ldns_pkt_arcount(parsed) > 1) return false;
   out.edns_size = ldns_pkt_edns_udp_size(parsed);
   out.edns_version = ldns_pkt_edns_version(parsed);

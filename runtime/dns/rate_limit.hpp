@@ -1,11 +1,12 @@
 #pragma once
-/// Bounds what one network gets over UDP, whose sources can be forged: a responder must not be
-/// a gun (response rate limiting). A token bucket per source prefix: IPv4 /24, IPv6 /56.
+/// DNS response rate limiting (RRL). UDP source addresses can be spoofed, so an unlimited responder
+/// could be abused for amplification attacks. The limiter keeps one token bucket per source prefix
+/// (/24 for IPv4, /56 for IPv6).
 ///
-/// Bounded memory: a fixed table; prefixes that fall onto the same place share a bucket, and who
-/// shares changes with the seed. Of what is beyond the rate every second response is sent
-/// truncated, so that an honest client asks again over TCP, and the others are dropped. Not
-/// thread-safe: one per thread.
+/// The bucket table has a fixed size. Prefixes with the same hash share a bucket, and the seed
+/// determines which prefixes collide. Above the rate limit, every second response is sent
+/// truncated, so that a legitimate client retries over TCP. The other responses are dropped. The
+/// limiter is not thread-safe; use one instance per thread.
 
 #include <chrono>
 #include <cstdint>
@@ -20,17 +21,19 @@ class rate_limiter {
  public:
   using time = std::chrono::steady_clock::time_point;
 
-  /// `per_second` 0: no limit. As many may come at once after a second of silence.
+  /// Creates a limiter whose rate and burst size are both `per_second` responses. A value of 0
+  /// disables the limit.
   rate_limiter(std::uint32_t per_second, std::uint64_t seed);
 
   bool is_enabled() const { return per_second_ != 0; }
-  /// `address`: 4 or 16 bytes in network order.
+  /// Returns how to handle a query from `address` (4 or 16 bytes in network byte order), and
+  /// consumes a token if a token is available.
   limit_action check(std::span<const std::uint8_t> address, time now);
 
  private:
   struct bucket {
     time refilled_at{};
-    double tokens = -1;  ///< below 0: never used
+    double tokens = -1;  ///< Negative until the bucket is first used.
     bool slipped = false;
   };
   bucket& bucket_of(std::span<const std::uint8_t> address);

@@ -1,9 +1,10 @@
 #pragma once
-/// Records to wire format, by ldns. For building tables of answers, not for the way of a query.
+/// Encodes DNS records in wire format with the ldns library. The functions are used to build answer
+/// tables and are too slow for the query path.
 ///
-/// Records are given as text of the zone file format ("www.example.test. 1 IN A 10.0.0.1").
-/// Errors: text that ldns refuses breaks an invariant (ensure): what comes from a
-/// configuration has been checked before.
+/// Records are passed in zone file syntax, for example "www.example.test. 1 IN A 10.0.0.1". The
+/// caller must have validated the configuration: text that ldns rejects fails an ensure()
+/// assertion.
 
 #include <cstdint>
 #include <string>
@@ -11,8 +12,9 @@
 
 namespace understudy::dns {
 
-/// Everything of a response behind the question, ready to be sent. Its names may point into the
-/// question, so it fits only behind the name that it was made for.
+/// The encoded sections that follow the question in a DNS response. The names may contain
+/// compression pointers into the question, so the bytes are valid only after a question for the
+/// name that the sections were encoded for.
 struct encoded_sections {
   std::string bytes;
   std::uint16_t answers = 0;
@@ -26,13 +28,14 @@ struct record_texts {
   std::vector<std::string> additionals;
 };
 
-/// The sections of a response to a question for `name`.
+/// Encodes `records` as the sections of a response to a question for `name`.
 encoded_sections encode_sections(const std::string& name, const record_texts& records);
 
-/// One record of the authority section that points nowhere: it fits behind any question.
+/// Encodes `record` as an authority section without name compression, so that the section is valid
+/// after any question.
 encoded_sections encode_authority(const std::string& record);
 
-/// A name in lower case as it stands in a question.
+/// Returns `name` in lowercase DNS wire format.
 std::string encode_name(const std::string& name);
 
 }  // namespace understudy::dns

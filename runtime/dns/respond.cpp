@@ -12,29 +12,32 @@ namespace {
 constexpr std::size_t plain_datagram_max = 512;
 constexpr std::uint16_t class_in = 1;
 
-// OPT, and 128 to 254: questions about something else than records (transfers, keys).
+// Returns true for types that do not denote stored records: 0, OPT, and 128 to 254 (for example
+// zone transfers and TKEY).
 constexpr bool is_meta(std::uint16_t type) {
   return type == 41 || (type >= 128 && type < 255) || type == 0;
 }
 
-/// One past the record that begins at `at`.
+/// Returns the offset one past the end of the record that starts at `offset`.
 std::size_t record_end(std::string_view records, std::size_t offset) {
   const auto byte = [&](std::size_t i) { return static_cast<std::uint8_t>(records[i]); };
   while (byte(offset) != 0 && byte(offset) < 0xc0) offset += std::size_t{1} + byte(offset);
-  offset += byte(offset) == 0 ? 1 : 2;  // a name ends with the root, or with a pointer
+  // A name ends with the root label (1 byte) or a compression pointer (2 bytes).
+  offset += byte(offset) == 0 ? 1 : 2;
   constexpr std::size_t length_offset = 8;
   return offset + length_offset + 2 +
          (std::size_t{byte(offset + length_offset)} << 8 | byte(offset + length_offset + 1));
 }
 
-/// The first records of an answer.
+/// Describes the prefix of the encoded records that fits in a response.
 struct fitted_records {
   std::size_t size = 0;
   unsigned additionals = 0;
 };
 
-/// Everything that was asked for, and as many additional records as there is room for: those are
-/// no reason to ask again over TCP (RFC 2181, 9). nullopt: what was asked for does not fit.
+/// Selects all answer and authority records, and as many additional records as fit in `room` bytes.
+/// Omitted additional records do not require truncation (RFC 2181, section 9). Returns nullopt if
+/// the answer and authority records do not fit.
 std::optional<fitted_records> fit_records(const encoded_sections& records, std::size_t room) {
   if (records.bytes.size() <= room)
     return fitted_records{records.bytes.size(), records.additionals};
@@ -50,12 +53,13 @@ std::optional<fitted_records> fit_records(const encoded_sections& records, std::
   return fitted;
 }
 
-/// Writes one response.
+/// Serializes one DNS response into the output buffer.
 class response_writer {
  public:
   response_writer(packet_bytes packet, std::span<std::uint8_t> out) : packet_(packet), out_(out) {
     std::memcpy(out_.data(), packet_.data(), 4);
-    out_[2] = static_cast<std::uint8_t>(0x80 | (packet_[2] & 0x79));  // QR, opcode and RD as asked
+    // Set QR, and copy the opcode and RD from the query.
+    out_[2] = static_cast<std::uint8_t>(0x80 | (packet_[2] & 0x79));
     out_[3] = 0;
     std::memset(out_.data() + 4, 0, 8);
   }
@@ -136,7 +140,7 @@ response respond_header_only(parse_result parsed, packet_bytes packet,
       parsed == parse_result::form_error ? rcode::form_error : rcode::not_implemented);
 }
 
-/// What the table says to a question.
+/// The result of looking up a question in the answer table.
 struct lookup_result {
   rcode code;
   const encoded_sections* records;

@@ -1,11 +1,13 @@
 #pragma once
-/// The answer to a packet: rules, no sockets. One function, called for every query.
+/// Computes the response to a DNS query. The module performs no I/O.
 ///
-/// Refuses what is outside the zone or not of class IN, zone transfers and other meta types; ANY
-/// gets one small record (RFC 8482). "No such name" and "no such record" carry the SOA (RFC 2308).
-/// The question comes back as it was asked, upper and lower case (0x20). Additional
-/// records are left out where there is no room for them. When the answer itself does not fit into
-/// the datagram it comes truncated and empty: the client asks again over TCP.
+/// - Names outside the zone, classes other than IN, zone transfers and other meta types get
+///   REFUSED.
+/// - An ANY query gets one small record (RFC 8482).
+/// - NXDOMAIN and NODATA responses contain the SOA record (RFC 2308).
+/// - The response repeats the question with the original letter case (0x20 encoding).
+/// - Additional records that do not fit are omitted. If the answer itself does not fit in the
+///   datagram, the response is empty and marked as truncated, and the client retries over TCP.
 
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/dns/query.hpp"
@@ -15,25 +17,28 @@
 
 namespace understudy::dns {
 
-/// The largest datagram that is sent, whatever the client allows: it needs no fragments.
+/// The maximum size in bytes of a UDP response, even if the client allows more. This size avoids IP
+/// fragmentation.
 constexpr std::size_t datagram_max = 1232;
 constexpr std::size_t message_max = 65535;
 
 enum class transport : unsigned char { udp, tcp };
 
-/// What was done, for the metrics.
+/// Describes a response, for the sender and for the metrics.
 struct response {
-  std::size_t size = 0;  ///< 0: nothing is sent
+  std::size_t size = 0;  ///< The size in bytes, or 0 if no response must be sent.
   rcode code = rcode::no_error;
   bool truncated = false;
 };
 
-/// Writes the response to `packet` into `into`, which holds datagram_max bytes for UDP and
-/// message_max for TCP. `turn` grows with each answer that rotates. A null table: SERVFAIL.
+/// Writes the response to `packet` into `out`, which must hold datagram_max bytes for UDP and
+/// message_max bytes for TCP. Increments `rotation` for each answer that has several rotations.
+/// Responds with SERVFAIL if `table` is null.
 response respond(const answer_table* table, packet_bytes packet, transport protocol,
                  std::uint32_t& rotation, std::span<std::uint8_t> out);
 
-/// The truncated, empty response to a packet: "ask over TCP". Size 0 when there is no question.
+/// Writes an empty response with the TC flag, which makes the client retry over TCP. Returns size 0
+/// if `packet` is not a valid query.
 response respond_truncated(packet_bytes packet, std::span<std::uint8_t> out);
 
 }  // namespace understudy::dns

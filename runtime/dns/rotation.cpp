@@ -10,7 +10,9 @@ namespace {
 constexpr std::size_t records_max = 4096;
 constexpr std::size_t rotations_max = 256;
 
-/// Each member's claim grows by its weight; who has the largest is next and pays for it.
+/// Smooth weighted round-robin. Each step adds every backend's weight to the backend's current
+/// weight, selects the backend with the highest current weight, and subtracts the total weight from
+/// the selected backend.
 class weighted_round_robin {
  public:
   explicit weighted_round_robin(const std::vector<std::uint16_t>& weights)

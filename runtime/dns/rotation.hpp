@@ -1,6 +1,7 @@
 #pragma once
-/// In which orders the backends of a name are answered, so that each stands first as often as
-/// its weight says, and evenly spread (smooth weighted round robin, as nginx has it). Pure.
+/// Computes the orders in which DNS answers list the backends of a name, using smooth weighted
+/// round-robin as in nginx. Each backend comes first in proportion to the backend's weight, and the
+/// first positions are evenly interleaved.
 
 #include <cstddef>
 #include <cstdint>
@@ -8,10 +9,12 @@
 
 namespace understudy::dns {
 
-/// One order per answer, to be used one after another and again from the start. Each order has
-/// at most `answers_max` members, all different: indexes into `weights`, which are from 1.
-/// Exact when the weights' sum, divided by what divides them all, is at most the number of
-/// orders that fits into memory (4096 records, 256 orders), else the nearest that does.
+/// Returns a cycle of backend orders, one order per answer. Each order holds up to `answers_max`
+/// distinct indexes into `weights`. All weights must be at least 1.
+///
+/// The cycle is limited to 256 orders and 4096 records in total. The distribution is exact if the
+/// sum of the weights, divided by their greatest common divisor, is within that limit, and is
+/// approximate otherwise.
 std::vector<std::vector<std::size_t>> make_rotations(const std::vector<std::uint16_t>& weights,
                                                      std::size_t answers_max);
 

@@ -1,12 +1,15 @@
 #pragma once
-/// A zone whose names lead to backends: what is configured, not who lives.
+/// The static configuration of a DNS zone that load-balances service names across backends. The
+/// health of the backends is tracked elsewhere.
 ///
-/// Names are lower case without a dot at the end. In a zone "example.test" a backend "web1" that
-/// serves "www" with srv "_http._tcp" gives
-///   www.example.test             A or AAAA   of the living backends that serve it
-///   _http._tcp.www.example.test  SRV         the same, with weights and ports
-///   web1.example.test            A or AAAA   always: the name of that machine
-/// and each name server "ns1" an NS record of the zone and an address of its own.
+/// Names are lowercase and have no trailing dot. In the zone "example.test", a backend "web1" with
+/// the service "www" and the SRV prefix "_http._tcp" produces these records:
+///
+///   www.example.test             A or AAAA   the healthy backends of the service
+///   _http._tcp.www.example.test  SRV         the same backends, with weights and ports
+///   web1.example.test            A or AAAA   the backend's address, regardless of health
+///
+/// Each name server produces an NS record for the zone and an address record for the server.
 
 #include <cstdint>
 #include <string>
@@ -15,46 +18,59 @@
 
 namespace understudy::dns {
 
-/// At the zone's own name.
+/// The relative name that denotes the zone itself (the zone apex).
 constexpr std::string_view apex = "@";
 
+/// A server whose address is returned for a service name while the server is healthy.
 struct backend {
-  std::string name;           ///< one label
-  std::string service{apex};  ///< relative to the zone
-  std::string srv;            ///< "_http._tcp"; empty: no SRV record
-  std::string address;        ///< IPv4 or IPv6
+  std::string name;           ///< The backend's host name in the zone: a single DNS label.
+  std::string service{apex};  ///< The service name, relative to the zone.
+  std::string srv;            ///< The SRV prefix, such as "_http._tcp". Empty for no SRV record.
+  std::string address;        ///< An IPv4 or IPv6 address in text form.
+  /// The port in the backend's SRV record.
   std::uint16_t port = 0;
-  std::uint16_t weight = 1;  ///< from 1; how often it stands first
+  /// The relative frequency with which the backend is listed first in an answer. At least 1.
+  std::uint16_t weight = 1;
 };
 
+/// An authoritative name server of the zone.
 struct name_server {
-  std::string name;     ///< relative to the zone
-  std::string address;  ///< IPv4 or IPv6
+  std::string name;     ///< The server's name, relative to the zone.
+  std::string address;  ///< An IPv4 or IPv6 address in text form.
 };
 
-/// What a name answers when none of its backends lives.
+/// Selects the response for a service name whose backends are all down.
 enum class all_down_policy : unsigned char {
-  answer_all,  ///< as if all lived: the checks may be wrong, and nothing is lost by trying
-  servfail,    ///< the client is told to ask another server, or to give up
+  answer_all,  ///< Fail open: answer with all backends, because the health checks may be wrong.
+  servfail,    ///< Respond with SERVFAIL, so that the client tries another name server or gives up.
 };
 
+/// The configuration of one DNS zone.
 struct zone {
+  /// The zone's domain name, for example "example.test".
   std::string name;
-  std::uint32_t ttl_s = 1;           ///< of what depends on who lives
-  std::uint32_t negative_ttl_s = 1;  ///< how long "no such name" is believed
-  std::uint32_t static_ttl_s = 60;   ///< of SOA, NS and the machines' names
+  std::uint32_t ttl_s = 1;  ///< The TTL in seconds of the records that depend on backend health.
+  /// The time in seconds for which resolvers may cache NXDOMAIN and NODATA responses.
+  std::uint32_t negative_ttl_s = 1;
+  /// The TTL in seconds of the SOA and NS records and of the address records of individual hosts.
+  std::uint32_t static_ttl_s = 60;
+  /// The response for a service name whose backends are all down.
   dns::all_down_policy all_down = dns::all_down_policy::answer_all;
-  std::size_t answers_max = 8;  ///< records in one answer, from 1
+  std::size_t answers_max = 8;  ///< The maximum number of backends in one answer. At least 1.
+  /// The zone's name servers. The SOA record names the first server as the primary.
   std::vector<name_server> name_servers;
+  /// The backends of all services in the zone.
   std::vector<backend> backends;
 };
 
-/// "www" -> "www.example.test"; "@" -> "example.test"
+/// Returns the fully qualified form of `relative`, without a trailing dot. In the zone
+/// "example.test", "www" yields "www.example.test" and "@" yields "example.test".
 inline std::string absolute_name(const zone& z, std::string_view relative) {
   return relative == apex ? z.name : std::string{relative} + "." + z.name;
 }
 
-/// Labels of 1 to 63 of a-z, 0-9, - and _, 253 characters in all; no wildcards.
+/// Returns true if `name` has at most 253 characters and each label consists of 1 to 63 characters
+/// from a-z, 0-9, '-' and '_'. Wildcards are not valid.
 bool is_valid_name(std::string_view name);
 
 }  // namespace understudy::dns

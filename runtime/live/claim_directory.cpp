@@ -19,18 +19,20 @@ std::string identity_text(const std::string& cluster, const std::string& node) {
 
 failure wrong_owner_error(const live_disk& storage, const std::string& found,
                           const std::string& expected) {
-  return {errc::wrong_owner, "data directory " + storage.directory() + " " + found + ", but " +
-                                 expected +
-                                 " wants to use it; name another with 'data', or move it away"};
+  return {errc::wrong_owner,
+          "data directory " + storage.directory() + " " + found + ", so " + expected +
+              " cannot use it; set 'data' to another directory, or move this directory away"};
 }
 
-// What a file system or an interrupted claim leaves in a directory that is still free.
+// Returns true for files that may exist in an unclaimed data directory: files that the file system
+// creates, and leftovers of an interrupted claim.
 bool is_ignorable_file(const std::string& name) {
   return name == "lock" || name == "identity.new" || name == "lost+found" ||
          name.starts_with("cluster_id");
 }
 
-// The rest of the line that begins with `word`.
+// Returns the text between `prefix` and the end of the line, or an empty string if `prefix` does
+// not occur.
 std::string identity_field(std::string_view text, std::string_view prefix) {
   auto position = text.find(prefix);
   if (position == std::string_view::npos) return {};
@@ -42,10 +44,11 @@ status check_identity(const live_disk& storage, const std::string& text,
                       const std::string& expected, const std::string& requester) {
   if (text == expected) return done{};
   if (!text.starts_with(format_prefix))
-    return wrong_owner_error(storage, "has an unreadable identity", requester);
+    return wrong_owner_error(storage, "has an unreadable identity file", requester);
   if (!text.starts_with(format_line))
-    return failure{errc::newer_format, "data directory " + storage.directory() +
-                                           " was written by a newer version; run that one"};
+    return failure{errc::newer_format,
+                   "data directory " + storage.directory() +
+                       " was written by a newer version of the program; upgrade the program"};
   auto found = "belongs to node " + identity_field(text, "\nnode ") + " of cluster " +
                identity_field(text, "\ncluster ");
   return wrong_owner_error(storage, found, requester);

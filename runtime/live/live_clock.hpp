@@ -1,7 +1,7 @@
 #pragma once
-/// The clock port on the machine's clocks. Timers are CAF's: its clock thread sends the
-/// task when it is due, so a timer costs one thread hand-off (about 50 us); there are a few
-/// per node and heartbeat, none per request.
+/// Implements the clock port with the system clocks and CAF's timers. CAF's clock thread sends the
+/// task when a timer expires, so each timer costs one thread handoff (about 50 us). A node uses a
+/// few timers per heartbeat interval and no timers per request.
 
 #include "runtime/ports/clock.hpp"
 
@@ -9,10 +9,11 @@
 
 namespace understudy {
 
-/// What live_clock::now() tells. It goes on while the machine is suspended: a lease that ended
-/// meanwhile is over when the machine wakes, and a key has expired.
+/// Returns the monotonic time that live_clock::now() also returns. The clock keeps running while
+/// the machine is suspended (CLOCK_BOOTTIME), so leases and keys also expire during a suspend.
 time_point monotonic_now();
-/// The wall clock in ms since 1970, for where there are no actors.
+/// Returns the wall-clock time in milliseconds since the Unix epoch, for code that has no clock
+/// port.
 std::int64_t wall_clock_ms();
 
 class live_clock final : public clock {

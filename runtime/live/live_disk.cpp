@@ -56,8 +56,8 @@ class live_file final : public file {
     return done{};
   }
 
-  // Never repeated after a failure: the kernel drops the dirty pages and a second call succeeds
-  // without them. EINTR is not a failure of that kind.
+  // A failed fdatasync() is never retried: the kernel drops the dirty pages, so a second call would
+  // succeed without writing the data. Retrying after EINTR is safe.
   status sync() override {
     syncs_.add();
     if (retry_interrupted([&] { return ::fdatasync(descriptor_); }) != 0)
@@ -67,7 +67,7 @@ class live_file final : public file {
 
   result<std::uint64_t> size() override {
     struct stat info {};
-    if (::fstat(descriptor_, &info) != 0) return posix_failure("look at", path_, errno);
+    if (::fstat(descriptor_, &info) != 0) return posix_failure("stat", path_, errno);
     return static_cast<std::uint64_t>(info.st_size);
   }
 
@@ -117,10 +117,11 @@ failure unusable_directory_error(const std::string& directory, int error_number)
   return {error_number == ENOSPC || error_number == EDQUOT ? errc::disk_full : errc::io_failed,
           "data directory " + directory +
               " cannot be used: " + std::generic_category().message(error_number) +
-              "; make it writable for this user or name another with 'data'"};
+              "; make it writable for this user, or set 'data' to another directory"};
 }
 
-// A name that leaves the data directory is refused whatever made it.
+// Returns false for a path that could escape the data directory. The disk rejects such paths
+// regardless of their origin.
 bool is_inside_root(const std::string& path) {
   std::filesystem::path parts{path};
   return parts.is_relative() &&
@@ -131,7 +132,7 @@ bool is_inside_root(const std::string& path) {
 
 namespace {
 
-/// The lock's descriptor.
+/// Creates and locks the data directory. Returns the file descriptor that holds the lock.
 result<int> lock_directory(const std::string& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
@@ -142,9 +143,10 @@ result<int> lock_directory(const std::string& directory) {
     auto error_number = errno;
     ::close(lock);
     if (error_number != EWOULDBLOCK) return unusable_directory_error(directory, error_number);
-    return failure{errc::wrong_owner,
-                   "data directory " + directory +
-                       " is in use by a running node; stop that one or name another with 'data'"};
+    return failure{
+        errc::wrong_owner,
+        "data directory " + directory +
+            " is in use by a running node; stop that node, or set 'data' to another directory"};
   }
   return lock;
 }
@@ -232,10 +234,10 @@ result<std::vector<std::string>> live_disk::list(const std::string& directory) {
 }
 
 status live_disk::make_directory(const std::string& directory) {
-  if (!is_inside_root(directory)) return posix_failure("make", directory, EPERM);
+  if (!is_inside_root(directory)) return posix_failure("create directory", directory, EPERM);
   std::error_code error;
   std::filesystem::create_directories(full_path(directory), error);
-  if (error) return posix_failure("make", full_path(directory), error.value());
+  if (error) return posix_failure("create directory", full_path(directory), error.value());
   std::lock_guard lock{mutex_};
   tracked_directories_.insert(directory);
   return done{};

@@ -1,10 +1,11 @@
 #pragma once
-/// The disk port on POSIX files under one directory, the node's data directory.
+/// Implements the disk port with POSIX files below the node's data directory.
 ///
-/// Owns the directory until release() or its end: the file `lock` in it is locked (flock), so that
-/// a second process, or a second node of this one, cannot use the same directory. Errors: disk_full
-/// for ENOSPC and EDQUOT, not_found for ENOENT, wrong_owner for a directory in use, else io_failed;
-/// the text names path, call and reason.
+/// The disk holds an exclusive flock() on the file `lock` until release() or destruction, so that
+/// no other node, in this process or another, can use the directory.
+///
+/// Errors: disk_full for ENOSPC and EDQUOT, not_found for ENOENT, wrong_owner if the directory is
+/// in use, and io_failed otherwise. The error text contains the operation, the path and the cause.
 
 #include "runtime/metrics.hpp"
 #include "runtime/ports/disk.hpp"
@@ -16,10 +17,12 @@ namespace understudy {
 
 class live_disk final : public disk {
  public:
-  /// Makes the directory when it is missing, proves that it can be written to, and locks it.
+  /// Creates the directory if necessary, verifies that the directory is writable, and locks the
+  /// directory.
   static result<std::shared_ptr<live_disk>> open_directory(const std::string& directory);
-  /// For looking at what a node has written, also while it runs: nothing is made, locked or to be
-  /// written. not_found: there is no such directory.
+  /// Opens a data directory for inspection, even while a node is using the directory. Creates and
+  /// locks nothing, and the caller must not write. Returns not_found if the directory does not
+  /// exist.
   static result<std::shared_ptr<live_disk>> open_read_only(const std::string& directory);
   ~live_disk() override;
   live_disk(const live_disk&) = delete;
@@ -27,10 +30,11 @@ class live_disk final : public disk {
 
   const std::string& directory() const { return root_; }
 
-  /// Counts the syncs of files that are opened from now on.
+  /// Makes all files that are opened after this call increment `counter` on each sync.
   void count_syncs(metrics::counter counter) { syncs_ = counter; }
 
-  /// Gives the directory free for the next user; this one must not write any more.
+  /// Unlocks the data directory for the next node. The caller must not write to this disk
+  /// afterwards.
   void release();
 
   result<std::unique_ptr<file>> open(const std::string& path, open_mode mode) override;
@@ -39,31 +43,32 @@ class live_disk final : public disk {
   status rename(const std::string& from, const std::string& to) override;
   status remove(const std::string& path) override;
   status sync_directory(const std::string& directory) override;
-  /// Nor is any directory missing that was made by make_directory().
+  /// Also returns false if a directory that make_directory() created has disappeared.
   bool is_in_place() override;
   status claim(const std::string& cluster, const std::string& node) override;
-  /// The kernel's boot_id.
+  /// Returns a hash of the kernel's boot_id, or 0 if the boot_id is not readable.
   std::uint64_t boot_id() override;
   std::string real_path(const std::string& path) const override { return full_path(path); }
 
  private:
   live_disk(std::string root, int lock) : root_(std::move(root)), lock_(lock) {}
   std::string full_path(const std::string& path) const;
-  /// Whether the locked file is the one at its place.
+  /// Returns false if the locked file has been deleted or replaced by another file.
   bool holds_current_lock() const;
-  /// It may be missing from now on, with all that is in it.
+  /// Stops expecting `directory` and its subdirectories to exist.
   void untrack(const std::string& directory);
 
   std::string root_;
   int lock_;
-  metrics::counter syncs_;  ///< of nothing until count_syncs()
+  metrics::counter syncs_;  ///< Counts nothing until count_syncs() is called.
   std::mutex mutex_;
-  std::set<std::string> tracked_directories_;  ///< directories that are to be there
+  /// The directories that is_in_place() expects to exist.
+  std::set<std::string> tracked_directories_;
 };
 
-/// Checks that the directory is this node's, by the file `identity`; an empty directory becomes
-/// this node's. wrong_owner: it is another node's, another cluster's, or somebody
-/// else's files lie in it; the text says what to do.
+/// Verifies that the file `identity` in the data directory names this cluster and node. Creates the
+/// file if the directory is empty. Returns wrong_owner if the directory belongs to another node or
+/// cluster, or contains unrelated files. The error text explains how to proceed.
 status claim_directory(live_disk& storage, const std::string& cluster, const std::string& node);
 
 }  // namespace understudy

@@ -17,8 +17,8 @@ namespace understudy {
 
 namespace {
 
-// A write into the kernel's cache takes microseconds. If one took this long, it waited for the
-// disk. For some time after that only the lane's own thread writes.
+// A write to the page cache takes microseconds. An inline job that exceeds this duration has waited
+// for the disk, so inline execution is disabled for a while.
 constexpr auto inline_duration_max = std::chrono::milliseconds{5};
 
 struct queued_job {
@@ -27,7 +27,8 @@ struct queued_job {
   task on_done;
 };
 
-// Shared with the thread, which may outlive the executor by one job.
+// The job queue of one lane. The worker thread shares ownership, because the thread may outlive the
+// executor by one job.
 struct job_queue {
   std::mutex mutex;
   std::condition_variable changed;
@@ -54,7 +55,7 @@ struct job_queue {
     }
     changed.notify_one();
   }
-  // False: closed, and nothing is left.
+  // Waits for the next job. Returns false if the queue is closed and empty.
   bool pop(queued_job& next) {
     std::unique_lock lock{mutex};
     running = false;
@@ -67,7 +68,8 @@ struct job_queue {
   }
 };
 
-/// What the job has is given back to the caller's thread, which may own the last of it.
+/// Destroys the job's closure and then posts the completion task. In this order, the receiver's
+/// thread can hold the last reference to the objects that the job captured.
 void post_completion(queued_job finished) {
   finished.job = nullptr;
   if (finished.receiver) post(finished.receiver, std::move(finished.on_done));
@@ -78,21 +80,23 @@ void run_and_complete(queued_job next) {
   post_completion(std::move(next));
 }
 
-/// In a thread of its own, which is idle only while it works: a process that is killed lives on,
-/// with its ports and files, until each of its threads got a processor once more.
+/// Runs `job` on a temporary SCHED_IDLE thread. A permanent low-priority thread would delay process
+/// exit: a killed process keeps its ports and files until every thread has been scheduled once
+/// more.
 void run_at_idle_priority(const std::function<void()>& job) {
   try {
     std::jthread{[&job] {
-      const sched_param none{};  // where that is not allowed, it is as urgent as the others
+      const sched_param none{};  // If SCHED_IDLE is not permitted, the job runs at normal priority.
       (void)pthread_setschedparam(pthread_self(), SCHED_IDLE, &none);
       job();
     }};
   } catch (const std::system_error&) {
-    job();  // there are as many threads as there may be
+    job();  // The thread limit is reached, so run the job on the current thread.
   }
 }
 
-/// Runs steps. False: there are more, and this thread gets hardly any time for them.
+/// Calls `step` until the job is complete, and returns true. Returns false early if the thread gets
+/// less than 10% of a CPU for `starvation_timeout`.
 bool run_steps_until_starved(const std::function<bool()>& step,
                              std::chrono::nanoseconds starvation_timeout) {
   using std::chrono::steady_clock;
@@ -131,7 +135,8 @@ class live_executor::worker {
         thread_([q = queue_, job_lane] { run_worker(q, job_lane); }) {}
   ~worker() {
     queue_->close();
-    if (thread_.get_id() == std::this_thread::get_id()) thread_.detach();  // else it joins
+    // A thread cannot join itself. In all other cases, the destructor of std::jthread joins.
+    if (thread_.get_id() == std::this_thread::get_id()) thread_.detach();
   }
   void push(queued_job next) { queue_->push(std::move(next)); }
   bool is_idle() { return queue_->is_idle(); }
@@ -158,7 +163,7 @@ live_executor::~live_executor() = default;
 
 void live_executor::finish() {
   for (auto& each : workers_) each->finish();
-  fallback_worker_->finish();  // last: the idle lane may have left it something
+  fallback_worker_->finish();  // Finishes last, because the idle lane may hand over jobs.
 }
 
 void live_executor::run(lane job_lane, std::function<void()> job, caf::actor receiver,
@@ -173,7 +178,7 @@ void live_executor::run_steps(std::function<bool()> step, caf::actor receiver, t
                                }
                              },
                              std::move(receiver), std::move(on_done)};
-  // It may be at work for minutes.
+  // Do not queue behind the idle lane's current job, which may run for minutes.
   if (!workers_[static_cast<std::size_t>(lane::idle)]->is_idle())
     return fallback_worker_->push(std::move(remaining_steps));
   auto job = [step = std::move(step), remaining_steps = std::move(remaining_steps),

@@ -1,14 +1,18 @@
 #pragma once
-/// The executor port: one thread per lane, first in, first out. Jobs of lane::idle run where a
-/// processor has nothing else to do, under Linux' SCHED_IDLE: whatever becomes ready takes their
-/// place at once. On one that is never idle it is left a three-hundredth: then a job in steps goes
-/// on in a thread that is as urgent as all others (without privileges no thread can become so). It
-/// begins there if the lane has other work.
+/// Implements the executor port with one thread and one FIFO queue per lane. Thread-safe.
 ///
-/// Brief jobs run on the thread that asks, beside what other threads give meanwhile.
-/// Destruction finishes the jobs that are queued, then joins the threads; so it takes as long as
-/// they do and no longer. It may happen on a lane's own thread (a job's closure held the
-/// last reference): that thread then ends by itself. Thread-safe.
+/// Jobs on lane::idle run under Linux's SCHED_IDLE policy, so any other runnable thread preempts
+/// these jobs. On a saturated CPU, such a job gets only about 1/300 of the time. A starved
+/// run_steps() job therefore continues on a fallback thread with normal priority, because an
+/// unprivileged thread cannot raise its own priority again. A run_steps() job starts on the
+/// fallback thread if the idle lane is busy.
+///
+/// try_run_inline() may run a short job on the calling thread, concurrently with jobs that other
+/// threads submit in the meantime.
+///
+/// The destructor finishes the queued jobs and then joins the threads. The destructor may run on a
+/// lane's thread if a job's closure held the last reference. That thread is then detached and exits
+/// by itself.
 
 #include "runtime/ports/executor.hpp"
 
@@ -22,8 +26,9 @@ namespace understudy {
 
 class live_executor final : public executor {
  public:
-  /// `distrust`: how long brief jobs are handed over after one that was not brief. `patience`: how
-  /// long a job in steps may get less than a tenth of a processor.
+  /// @param inline_backoff How long inline execution stays disabled after a slow inline job.
+  /// @param starvation_timeout How long a run_steps() job may get less than 10% of a CPU before the
+  ///   job moves to the fallback thread.
   explicit live_executor(std::chrono::nanoseconds inline_backoff = std::chrono::seconds{2},
                          std::chrono::nanoseconds starvation_timeout = std::chrono::seconds{2});
   ~live_executor() override;
@@ -32,14 +37,15 @@ class live_executor final : public executor {
 
   void run(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) override;
   void run_steps(std::function<bool()> step, caf::actor receiver, task on_done) override;
-  /// On the caller's thread while no lane but the idle one has a job, which might be a sync that
-  /// writes wait for: handing one over costs more than a short write. Not for some time after one
-  /// that took over 5 ms.
+  /// Runs `job` on the calling thread if all lanes except lane::idle are empty, because a thread
+  /// handoff costs more than a short write. Otherwise queues the job, because a running job may be
+  /// a sync that would block the write. An inline job that takes more than 5 ms disables inline
+  /// execution for `inline_backoff`.
   void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver,
                       task on_done) override;
-  /// Whether such a job runs on a caller's thread now.
+  /// Returns true while an inline job is running on a caller's thread.
   bool is_running_inline() const { return running_inline_.load(std::memory_order_relaxed); }
-  /// Finishes the jobs that are queued; takes no more. Not from a job.
+  /// Finishes the queued jobs and stops accepting new jobs. Must not be called from a job.
   void finish();
 
  private:
@@ -48,9 +54,9 @@ class live_executor final : public executor {
 
   std::chrono::nanoseconds inline_backoff_;
   std::chrono::nanoseconds starvation_timeout_;
-  std::shared_ptr<worker> fallback_worker_;                  ///< for what starves on lane::idle
-  std::array<std::unique_ptr<worker>, lane_count> workers_;  ///< by lane
-  std::atomic<std::int64_t> inline_disabled_until_{0};       ///< steady clock, ns
+  std::shared_ptr<worker> fallback_worker_;  ///< Runs the jobs that starve on lane::idle.
+  std::array<std::unique_ptr<worker>, lane_count> workers_;  ///< Indexed by lane.
+  std::atomic<std::int64_t> inline_disabled_until_{0};       ///< Steady clock time in nanoseconds.
   std::atomic<bool> running_inline_{false};
 };
 

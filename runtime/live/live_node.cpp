@@ -75,7 +75,8 @@ void live_node::stop() {
     links_ = nullptr;
   }
   dialers_.clear();
-  // Ended here and not with the context, which a pending timer may keep alive for a while.
+  // Release the executor and the disk explicitly, because a pending timer may keep the node's
+  // context alive for a while.
   if (executor_) executor_->finish();
   if (disk_) disk_->release();
 }
@@ -93,8 +94,8 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
                            return out == nullptr ? std::size_t{0} : out->inflight_bytes();
                          }});
   if (!heartbeat_started)
-    node_->ports.log->write(severity::warning, "no_pulse",
-                            {{"why", heartbeat_started.error().text}});
+    node_->ports.log->write(severity::warning, "busy_heartbeat_disabled",
+                            {{"reason", heartbeat_started.error().text}});
   auto setup = std::make_shared<link_setup>();
   setup->node = node_;
   setup->limits = cluster.link;
@@ -103,7 +104,8 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   setup->address = self_config.address;
   setup->heartbeat = heartbeat_;
   auto by_node = std::make_shared<std::unordered_map<node_id, dialer*>>();
-  // One whose node is elsewhere now stays to the end: it may be at work.
+  // When a node's address changes, the old dialer is kept until shutdown, because the old dialer
+  // may still be connecting.
   setup->set_address = [this, by_node](node_id to, const endpoint& address) {
     dialers_.push_back(std::make_unique<dialer>(address));
     (*by_node)[to] = dialers_.back().get();

@@ -1,5 +1,6 @@
 #pragma once
-/// One node of a cluster with live ports: its context, and what has to be ended in order.
+/// One cluster node with the production (live) implementations of all ports. Owns the node's
+/// context and shuts down the node's resources in the correct order.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
@@ -22,11 +23,13 @@ class live_executor;
 class live_busy_heartbeat;
 
 struct live_node_options {
-  /// The other nodes are in this process too: frames do not go over sockets. Null: links.
+  /// Connects nodes that run in the same process, without sockets. If null, the node uses `network`
+  /// or TCP links.
   std::shared_ptr<local_network> local;
-  /// Frames go over this network; no links are made. Null: links, unless `local`.
+  /// A custom network that replaces the TCP links. Ignored if `local` is set. If both are null, the
+  /// node uses TCP links.
   std::shared_ptr<understudy::network> network;
-  /// Null: one to stderr and stdout, made from `style`.
+  /// The log sink. If null, the node logs to stderr and stdout as configured by `style`.
   std::shared_ptr<log_sink> log;
   log_style style;
 };
@@ -39,9 +42,9 @@ class live_node {
 
   const node_ptr& node() const { return node_; }
 
-  /// Closes its connections, finishes the executor's jobs, gives address and data directory
-  /// free. Call it (or the destructor) from outside the loop, after the node's root actor has
-  /// ended: nothing of the node may use its ports any more.
+  /// Closes the connections, finishes the executor's jobs, and releases the listen address and the
+  /// data directory. Call stop() or the destructor from outside the event loop, and only after the
+  /// node's root actor has terminated, because no actor may use the ports afterwards.
   void stop();
 
  private:
@@ -60,9 +63,9 @@ class live_node {
   std::vector<std::unique_ptr<dialer>> dialers_;
 };
 
-/// Claims the data directory and the address, and starts the links; starts no other actor.
-/// Errors are one line for a person: a directory in use, not writable, or of another
-/// node; an address in use.
+/// Creates a node: claims the data directory, binds the node's address and starts the link broker,
+/// but no other actor. Fails with a one-line message for the operator if the data directory is in
+/// use, is not writable or belongs to another node, or if the address is in use.
 result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const cluster_config& cluster,
                                                   const node_config& self_config,

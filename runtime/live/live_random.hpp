@@ -1,5 +1,6 @@
 #pragma once
-/// The random port, seeded by the machine. Thread-safe. Not for secrets.
+/// Implements the random port with a generator that is seeded from std::random_device. Thread-safe.
+/// Not cryptographically secure.
 
 #include "runtime/ports/random.hpp"
 

@@ -9,7 +9,7 @@
 
 #if __has_include(<mimalloc.h>)
 #include <mimalloc.h>
-// The program chooses its allocator, not this library.
+// The symbols are weak because the application, not this library, chooses the allocator.
 #pragma weak mi_option_set
 #pragma weak mi_reserve_os_memory
 #endif
@@ -18,12 +18,14 @@ namespace understudy {
 
 namespace {
 
-/// Pages that were given back to the kernel cost up to ten microseconds each to get again: a value
-/// of 16 MB, of which a node has some copies one after another, held its loop up for 250 ms, and
-/// for a third of that with this. Without it mimalloc gives freed memory back after 25 ms.
-/// Version 2.0 gives blocks of 16 MB and more back at once, unless they lie in memory that was
-/// reserved: then never, so that is no more than a process may keep. A page of it costs nothing
-/// until it is used. With it GET of 16 MB takes 25 ms in place of 80.
+/// Makes mimalloc keep freed memory for 5 s instead of the default 25 ms. Faulting a released page
+/// back in costs up to 10 us. A 16 MB value, which a node copies several times, stalled the event
+/// loop for 250 ms with the default, and for a third of that time with this setting.
+///
+/// mimalloc 2.0 releases blocks of 16 MB or more immediately, unless the blocks lie in reserved
+/// memory, which is never released. The reservation is therefore limited to an amount that the
+/// process may keep permanently. Reserved pages cost nothing until first use. With the reservation,
+/// a GET of 16 MB takes 25 ms instead of 80 ms.
 void retain_freed_memory() {
 #if __has_include(<mimalloc.h>)
   constexpr long retention_ms = 5000;
@@ -41,7 +43,7 @@ void retain_freed_memory() {
   constexpr std::size_t reserved_max = 1u << 30;
   const auto physical_bytes = static_cast<std::size_t>(pages * ::sysconf(_SC_PAGESIZE));
   const auto bytes = std::min(reserved_max, physical_bytes / 16);
-  (void)mi_reserve_os_memory(bytes, true, false);  // where it is refused all goes on as before
+  (void)mi_reserve_os_memory(bytes, true, false);  // A failed reservation only affects performance.
 #endif
 #endif
 }

@@ -1,7 +1,7 @@
 #pragma once
-/// The machinery under the live nodes of one process: the loop that their actors run on, and a
-/// process that may open as many files as they need. Destruction waits until every actor has ended:
-/// end the nodes first.
+/// The process-wide runtime of live nodes: provides the event loop that runs the actors, and
+/// configures the process. The destructor waits until all actors have terminated, so stop the nodes
+/// first.
 
 #include "runtime/caf/systems.hpp"
 
@@ -9,8 +9,8 @@ namespace understudy {
 
 class live_system : public loop_system {
  public:
-  /// Also raises the limit of open files to what the machine allows, and ignores SIGPIPE: a handler
-  /// that prints would end the process once nobody reads its output.
+  /// Starts the event loop, raises the limit of open files as far as permitted, and ignores
+  /// SIGPIPE. Otherwise a handler that prints to a closed pipe would terminate the process.
   live_system();
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-/// errno as a failure of this framework.
+/// Helpers for POSIX calls: converts errno values to failures and retries interrupted calls.
 
 #include <understudy/error.hpp>
 
@@ -8,10 +8,11 @@
 
 namespace understudy {
 
-/// "cannot write data/a/log/1: No space left on device"; code by errno `number`.
+/// Returns a failure with a text such as "cannot write data/a/log/1: No space left on device". The
+/// code is disk_full for ENOSPC and EDQUOT, not_found for ENOENT, and io_failed otherwise.
 failure posix_failure(std::string_view action, std::string_view path, int error_number);
 
-/// Calls f() again while a signal interrupts it.
+/// Calls `f` repeatedly while `f` fails with EINTR, and returns the first other result.
 template <class F>
 auto retry_interrupted(F f) -> decltype(f());
 

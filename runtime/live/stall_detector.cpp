@@ -13,9 +13,11 @@ using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
 constexpr milliseconds slow_handler_min = 100ms;
-constexpr milliseconds check_interval = 50ms;  // at least
+constexpr milliseconds check_interval = 50ms;  // The maximum time between two calls of check().
 constexpr milliseconds stall_report_min = 1s;
-constexpr milliseconds process_pause_min = 500ms;  ///< a busy machine lets a thread wait for less
+/// A gap of this length between two checks counts as a process pause. Scheduling delays on a loaded
+/// machine are shorter.
+constexpr milliseconds process_pause_min = 500ms;
 
 milliseconds to_ms(duration d) {
   return std::chrono::duration_cast<milliseconds>(d);
@@ -43,7 +45,7 @@ void stall_detector::check_process_pause(const node_context& node, time_point no
   if (gap >= stall_report_min)
     node.ports.log->write(severity::event,
                           node.name + " did not run for " + std::to_string(to_ms(gap).count()) +
-                              " ms: its process or its machine was stopped, or far too busy");
+                              " ms: the process or the machine was paused or severely overloaded");
 }
 
 stall_detector::handler_sample stall_detector::sample_handler(time_point now) const {
@@ -63,11 +65,13 @@ void stall_detector::check_slow_handler(const node_context& node, time_point now
     return;
   }
   const auto previous = std::exchange(sample_, current);
-  // It may have begun one look earlier, and have ended one later.
+  // The handler may have started before the first sample and ended after the last sample, so the
+  // threshold is reduced by one check interval.
   if (previous.label == nullptr || previous.length() < slow_handler_min - check_interval) return;
-  auto slow = node.metrics->make_counter("understudy_slow_handlers_total",
-                                         "Handlers that held up their node for 100 ms or more",
-                                         {{"handler", previous.label}});
+  auto slow = node.metrics->make_counter(
+      "understudy_slow_handlers_total",
+      "Handler invocations that blocked the event loop for 100 ms or more",
+      {{"handler", previous.label}});
   slow.add();
   const auto count = static_cast<std::uint64_t>(slow.value());
   if (count > 16 && !std::has_single_bit(count)) return;
@@ -82,12 +86,12 @@ void stall_detector::report_stall(const node_context& node, milliseconds busy) {
   if (busy < next_report_) return;
   next_report_ = 2 * busy;
   const bool single_handler = 2 * sample_.length() >= busy;
-  const std::string label = !single_handler            ? "many requests at once"
+  const std::string label = !single_handler            ? "many short handlers"
                             : sample_.label != nullptr ? sample_.label
-                                                       : "one piece of work";
-  node.ports.log->write(severity::event, node.name + " has been at " + label + " for " +
+                                                       : "an unlabeled handler";
+  node.ports.log->write(severity::event, node.name + " has been busy with " + label + " for " +
                                              std::to_string(busy.count()) +
-                                             " ms: nothing else goes on there meanwhile");
+                                             " ms: the node's event loop is blocked");
 }
 
 }  // namespace understudy

@@ -1,12 +1,15 @@
 #pragma once
-/// What the loop is at, seen from another thread: how long the present piece of work takes, and
-/// which handler it is. Costs the loop a few stores.
+/// A watchdog for the event loop. A separate thread samples how long the current loop iteration has
+/// been running and which handler is executing. The cost to the event loop is a few atomic stores.
 ///
-/// A handler that ran for 100 ms or more is logged once it is over, and counted; any work of a
-/// second is an event while it goes on, and again each time that it has taken twice as long. A
-/// handler is blamed only for the time between two looks that both saw this very run of it: when
-/// the watching thread itself was late, another one may have taken the time. When it was very late,
-/// the whole process was stopped, or its machine was: that is told as such, and no work is blamed.
+/// A handler that ran for 100 ms or more is counted and logged after the handler returns. A stall
+/// of one second is logged as an event while the stall continues, and again each time the duration
+/// doubles.
+///
+/// A handler is charged only for the time between two samples that both observed the same
+/// invocation, because another handler may have used the time while the watchdog thread was
+/// delayed. A very long gap between two samples means that the whole process or machine was paused.
+/// The detector reports such a gap as a pause and does not charge a handler.
 
 #include "runtime/node/context.hpp"
 
@@ -17,10 +20,12 @@ namespace understudy {
 
 class stall_detector {
  public:
-  // -- from the loop
+  // Records that the event loop is making progress. Called on the event loop thread.
   void on_loop_iteration(time_point now) {
     last_iteration_.store(now.time_since_epoch().count(), std::memory_order_relaxed);
   }
+  /// Publishes the label of the running handler, or null if no handler is running. Called on the
+  /// event loop thread.
   void set_current_handler(const char* label) {
     const auto sequence = sequence_.load(std::memory_order_relaxed);
     sequence_.store(sequence + 1, std::memory_order_relaxed);
@@ -29,17 +34,19 @@ class stall_detector {
     sequence_.store(sequence + 2, std::memory_order_release);
   }
 
-  // -- from the thread that watches, at least every 50 ms
-  /// So long it has had no turn; 0: it has turns, or has not begun.
+  // Samples the event loop and logs stalls. The watchdog thread must call this function at least
+  // every 50 ms.
+  // @returns the time since the last loop iteration, or 0 if the loop has run within two heartbeat
+  //   intervals or has not started.
   std::chrono::milliseconds check(const node_context& node);
 
  private:
-  /// What the loop runs, or null; and its number.
+  /// One observed invocation of a handler. `label` is null if no handler was running.
   struct handler_sample {
     std::uint64_t sequence = 0;
     const char* label = nullptr;
-    time_point first_seen;  ///< when it was seen running
-    time_point last_seen;   ///< still
+    time_point first_seen;  ///< The time of the first sample of this invocation.
+    time_point last_seen;   ///< The time of the latest sample of this invocation.
     duration length() const { return last_seen - first_seen; }
   };
 
@@ -49,12 +56,13 @@ class stall_detector {
   void report_stall(const node_context& node, std::chrono::milliseconds busy);
 
   std::atomic<time_point::rep> last_iteration_{0};
-  std::atomic<std::uint64_t> sequence_{0};  ///< odd: running_ changes
+  /// A seqlock counter that is odd while `current_handler_` is being updated.
+  std::atomic<std::uint64_t> sequence_{0};
   std::atomic<const char*> current_handler_{nullptr};
 
-  // The watching thread's.
-  time_point checked_at_;  ///< the last time
-  time_point resumed_at_;  ///< the process
+  // The remaining fields are used only by the watchdog thread.
+  time_point checked_at_;  ///< The time of the previous check().
+  time_point resumed_at_;  ///< The end of the most recent process pause.
   handler_sample sample_;
   std::chrono::milliseconds next_report_{0};
 };

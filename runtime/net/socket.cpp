@@ -19,9 +19,10 @@ failure listen_error(const endpoint& address, const std::string& label, int erro
   auto subject = label + " " + to_string(address);
   if (error_number == EADDRINUSE)
     return {errc::io_failed,
-            subject + " is in use by another program; stop that one or choose another port"};
+            subject + " is in use by another program; stop that program or choose another port"};
   if (error_number == EADDRNOTAVAIL)
-    return {errc::io_failed, subject + " is no address of this machine; choose one that is"};
+    return {errc::io_failed,
+            subject + " is not an address of this machine; choose a local address"};
   return {errc::io_failed,
           "cannot listen on " + subject + ": " + std::generic_category().message(error_number)};
 }
@@ -31,7 +32,7 @@ owned_socket bind_socket(const addrinfo& socket_address) {
   const int type = stream ? SOCK_STREAM | SOCK_NONBLOCK : SOCK_DGRAM;
   owned_socket s{::socket(socket_address.ai_family, type | SOCK_CLOEXEC, 0)};
   int on = 1;
-  // Datagram sockets that reuse an address would share it.
+  // Set SO_REUSEADDR only for TCP. For UDP, the option would let several sockets share the port.
   if (!s || (stream && ::setsockopt(s.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
       ::bind(s.get(), socket_address.ai_addr, socket_address.ai_addrlen) != 0 ||
       (stream && ::listen(s.get(), backlog) != 0)) {

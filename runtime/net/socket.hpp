@@ -1,5 +1,6 @@
 #pragma once
-/// TCP sockets as this framework wants them: closed on exec, never blocking the loop.
+/// Helpers for TCP and UDP sockets. All sockets are close-on-exec. TCP sockets are also
+/// non-blocking, so that they never stall the event loop.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
@@ -11,35 +12,44 @@
 
 namespace understudy {
 
-/// Closes its descriptor.
+/// Owns a file descriptor and closes the descriptor on destruction.
 class owned_socket {
  public:
   owned_socket() = default;
+  /// Takes ownership of `descriptor`. A negative value means no socket.
   explicit owned_socket(int descriptor) : descriptor_(descriptor) {}
+  /// Takes the descriptor of `other`, which becomes empty.
   owned_socket(owned_socket&& other) noexcept : descriptor_(std::exchange(other.descriptor_, -1)) {}
+  /// Closes the current descriptor and takes the descriptor of `other`.
   owned_socket& operator=(owned_socket&& other) noexcept;
   ~owned_socket();
 
+  /// Returns the descriptor, or -1 if there is none. This object keeps the ownership.
   int get() const { return descriptor_; }
+  /// Returns the descriptor, or -1 if there is none. The caller must close the descriptor.
   int release() { return std::exchange(descriptor_, -1); }
+  /// Returns true if this object owns a descriptor.
   explicit operator bool() const { return descriptor_ >= 0; }
 
  private:
   int descriptor_ = -1;
 };
 
-/// A listening socket. Blocks for a name that must be resolved. `what` names the address in
-/// errors: "address 127.0.0.1:7101 of node a is in use ...". Port 0: the system chooses.
+/// Opens a listening TCP socket. Blocks if the host name must be resolved. Error messages refer to
+/// the address by `label`, as in "address 127.0.0.1:7101 is in use ...". With port 0, the kernel
+/// chooses a port.
 result<owned_socket> listen_on(const endpoint& address, const std::string& label);
 
-/// A UDP socket, blocking; otherwise as listen_on().
+/// Opens a blocking UDP socket that is bound to `address`. Otherwise behaves like listen_on().
 result<owned_socket> bind_datagrams(const endpoint& address, const std::string& label);
 
-/// The port that a socket is bound to; 0 when it is not.
+/// Returns the socket's local port, or 0 if the socket is not bound.
 std::uint16_t bound_port(const owned_socket& s);
 
-/// "127.0.0.1:41234" of the other side; "unknown" when there is none.
+/// Returns the remote address of a socket, such as "127.0.0.1:41234", or "unknown" if the socket is
+/// not connected.
 std::string peer_address_text(int descriptor);
+/// Formats an IPv4 or IPv6 socket address as host and port.
 std::string address_text(const sockaddr_storage& socket_address);
 
 }  // namespace understudy

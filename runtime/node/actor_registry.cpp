@@ -7,7 +7,8 @@
 
 namespace understudy {
 
-// An actor that is let go may end, and look itself up here: so that is done after the lock.
+// Releasing the last reference to an actor may terminate the actor, which may then call into this
+// registry. The functions below therefore release replaced handles only after unlocking the mutex.
 
 void actor_registry::add(actor_key key, caf::actor actor) {
   entry previous;

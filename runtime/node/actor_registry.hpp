@@ -1,5 +1,6 @@
 #pragma once
-/// The actors of one node that frames can be addressed to, by actor_key. Thread-safe.
+/// Maps actor keys to the actors of one node, so that incoming frames can be delivered.
+/// Thread-safe.
 
 #include "messages/frame.hpp"
 
@@ -10,30 +11,34 @@
 
 namespace understudy {
 
+/// Maps actor keys to the actors of one node, so that frames can reach these actors.
 class actor_registry {
  public:
-  /// Replaces what was there under the key.
+  /// Registers `actor` under `key`, replacing any previous actor and redirect.
   void add(actor_key key, caf::actor actor);
-  /// Removes the key if it still names `who`.
+  /// Removes `key` if `actor` is still registered under the key.
   void remove(actor_key key, const caf::actor& actor);
+  /// Returns the actor that is registered under `key`, ignoring redirects, or null.
   caf::actor find(actor_key key) const;
-  /// Who gets frames for the key: whom they are diverted to, else the listed actor. None: nobody.
+  /// Returns the actor that receives the frames for `key`: the redirect target if there is a
+  /// redirect, and otherwise the registered actor. Returns null if the key is not registered.
   caf::actor receiver(actor_key key) const;
-  /// From now on frames for the key go to `who` instead of the listed actor. No effect when no
-  /// actor is listed.
+  /// Redirects the frames for `key` to `actor`. Does nothing if the key is not registered.
   void redirect(actor_key key, caf::actor actor);
-  /// Ends the diversion, if it still leads to `who`.
+  /// Removes the redirect for `key` if the redirect still points to `actor`.
   void cancel_redirect(actor_key key, const caf::actor& actor);
-  /// Sends the frame to its receiver(). False: there is none. The caller counts these.
+  /// Sends `f` to the receiver() of the frame's destination key. Returns false if there is no
+  /// receiver, in which case the caller counts the dropped frame.
   bool deliver(const frame& f) const;
 
  private:
   struct entry {
     caf::actor registered;
-    caf::actor redirected_to;  ///< of frames; none: the one that is listed
+    caf::actor redirected_to;  ///< Receives the frames instead of `registered`, unless null.
   };
 
-  mutable std::mutex mutex_;  // held for a look-up only; cheaper than a shared one
+  // Held only for a lookup, so a plain mutex is cheaper than a shared mutex.
+  mutable std::mutex mutex_;
   std::unordered_map<actor_key, entry> actors_;
 };
 

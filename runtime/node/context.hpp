@@ -1,6 +1,9 @@
 #pragma once
-/// What all actors of a node share: its identity, its ports, the other nodes. Made anew at each
-/// start of the node. Immutable, except for parts that have locks of their own.
+/// The context that all actors of a node share: the node's identity, the list of cluster nodes, and
+/// the ports (the interfaces to clock, disk, network and other I/O).
+///
+/// Each start of a node creates a new context. The context is immutable, except for members that
+/// synchronize internally.
 
 #include "messages/ids.hpp"
 #include "runtime/caf/systems.hpp"
@@ -24,51 +27,88 @@
 
 namespace understudy {
 
+/// The interfaces through which a node accesses time, randomness and I/O. A live node uses the
+/// operating system. The simulator substitutes deterministic implementations that inject faults.
 struct ports {
+  /// Provides monotonic time, wall-clock time and timers.
   std::shared_ptr<understudy::clock> clock;
+  /// Provides random numbers, which are not cryptographically secure.
   std::shared_ptr<random_source> random;
+  /// Provides the files in the node's data directory. All calls block.
   std::shared_ptr<understudy::disk> disk;
+  /// Runs blocking jobs, such as disk I/O, outside the actors' thread.
   std::shared_ptr<understudy::executor> executor;
+  /// Sends frames to other nodes.
   std::shared_ptr<understudy::network> network;
+  /// Receives the node's log records and events.
   std::shared_ptr<log_sink> log;
+  /// Keeps other nodes from suspecting this node during a long-running handler. The default
+  /// implementation sends nothing.
   std::shared_ptr<understudy::busy_heartbeat> busy_heartbeat =
       std::make_shared<understudy::busy_heartbeat>();
 };
 
+/// Identifies one node of the cluster.
 struct peer {
+  /// The node's id, which is derived from the name by node_id_of().
   node_id id;
+  /// The node's name in the configuration file.
   std::string name;
 };
 
+/// The identity, configuration and shared services of one running node.
 struct node_context {
+  /// The name of the cluster.
   std::string cluster;
+  /// The name of this node.
   std::string name;
+  /// The id of this node, which is derived from `name` by node_id_of().
   node_id id;
-  std::uint64_t incarnation = 0;  ///< new at each start, never 0
-  std::vector<peer> nodes;        ///< every node of the cluster, this one too, sorted by name
+  /// Identifies this start of the node. Differs after each restart, and is never 0 in a running
+  /// node.
+  std::uint64_t incarnation = 0;
+  /// All configured nodes of the cluster, including this node, sorted by name.
+  std::vector<peer> nodes;
+  /// The heartbeat intervals and timeouts.
   understudy::timing timing;
+  /// The node's interfaces to time, randomness and I/O.
   understudy::ports ports;
+  /// The node's Prometheus metrics.
   std::shared_ptr<understudy::metrics> metrics;
+  /// The local actors that frames can be addressed to.
   std::shared_ptr<understudy::actor_registry> registry;
-  std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();  ///< all nodes'
-  std::shared_ptr<understudy::replica_inspector> inspector;  ///< null: nobody looks (live)
+  /// This node's estimates of the other nodes' wall clocks.
+  std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();
+  /// Lets the simulator check the invariants of running replicas. Null in a live node.
+  std::shared_ptr<understudy::replica_inspector> inspector;
+  /// The cluster id, which distinguishes clusters that have the same name.
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
-  /// Where this node's actors run: the loop thread of the live family, so that a request
-  /// crosses no thread between its socket and its role. Null: CAF's scheduler (simulation).
+  /// The event loop that runs this node's actors. In a live node, the same thread serves the
+  /// sockets, so a request needs no thread switch. Null in a simulation, where CAF's scheduler runs
+  /// the actors.
   actor_loop* loop = nullptr;
 
-  /// A member's name, or its number in hexadecimal when it is no member.
+  /// Returns the name of `node`, or the id as 16 hexadecimal digits if `node` is not in `nodes`.
   std::string name_of(node_id node) const;
+  /// Returns true if `node` is in `nodes`.
   bool has_node(node_id node) const;
-  /// Milliseconds since 1970, by this node's wall clock, unless most nodes' disagree. May jump.
+  /// Returns the median of the nodes' wall clocks in milliseconds since the Unix epoch, so that a
+  /// minority of wrong clocks has no effect. With an even number of clocks, returns the local time,
+  /// clamped to the two middle clocks. The result may jump in either direction.
   std::int64_t cluster_time_ms() const;
-  /// How far the wall clock of a node, or of this one, is ahead of the others'; negative: behind.
+  /// Returns how many milliseconds the wall clock of `node`, which may be this node, is ahead of
+  /// the median of the other clocks. A negative result means that the clock is behind. Returns 0 if
+  /// the clock of `node` is unknown or no other clock is known.
   std::int64_t clock_offset_ms(node_id node) const;
 
-  /// Sends a frame to an actor of any node; this node's get the pointer.
+  /// Sends `f` to an actor on node `to`, without a delivery guarantee. A frame for this node is
+  /// delivered directly, without copying.
+  /// @returns errc::none if the frame was queued, errc::overloaded if the frame is too large or the
+  ///   send queue is full, and errc::unreachable if there is no connection or no such local actor.
   errc send(node_id to, const frame& f) const;
 };
 
+/// A shared, read-only reference to a node's context.
 using node_ptr = std::shared_ptr<const node_context>;
 
 }  // namespace understudy

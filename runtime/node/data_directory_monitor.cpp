@@ -33,11 +33,12 @@ class data_directory_monitor final : public node_actor {
 
   void on_checked(bool in_place) {
     if (in_place) return schedule_check();
-    node().ports.log->write(severity::event,
-                            "the data directory of " + node().name +
-                                " was deleted or replaced while it ran: it lets others lead, and "
-                                "starts anew on what is there now");
-    fail("the data directory is gone");
+    node().ports.log->write(
+        severity::event,
+        "the data directory of " + node().name +
+            " was deleted or replaced while the node was running: the node gives up "
+            "leadership and restarts with the current contents of the directory");
+    fail("the data directory was deleted or replaced");
   }
 };
 

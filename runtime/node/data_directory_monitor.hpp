@@ -1,16 +1,17 @@
 #pragma once
-/// Notices that a node's data directory was deleted, or another one put in its place, while the
-/// node runs. Otherwise the node would go on writing to files that no later start finds.
+/// The actor that detects when the data directory of a running node is deleted or replaced. Without
+/// this check, the node would keep writing to files that are lost at the next restart.
 ///
-/// Looks once a second. Ends with an error when the directory is gone, so that its supervisor stops
-/// in order what uses the disk (leaders hand over) and starts all anew on what is there then.
+/// The actor checks once per second and terminates with an error if the directory is gone. The
+/// supervisor then gracefully stops the actors that use the disk, so that leaders transfer
+/// leadership, and restarts these actors on the current contents of the directory.
 
 #include <understudy/actor.hpp>
 
 namespace understudy {
 
-/// If another directory is at that place now, this node first makes it its own. Throws when it
-/// cannot.
+/// Starts the monitor. If the data directory has been deleted or replaced, first claims the
+/// directory at the configured path for this node. Throws std::runtime_error if the claim fails.
 caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node);
 
 }  // namespace understudy

@@ -1,6 +1,7 @@
 #pragma once
-/// Lets the simulation look into running replicas. A role lists itself while it owns its store, and
-/// is checked after every event that reached it. A live node has no inspection, and lists nothing.
+/// Lets the simulator inspect running replicas. A role actor, such as a leader or follower,
+/// registers itself while the actor owns the replica's store. The simulator checks the replica
+/// after every event that reached the actor. Live nodes have no inspector and register nothing.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -15,43 +16,52 @@
 
 namespace understudy {
 
+/// A summary of one replica's state for the simulator's invariant checks.
 struct replica_view {
   std::string_view service;
-  std::string_view role;  ///< "leader", "follower", ...; "ending": about to be another
+  /// For example "leader" or "follower". The value is "ending" during a role change.
+  std::string_view role;
   understudy::epoch epoch;
-  node_id leader;  ///< whom it follows; 0: nobody
+  node_id leader;  ///< The leader that the replica follows, or the null id.
   log_index commit_index;
   log_index applied_index;
   log_index last_index;
-  std::span<const node_id> members = {};  ///< of its group as it knows them, voters first
+  /// The members of the replication group according to this replica, with the voters first.
+  std::span<const node_id> members = {};
   std::size_t voters = 0;
-  time_point opened_at{};  ///< when its store was: what the disk did not hold then is forgotten
-  /// A leader that was elected although what a majority had acknowledged may be on no disk any
-  /// more.
+  /// The time at which the replica's store was opened. State that was not on disk at that time is
+  /// lost.
+  time_point opened_at{};
+  /// True for a leader that was elected although entries acknowledged by a majority may have been
+  /// lost from all disks.
   bool elected_after_loss = false;
-  bool witness = false;  ///< it has no records, and its entries are without data
-  /// Where every replica takes writes: a digest of the set of entries that it has applied. 0: the
-  /// group has one leader.
+  /// True for a witness, which stores no records and only log entries without payload.
+  bool witness = false;
+  /// A digest of the set of applied entries, in groups where every replica accepts writes. 0 in
+  /// groups with a single leader.
   std::uint64_t entries_digest = 0;
 };
 
+/// The interface through which the simulator examines one replica.
 class inspectable {
  public:
   virtual ~inspectable() = default;
   virtual replica_view view() const = 0;
-  /// Throws invariant_violation when what it holds contradicts itself.
+  /// Throws invariant_violation if the replica's state is inconsistent.
   virtual void check_invariants() const = 0;
-  /// Of the entry at that index, its epoch and bytes; nullopt when it is no longer in memory.
+  /// Returns a digest of the epoch and payload of the log entry at `index`, or nullopt if the entry
+  /// is no longer in memory.
   virtual std::optional<std::uint64_t> entry_digest(log_index index) const = 0;
-  /// The group's time when it was made; nullopt as above.
+  /// Returns the group clock's time in milliseconds at which the entry at `index` was created, or
+  /// nullopt if the entry is no longer in memory.
   virtual std::optional<std::int64_t> entry_time_ms(log_index index) const = 0;
-  /// Of every record, whatever their order.
+  /// Returns an order-independent digest of all records.
   virtual std::uint64_t state_digest() const = 0;
-  /// What its records take in memory: keys, values, and what is kept of several writers.
+  /// Returns the memory in bytes that the records use: keys, values and multi-writer metadata.
   virtual std::uint64_t record_bytes() const = 0;
 };
 
-/// The replicas of one node that can be looked at now. Used by one thread.
+/// The set of replicas on one node that the simulator can currently inspect. Not thread-safe.
 class replica_inspector {
  public:
   void add(const inspectable& replica) {
@@ -59,9 +69,9 @@ class replica_inspector {
     dirty_ = true;
   }
   void remove(const inspectable& replica) { std::erase(replicas_, &replica); }
-  /// Call it when a replica gets a message, which may change its state.
+  /// Records that a replica has received a message, which may change the replica's state.
   void mark_dirty() { dirty_ = true; }
-  /// Whether one was reached since the last call.
+  /// Returns true if a replica was added or has received a message since the previous call.
   bool take_dirty() { return std::exchange(dirty_, false); }
   const std::vector<const inspectable*>& replicas() const { return replicas_; }
 

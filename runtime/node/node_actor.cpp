@@ -18,14 +18,15 @@ caf::error node_actor::on_exception(const std::exception_ptr& thrown) {
     std::rethrow_exception(thrown);
   } catch (const std::exception& e) {
     text = e.what();
-  } catch (...) {  // the text says so
+  } catch (...) {  // Keep the default text.
   }
-  node_->ports.log->write(severity::error, "actor_failed", {{"why", text}});
+  node_->ports.log->write(severity::error, "actor_failed", {{"reason", text}});
   return caf::make_error(caf::sec::runtime_error, std::move(text));
 }
 
 void node_actor::after_poll(std::function<void()> f) {
-  if (node_->loop == nullptr) return after(duration{1}, std::move(f));  // no sockets: simulation
+  // A simulation has no sockets to poll, so use the shortest possible timer.
+  if (node_->loop == nullptr) return after(duration{1}, std::move(f));
   post_after_poll(*node_->loop, handle(), task{[this, f = std::move(f)] { defer(f); }});
 }
 
@@ -71,7 +72,7 @@ caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,
   set_direct_dispatch(true);
   return {[this, handlers = std::move(handlers)](const local_message& msg) {
     if (!handlers.dispatch(msg))
-      node_->ports.log->write(severity::warning, "message_not_taken", {{"type", msg.type_name()}});
+      node_->ports.log->write(severity::warning, "message_unhandled", {{"type", msg.type_name()}});
   }};
 }
 
@@ -89,10 +90,12 @@ void report_dropped(const node_context& node, const frame& f, std::string_view r
                                             "Frames that were not delivered",
                                             {{"reason", std::string{reason}}});
   dropped.add();
-  // Who sends a million wrong frames gets them counted, not a million lines.
+  // Count every dropped frame, but log only the first 16 and then each power of two, so that a peer
+  // cannot flood the log.
   const auto count = static_cast<std::uint64_t>(dropped.value());
   if (count > 16 && !std::has_single_bit(count)) return;
-  // Frames for an actor that has ended, or has not started, are how every stop and start looks.
+  // Frames for an actor that has terminated or not yet started are normal during every shutdown and
+  // startup.
   auto level = reason == "no_actor" ? severity::debug : severity::warning;
   node.ports.log->write(level, "frame_dropped",
                         {{"reason", std::string{reason}},

@@ -1,6 +1,7 @@
 #pragma once
-/// What a node runs: starts its actors and names their root. The same program runs live,
-/// in one process and in simulation: all that differs are the ports in the node's context.
+/// The entry point of a node: a function that starts the node's actors and returns the root actor.
+/// The same program runs in production, in an in-process cluster and in the simulator. Only the
+/// ports in the node's context differ.
 
 #include "runtime/node/context.hpp"
 
@@ -11,8 +12,9 @@
 
 namespace understudy {
 
-/// The returned root owns all other actors of the node: when it ends, they end. It ends in order
-/// (leadership handed over, requests drained) on exit_reason::user_shutdown, at once on kill.
+/// Starts the actors of a node and returns the root actor. All other actors of the node terminate
+/// with the root. On exit_reason::user_shutdown, the root shuts down gracefully by transferring
+/// leadership and draining requests. On exit_reason::kill, the root terminates immediately.
 using node_program = std::function<caf::actor(caf::actor_system&, const node_ptr&)>;
 
 }  // namespace understudy

@@ -1,5 +1,6 @@
 #pragma once
-/// Timing defaults by profile; each can be overridden in [timing] of the configuration.
+/// The heartbeat intervals and timeouts of a node. A profile provides the defaults, and the
+/// [timing] section of the configuration file can override each value.
 
 #include <chrono>
 #include <optional>
@@ -7,25 +8,29 @@
 
 namespace understudy {
 
+/// The intervals and timeouts of a node.
 struct timing {
-  /// Between nodes: one beat per pair in each direction.
+  /// The interval at which each node sends a heartbeat to every other node.
   std::chrono::milliseconds heartbeat{20};
-  /// Suspected at the latest after this silence, whatever phi says.
+  /// A node is suspected after this time without a heartbeat, regardless of `phi_threshold`.
   std::chrono::milliseconds heartbeat_timeout{400};
-  /// Phi at which a node is suspected (8: one false suspicion in 10^8 intervals).
+  /// The threshold at which the phi accrual failure detector suspects a node. A value of 8
+  /// corresponds to one false suspicion in 10^8 heartbeat intervals.
   double phi_threshold = 8;
-  /// A leader's sign of life to its followers.
+  /// The interval at which a leader sends heartbeats to the followers.
   std::chrono::milliseconds leader_heartbeat{20};
-  /// A follower that heard no leader for a random time in [min, 2 min] stands for election.
+  /// The lower bound of the election timeout. A follower campaigns after receiving nothing from a
+  /// leader for a random time between this value and twice this value.
   std::chrono::milliseconds election_timeout_min{150};
-  /// A node that is busy with one piece of work for longer, such as a handler that does not return,
-  /// counts as failed. Longer than clients wait, so that they do not send the next leader the
-  /// request that made this one fail.
+  /// A node whose event loop is stalled for longer than this time, for example in a handler that
+  /// never returns, counts as failed. The value exceeds `request_timeout`, so that clients do not
+  /// resend the request that caused the stall to the next leader.
   std::chrono::milliseconds stall_timeout{30'000};
-  /// How long a client waits for an outcome before it is unknown.
+  /// How long a client waits for a reply before reporting the request's outcome as unknown.
   std::chrono::milliseconds request_timeout{5000};
 
-  /// "fast", "local", "lan" or "wan".
+  /// Returns the defaults of the profile "fast", "local", "lan" or "wan", or nullopt for any other
+  /// name.
   static std::optional<timing> profile(std::string_view name);
 };
 

@@ -9,7 +9,7 @@ namespace understudy {
 namespace {
 
 constexpr auto window_length = std::chrono::seconds{5};
-/// Year 9999: no clock shows more, whatever a message says.
+/// The end of the year 9999. Later timestamps in a message are ignored.
 constexpr std::int64_t wall_ms_max = 253'402'300'799'999;
 
 std::int64_t ms_of(time_point time) {
@@ -24,7 +24,7 @@ clock_median median_of(std::vector<std::int64_t> readings) {
 }
 
 void wall_clocks::record(node_id node, std::int64_t wall_ms, time_point now) {
-  if (wall_ms <= 0 || wall_ms > wall_ms_max) return;  // ignore an implausible clock
+  if (wall_ms <= 0 || wall_ms > wall_ms_max) return;  // Ignore an implausible timestamp.
   const auto delta = wall_ms - ms_of(now);
   std::lock_guard lock{mutex_};
   auto& estimate = peers_.try_emplace(node, clock_estimate{delta, delta, now}).first->second;

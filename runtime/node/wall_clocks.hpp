@@ -1,11 +1,12 @@
 #pragma once
-/// What the wall clocks of the cluster's nodes show, as far as this node has heard. Thread-safe.
+/// Estimates the wall clocks of the other nodes from the timestamps in received messages.
+/// Thread-safe.
 ///
-/// No clock is believed alone: what the middle one shows is what counts, so that a majority of
-/// right clocks outvotes the others. Each clock is kept as its distance from this node's monotonic
-/// clock: so it is known between two messages, and for a node that is down. A message that was long
-/// on its way makes a clock seem late, never early; therefore the highest distance of the last
-/// seconds counts.
+/// Callers use the median of all clocks, so that a majority of correct clocks outvotes the wrong
+/// clocks. Each remote clock is stored as an offset from this node's monotonic clock, which
+/// provides an estimate between messages and while the remote node is down. Network delay can only
+/// make a remote clock appear behind, so the estimate uses the largest offset of the last two
+/// 5-second windows.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -17,32 +18,37 @@
 
 namespace understudy {
 
-/// A clock that is further from the others' is off, and people are told.
+/// A wall clock that differs from the other clocks by more than this many milliseconds is reported
+/// to the operator.
 constexpr std::int64_t clock_skew_max_ms = 1000;
 
-/// What the middle clocks show: the same, but for an even number of clocks that disagree.
+/// The lower and upper median of a set of clock readings. The two values can differ only for an
+/// even number of readings.
 struct clock_median {
   std::int64_t low_ms = 0;
   std::int64_t high_ms = 0;
 };
-/// `shown` is not empty.
+/// Returns the lower and upper median of `readings`, which must not be empty.
 clock_median median_of(std::vector<std::int64_t> readings);
 
 class wall_clocks {
  public:
-  /// Another node's clock showed `wall_ms` when it sent what has just come.
+  /// Records that a message from `node` with the send timestamp `wall_ms` (milliseconds since the
+  /// Unix epoch) arrived at `now`. Ignores implausible timestamps.
   void record(node_id node, std::int64_t wall_ms, time_point now);
 
-  /// All that are known, this node's `own` among them.
+  /// Returns the current readings in milliseconds of all known wall clocks, including the local
+  /// clock.
   std::vector<std::int64_t> readings(const clock& local_clock) const;
-  /// How far the clock of `node` (none: this node's) is ahead of what the others agree on;
-  /// negative: behind. 0 while it, or every other, is unknown.
+  /// Returns how many milliseconds the clock of `node` is ahead of the median of the other clocks.
+  /// The null id denotes the local node. A negative result means that the clock is behind. Returns
+  /// 0 if the clock of `node` is unknown or no other clock is known.
   std::int64_t offset_ms(node_id node, const clock& local_clock) const;
 
  private:
   struct clock_estimate {
-    std::int64_t delta_ms;           ///< the highest of this period
-    std::int64_t previous_delta_ms;  ///< and of the one before
+    std::int64_t delta_ms;           ///< The largest offset in the current window.
+    std::int64_t previous_delta_ms;  ///< The largest offset in the previous window.
     time_point window_start;
 
     std::int64_t wall_ms_at(time_point now) const;

@@ -1,11 +1,11 @@
 #pragma once
-/// Tells the other nodes that this one is alive while its loop is busy with one long piece of work,
-/// such as a slow handler or a large value. Meanwhile the loop sends no heartbeat and no vote, and
-/// without the pulse another node would take over.
+/// The port that signals liveness to other nodes while this node's event loop is stalled in one
+/// long operation, such as a slow handler or a large value. A stalled loop sends no regular
+/// heartbeats or votes, so without busy heartbeats another node would take over. A stall that
+/// exceeds timing.stall_timeout still counts as a failure.
 ///
-/// Live: datagrams from a thread of its own. Simulation: the node's fault "work". This base class
-/// sends and hears nothing, so that long work looks like a failure. Thread-safe. A piece of work
-/// that lasts longer than timing.work_max counts as a failure.
+/// A live node sends UDP datagrams from a separate thread. The simulator models busy nodes with the
+/// fault "stall". All functions are thread-safe.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -14,34 +14,40 @@
 
 namespace understudy {
 
+/// Sends and receives busy heartbeats. This base class does neither, so a long operation looks like
+/// a node failure.
 class busy_heartbeat {
  public:
   virtual ~busy_heartbeat() = default;
 
-  /// This node's loop has its turns. To be called from it every timing.heartbeat.
+  /// Records that the event loop is making progress. The loop must call this function every
+  /// timing.heartbeat.
   virtual void on_loop_iteration() {}
-  /// The loop now runs something of this name; null: it has ended. The name is shown to people if
-  /// it takes long. It must never be freed.
+  /// Sets the label of the handler that the event loop is running, or null when the handler has
+  /// returned. The label appears in log messages about slow handlers and must never be freed.
   virtual void set_current_handler(const char* label) { (void)label; }
-  /// Only this incarnation of `node` is believed; 0: none.
+  /// Accepts busy heartbeats from `node` only if they carry `incarnation`. With 0, ignores all busy
+  /// heartbeats from `node`.
   virtual void set_incarnation(node_id node, std::uint64_t incarnation) {
     (void)node;
     (void)incarnation;
   }
-  /// When `node`, which may be this one, was last known to be busy with one long piece of work: it
-  /// lived then. The clock's epoch: never.
+  /// Returns the most recent time at which `node`, which may be this node, was known to be alive
+  /// but busy. Returns time_point{} if the node has never been busy.
   virtual time_point last_busy_at(node_id node) const {
     (void)node;
     return {};
   }
 };
 
-/// While it lives, the loop runs that.
+/// A scope guard that labels the running handler for reports about slow handlers.
 class handler_scope {
  public:
+  /// Sets `label` as the current handler. The label must never be freed.
   handler_scope(busy_heartbeat& heartbeat, const char* label) : heartbeat_(heartbeat) {
     heartbeat_.set_current_handler(label);
   }
+  /// Clears the label of the current handler.
   ~handler_scope() { heartbeat_.set_current_handler(nullptr); }
   handler_scope(const handler_scope&) = delete;
   handler_scope& operator=(const handler_scope&) = delete;

@@ -1,6 +1,6 @@
 #pragma once
-/// Time, as one node sees it. Live: the machine's clocks. Simulation: virtual time with
-/// this node's offset, drift, jumps and pauses.
+/// The port that provides time and timers to one node. A live node uses the system clocks. The
+/// simulator provides virtual time with per-node offsets, drift, jumps and pauses.
 
 #include "runtime/caf/task.hpp"
 
@@ -11,18 +11,23 @@
 
 namespace understudy {
 
+/// A time span with nanosecond resolution.
 using duration = std::chrono::nanoseconds;
-/// Monotonic; comparable only with others of the same node and incarnation.
+/// A point in monotonic time. Time points are comparable only within one incarnation (one start) of
+/// one node.
 using time_point = std::chrono::time_point<std::chrono::steady_clock, duration>;
 
+/// Provides monotonic time, wall-clock time and timers.
 class clock {
  public:
   virtual ~clock() = default;
+  /// Returns the current monotonic time.
   virtual time_point now() const = 0;
-  /// Milliseconds since 1970. May jump, both ways.
+  /// Returns the wall-clock time in milliseconds since the Unix epoch. The time may jump in either
+  /// direction.
   virtual std::int64_t wall_ms() const = 0;
-  /// Sends `work` to `receiver` after `delay` (at once when not positive). It runs in the
-  /// receiver's context, or never when the receiver is gone by then.
+  /// Runs `work` in the context of `receiver` after `delay`. Sends the task immediately if `delay`
+  /// is not positive. The task is dropped if the receiver has terminated by then.
   virtual void after(duration delay, caf::actor receiver, task work) = 0;
 };
 

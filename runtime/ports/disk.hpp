@@ -1,11 +1,13 @@
 #pragma once
-/// Files of one node's data directory. Every call blocks, so it is made at start or from
-/// a job of the executor, never from an actor's handler. Live: POSIX. Simulation: memory
-/// that loses unsynced writes at a crash, tears, corrupts, fills and stalls.
+/// The port for the files in one node's data directory. A live node uses POSIX files. The simulator
+/// uses an in-memory disk that loses unsynced writes in a crash and injects torn writes,
+/// corruption, full disks and stalls.
 ///
-/// Paths are relative to the data directory, with '/' between parts.
-/// Errors: io_failed, disk_full, not_found. A failed sync() is final: what it covered may
-/// be lost even though a later sync() succeeds; the caller must not go on with this file.
+/// Every call blocks. Call the disk during startup or from an executor job, never from an actor's
+/// message handler. Paths are relative to the data directory and use '/' as the separator.
+///
+/// Errors are disk_full if no space is left, not_found if a path does not exist, and io_failed
+/// otherwise.
 
 #include <understudy/error.hpp>
 
@@ -18,57 +20,82 @@
 
 namespace understudy {
 
-/// The directory that `path` is in; "": the root of the disk.
+/// Returns the directory that contains `path`. The empty string denotes the data directory itself.
 inline std::string parent_of(const std::string& path) {
   const auto slash = path.rfind('/');
   return slash == std::string::npos ? std::string{} : path.substr(0, slash);
 }
 
+/// An open file with positional reads and writes. The destructor closes the file without syncing.
 class file {
  public:
   virtual ~file() = default;
-  /// Reads up to into.size() bytes; fewer only at the end of the file.
+  /// Reads up to out.size() bytes at byte position `offset`. Returns the number of bytes read,
+  /// which is smaller than requested only at the end of the file.
   virtual result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> out) = 0;
-  /// Writes all of it, extending the file when needed, or fails.
+  /// Writes all of `bytes` at byte position `offset`, and extends the file if necessary. The data
+  /// is not durable before sync(). After an error, such as disk_full, a part of the data may have
+  /// been written.
   virtual status write_at(std::uint64_t offset, std::span<const std::byte> bytes) = 0;
-  /// Makes written data durable (and the size, when it changed).
+  /// Makes the written data and the file size durable. After a failed sync, the caller must stop
+  /// using the file, because the data may be lost even if a later sync succeeds.
   virtual status sync() = 0;
+  /// Returns the size of the file in bytes.
   virtual result<std::uint64_t> size() = 0;
+  /// Sets the size of the file to `size` bytes. The new size is not durable before sync().
   virtual status truncate(std::uint64_t size) = 0;
-  /// Makes the file at least this long and takes the space for all of it, so that writing there
-  /// cannot fill the disk. What is beyond its present end reads as zeros. Not durable before
-  /// sync().
+  /// Extends the file to at least `size` bytes and preallocates the space, so that writes in this
+  /// range cannot fail with disk_full. The added bytes read as zeros. The change is not durable
+  /// before sync(). Returns disk_full if the space is not available.
   virtual status reserve(std::uint64_t size) = 0;
-  /// When the file was made, as a number that no copy of the file shares, whatever times the copy
-  /// was given. It stays when the file is renamed. 0: the file system does not tell.
+  /// Returns the file's creation time as an opaque number, or 0 if the file system does not record
+  /// creation times. A rename preserves the number. A copy of the file always has a different
+  /// number, even if the copy preserves timestamps, so callers can detect restored backups.
   virtual std::uint64_t birth_time() const { return 0; }
 };
 
-enum class open_mode { read, read_write, create };  ///< create: read_write, made when missing
+/// Selects how disk::open() opens a file.
+enum class open_mode {
+  read,        ///< Opens an existing file for reading.
+  read_write,  ///< Opens an existing file for reading and writing.
+  create,      ///< Like read_write, but creates a missing file. Keeps existing contents.
+};
 
+/// The data directory of one node.
 class disk {
  public:
   virtual ~disk() = default;
+  /// Opens the file at `path`. Returns not_found if the file is missing and `mode` is not `create`.
   virtual result<std::unique_ptr<file>> open(const std::string& path, open_mode mode) = 0;
-  /// Names in a directory, sorted; empty when it does not exist.
+  /// Returns the sorted names of the entries in `directory`, or an empty list if the directory does
+  /// not exist.
   virtual result<std::vector<std::string>> list(const std::string& directory) = 0;
+  /// Creates `directory` and any missing parent directories. Succeeds if the directory already
+  /// exists.
   virtual status make_directory(const std::string& directory) = 0;
-  /// Atomic replacement; durable after sync_directory.
+  /// Renames `from` to `to`, atomically replacing an existing file. The rename is durable after
+  /// sync_directory(). Returns not_found if `from` does not exist.
   virtual status rename(const std::string& from, const std::string& to) = 0;
+  /// Deletes a file or an empty directory. The deletion is durable after sync_directory(). Returns
+  /// not_found if `path` does not exist.
   virtual status remove(const std::string& path) = 0;
+  /// Makes the creations, renames and deletions of entries in `directory` durable.
   virtual status sync_directory(const std::string& directory) = 0;
-  /// Identifies the present run of the machine's kernel; 0: not known. While it stays the same,
-  /// everything that was written is there, synced or not.
+  /// Returns an id for the current boot of the machine, or 0 if the id is unknown. As long as the
+  /// id is unchanged, the page cache has survived, so all written data is readable even without a
+  /// sync.
   virtual std::uint64_t boot_id() = 0;
-  /// False: the directory that this disk was opened on is no longer at its place. Somebody deleted
-  /// it, or put another one there.
+  /// Returns false if the data directory has been deleted or replaced since the disk was opened.
   virtual bool is_in_place() { return true; }
-  /// Goes on with the directory that is at the place now, made when missing, as that node's.
+  /// Switches to the directory that is now at the configured path, and claims the directory for
+  /// `node` of `cluster`. Creates the directory if necessary. Returns wrong_owner if the directory
+  /// is in use or belongs to another node.
   virtual status claim(const std::string& cluster, const std::string& node) {
     (void)cluster, (void)node;
     return done{};
   }
-  /// Where a library that opens files by itself finds this path; empty: nowhere (simulation).
+  /// Returns the operating system's path for `path`, for libraries that open files directly.
+  /// Returns an empty string if the disk has no real files, as in a simulation.
   virtual std::string real_path(const std::string& path) const {
     (void)path;
     return {};

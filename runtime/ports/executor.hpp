@@ -1,6 +1,7 @@
 #pragma once
-/// Runs blocking work (the disk's) off the actors' threads. Live: one thread per lane.
-/// Simulation: in virtual time, in the disk's order.
+/// The port that runs blocking work, mainly disk I/O, outside the actors' thread. A live node uses
+/// one thread per lane. The simulator runs the jobs in virtual time, in the order of the simulated
+/// disk.
 
 #include "runtime/caf/task.hpp"
 
@@ -12,23 +13,28 @@
 
 namespace understudy {
 
-/// Jobs of a lane run one after another in the order given; lanes run beside each other.
+/// A FIFO job queue of the executor. The jobs of one lane run sequentially in submission order, and
+/// different lanes run concurrently.
 enum class lane : unsigned char {
-  log,   ///< appends: what clients wait for
-  sync,  ///< syncs of what is written already, which no client waits for
-  bulk,  ///< preparing segments, reading old entries, snapshots
-  idle,  ///< what takes long and may take longer: gets the time that nobody else wants
+  log,   ///< Log appends, which clients wait for.
+  sync,  ///< Background syncs of written data, which no client waits for.
+  bulk,  ///< Segment preallocation, reads of old log entries, and snapshots.
+  idle,  ///< Long-running, low-priority jobs that use only spare CPU time.
 };
+/// The number of values of `lane`.
 inline constexpr std::size_t lane_count = 4;
 
+/// Runs blocking jobs in the background and notifies an actor when a job has completed.
 class executor {
  public:
   virtual ~executor() = default;
-  /// Runs `job`, then sends `then` to `receiver`. `job` must not throw and owns what it
-  /// touches: the actor may be gone when it runs.
+  /// Runs `job` on `job_lane`, and then runs `on_done` in the context of `receiver`. `job` must not
+  /// throw. `job` must own all data that it accesses, because the receiver may terminate before the
+  /// job runs.
   virtual void run(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) = 0;
-  /// As run() on lane::idle, for a job in steps of some milliseconds: `step` returns whether there
-  /// are more. Where no processor is ever idle, the steps that are left get time like any work.
+  /// Like run() on lane::idle, for a long job that is divided into steps of a few milliseconds.
+  /// `step` returns true while more steps remain. If the machine has no spare CPU time, the
+  /// remaining steps run at normal priority.
   virtual void run_steps(std::function<bool()> step, caf::actor receiver, task on_done) {
     run(
         lane::idle,
@@ -38,9 +44,9 @@ class executor {
         },
         std::move(receiver), std::move(on_done));
   }
-  /// As run(), for a job that waits for no device: it writes a little into the system's cache.
-  /// If the lane has nothing to do, the job may be over before this returns; `then` is sent all
-  /// the same.
+  /// Like run(), for a short job that does not wait for a device, such as a small write to the page
+  /// cache. If the lane is idle, the job may run on the calling thread before this function
+  /// returns. In both cases, `on_done` is sent to `receiver` as a message.
   virtual void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver,
                               task on_done) {
     run(job_lane, std::move(job), std::move(receiver), std::move(on_done));

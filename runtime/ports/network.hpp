@@ -1,9 +1,10 @@
 #pragma once
-/// Sends frames to other nodes. Live: links over TCP. In process: the other node's
-/// directory. Simulation: links that delay, lose, duplicate, reorder and cut.
+/// The port that sends frames (serialized messages) to other nodes. A live node uses TCP links, and
+/// nodes in one process deliver frames directly. The simulator delays, drops, duplicates and
+/// reorders frames, and partitions the network.
 ///
-/// Delivery is at most once and unordered as far as a receiver may rely on it; a frame that
-/// arrives is delivered to directory.deliver() of the receiving node.
+/// Delivery is best-effort: the port does not retransmit, and receivers must not rely on the order
+/// of frames. An arriving frame is passed to actor_registry::deliver() on the receiving node.
 
 #include <understudy/error.hpp>
 
@@ -11,11 +12,14 @@
 
 namespace understudy {
 
+/// Sends frames to other nodes without blocking.
 class network {
  public:
   virtual ~network() = default;
-  /// Queues a frame. none: queued; overloaded: link.max_inflight is reached;
-  /// unreachable: no connection now. Senders whose protocol retries ignore the answer.
+  /// Queues `f` for delivery to node `to`. Callers whose protocol retries may ignore the result.
+  /// @returns errc::none if the frame was queued, errc::overloaded if the frame exceeds
+  ///   link.max_frame or the queue has reached link.max_inflight, and errc::unreachable if there is
+  ///   currently no connection to the node.
   virtual errc send(node_id to, const frame& f) = 0;
 };
 

@@ -1,9 +1,10 @@
 #pragma once
-/// Asks from outside whether something works: a server's port, a web page, a command. Live: sockets
-/// and processes in a thread of its own. In tests: whatever the test says.
+/// The port for external health checks: a probe connects to a TCP port, requests an HTTP path or
+/// runs a command. The live implementation uses sockets and child processes on a separate thread.
+/// Tests supply scripted results.
 ///
-/// A probe ends in exactly one result, at the latest a little after its timeout. It never blocks
-/// the caller and never throws.
+/// Each probe produces exactly one result, at the latest shortly after the probe's timeout.
+/// Starting a probe never blocks and never throws.
 
 #include <understudy/config.hpp>
 
@@ -16,31 +17,39 @@
 
 namespace understudy {
 
+/// The type of a health check probe.
 enum class probe_kind : unsigned char {
-  tcp,      ///< well: the port takes a connection
-  http,     ///< well: GET `path` answers with a status in [status_min, status_max]
-  command,  ///< well: it exits with 0; its output goes nowhere
+  tcp,      ///< Healthy if the port accepts a TCP connection.
+  http,     ///< Healthy if a GET of `path` returns a status in [status_min, status_max].
+  command,  ///< Healthy if the command exits with code 0. The output is discarded.
 };
 
+/// Describes one health check probe.
 struct probe_request {
+  /// The type of the probe, which determines the fields that apply.
   probe_kind kind = probe_kind::tcp;
-  endpoint address;                  ///< tcp, http; the host is an IP address
-  std::string path = "/";            ///< http
-  std::string host;                  ///< http: the Host header; empty: `where`
-  int status_min = 200;              ///< http
-  int status_max = 399;              ///< http
-  std::vector<std::string> command;  ///< command: the program's path, and its arguments
+  endpoint address;        ///< The target of a TCP or HTTP probe. The host must be an IP address.
+  std::string path = "/";  ///< The path that an HTTP probe requests.
+  std::string host;        ///< The Host header of an HTTP probe. If empty, `address` is used.
+  int status_min = 200;    ///< The lowest HTTP status that counts as healthy.
+  int status_max = 399;    ///< The highest HTTP status that counts as healthy.
+  std::vector<std::string> command;  ///< The program of a command probe, followed by the arguments.
 };
 
+/// The outcome of one health check probe.
 struct probe_result {
+  /// True if the probe succeeded.
   bool healthy = false;
-  std::string reason;  ///< for a person: "connection refused", "status 503", "no answer in 50 ms"
+  /// The human-readable cause of a failure, such as "connection refused" or "status 503".
+  std::string reason;
 };
 
+/// Runs health check probes asynchronously.
 class prober {
  public:
   virtual ~prober() = default;
-  /// Runs `then` with the result in the context of `receiver`, or never when it is gone by then.
+  /// Starts a probe, and runs `on_done` with the result in the context of `receiver`. A probe that
+  /// exceeds `timeout` is unhealthy. The result is dropped if the receiver has terminated.
   virtual void run(const probe_request& request, std::chrono::milliseconds timeout,
                    caf::actor receiver, std::function<void(const probe_result&)> on_done) = 0;
 };

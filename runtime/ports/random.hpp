@@ -1,15 +1,20 @@
 #pragma once
-/// Chance. Live: seeded by the machine. Simulation: by the run's seed.
+/// The port that provides random numbers. A live node seeds the generator from the operating
+/// system. The simulator derives the numbers from the seed of the run, so that runs are
+/// reproducible.
 
 #include <cstdint>
 
 namespace understudy {
 
+/// A pseudo-random number generator. Not cryptographically secure.
 class random_source {
  public:
   virtual ~random_source() = default;
+  /// Returns 64 uniformly distributed random bits.
   virtual std::uint64_t next() = 0;
-  /// Uniform in [low, high].
+  /// Returns a uniformly distributed number in [low, high]. Requires low <= high, and the range
+  /// must not cover all 2^64 values.
   std::uint64_t between(std::uint64_t low, std::uint64_t high) {
     return low + next() % (high - low + 1);
   }

@@ -1,15 +1,19 @@
 #pragma once
-/// Holds a group's virtual addresses on one interface of this node, or none of them. Live: netlink
-/// and raw packets, in a thread of its own. Simulation: a board that knows who holds what in
-/// virtual time.
+/// The port that manages a group's virtual IP addresses (VIPs) on one network interface. The node
+/// holds either all of the addresses or none. The live implementation uses netlink and raw packets
+/// on a separate thread. The simulator records which node holds which address in virtual time.
 ///
-/// Nothing blocks the caller. Answers come in the context of `receiver`, or never when it is gone
-/// by then; a null receiver wants none. The addresses are held only until a time by this node's
-/// clock, which is renewed by hold_until(): when it passes, the owner lets go by itself, whatever
-/// the actors do meanwhile (a dead man's switch), and tells its watcher. What a former process left
-/// on the interface is removed when the owner is made; destruction releases. An address that
-/// somebody else has set on the interface is neither taken nor removed. Errors: io_failed, with
-/// what to do.
+/// No function blocks. Callbacks run in the context of `receiver`, and are dropped if the receiver
+/// is null or has terminated.
+///
+/// The addresses are held only until a deadline on this node's clock, which hold_until() extends.
+/// When the deadline passes, the manager releases the addresses and notifies the watcher, even if
+/// the actors are stalled (a dead man's switch).
+///
+/// Creating a manager removes the addresses that a previous process left on the interface.
+/// Destroying a manager releases the addresses. An address that another program configured on the
+/// interface is never acquired or removed. Errors have the code io_failed and a message for the
+/// operator.
 
 #include <understudy/error.hpp>
 
@@ -24,45 +28,63 @@
 
 namespace understudy {
 
+/// The type of a vip_event.
 enum class vip_event_kind : unsigned char {
-  expired,    ///< not renewed in time: released
-  removed,    ///< somebody else removed an address from the interface
-  duplicate,  ///< another machine, `who`, says that it has an address
-  link_down,  ///< the interface has no carrier, is down or gone
-  link_up,
-  mac_changed,  ///< the interface has another hardware address, which the neighbours do not know
+  expired,      ///< The hold deadline has passed, and the manager has released the addresses.
+  removed,      ///< Another program removed an address from the interface, or renewal failed.
+  duplicate,    ///< Another machine claims one of the addresses (see vip_event::claimed_by).
+  link_down,    ///< The interface has lost its carrier, is down or no longer exists.
+  link_up,      ///< The interface is up and has a carrier again.
+  mac_changed,  ///< The interface has a new MAC address, so the neighbours' caches are stale.
 };
 
+/// An asynchronous notification about the virtual IP addresses or the interface.
 struct vip_event {
+  /// The type of the event.
   vip_event_kind kind;
-  std::string reason;  ///< plain words
+  std::string reason;  ///< A human-readable description of the event.
+  /// The MAC address of the other machine in a `duplicate` event. All zeros in other events.
   hardware_address claimed_by{};
 };
 
+/// Acquires, announces and releases the virtual IP addresses of one group.
 class vip_manager {
  public:
+  /// Receives the outcome of acquire() or release().
   using status_callback = std::function<void(const status&)>;
+  /// Receives the events that watch() subscribes to.
   using event_callback = std::function<void(const vip_event&)>;
+  /// Receives the MAC addresses that probe() has found.
   using probe_callback = std::function<void(const std::vector<hardware_address>&)>;
 
   virtual ~vip_manager() = default;
 
-  /// Tells one watcher what happens unasked; replaces the former one.
+  /// Subscribes `watcher` to events, replacing the previous watcher. `f` runs in the context of
+  /// `watcher`.
   virtual void watch(caf::actor watcher, event_callback f) = 0;
-  /// Adds the addresses and announces them once. On failure none is held.
+  /// Adds the addresses to the interface, announces the addresses once, and holds the addresses
+  /// until `until`. Fails with io_failed if the deadline has passed, another program has configured
+  /// an address, or the kernel rejects an address. After a failure, no address is held.
   virtual void acquire(time_point until, caf::actor receiver, status_callback on_done) = 0;
-  /// Held until then at the latest; may only be moved on. No effect when they are not held.
+  /// Extends the hold deadline to `until`, which must not be earlier than the current deadline. Has
+  /// no effect while the addresses are not held.
   virtual void hold_until(time_point until) = 0;
+  /// Removes the addresses from the interface. Succeeds if the addresses are not held, and fails
+  /// with io_failed if the kernel cannot remove an address.
   virtual void release(caf::actor receiver, status_callback on_done) = 0;
-  /// Tells the neighbours where the addresses are: gratuitous ARP, unsolicited neighbour
-  /// advertisements. No effect when they are not held.
+  /// Announces the addresses with gratuitous ARP and unsolicited neighbour advertisements. Has no
+  /// effect while the addresses are not held.
   virtual void announce() = 0;
-  /// Asks the network who has the addresses; answers after `wait` with those that said so, and with
-  /// hardware() when somebody else has set one on this interface. Only while they are not held.
+  /// Runs duplicate address detection. After `wait`, calls `on_done` with the MAC addresses of the
+  /// machines that claimed one of the addresses. The list includes mac_address() if another program
+  /// has configured an address on this interface. Call only while the addresses are not held.
   virtual void probe(duration wait, caf::actor receiver, probe_callback on_done) = 0;
 
+  /// Returns the managed addresses, whether or not the addresses are currently held.
   virtual const std::vector<ip_prefix>& addresses() const = 0;
+  /// Returns the current MAC address of the interface.
   virtual hardware_address mac_address() const = 0;
+  /// Returns true if the interface exists, is up and has a carrier.
   virtual bool is_link_up() const = 0;
 };
 

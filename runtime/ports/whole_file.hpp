@@ -1,5 +1,6 @@
 #pragma once
-/// Small files that are written and read as a whole. Blocks, as the disk port does.
+/// Reads and atomically replaces small files. All functions block and return the errors of the disk
+/// port.
 
 #include "runtime/ports/disk.hpp"
 
@@ -11,17 +12,22 @@
 
 namespace understudy {
 
-/// Puts the new content in the place of the old one; durable on return. A crash leaves one of the
-/// two.
+/// Atomically replaces the file at `path` with `content`, by writing and renaming a temporary file.
+/// The new content is durable when the function succeeds. After a crash, the file has either the
+/// old or the new content.
 status replace_file(disk& storage, const std::string& path, std::string_view content);
-/// The same with content that names the file it is written to, see file::made().
+/// Atomically replaces the file at `path` with the result of `content`. The callback receives the
+/// new file, so that the content can include the file's identity (see file::birth_time()).
 status replace_file(disk& storage, const std::string& path,
                     const std::function<std::string(const file&)>& content);
 
-/// The content, or its first `bytes_max` bytes.
+/// Returns the content of the file at `path`, truncated to `bytes_max` bytes. Returns not_found if
+/// the file does not exist.
 result<std::string> read_whole_file(disk& storage, const std::string& path, std::size_t bytes_max);
 
-/// A newer program wrote this file. `what`: "written in log format".
+/// Returns the newer_format error for a file whose format `version` exceeds `version_max`, the
+/// highest supported version. `description` precedes the version in the message, for example
+/// "written in log format".
 failure newer_format_error(const std::string& path, std::string_view description,
                            std::uint64_t version, std::uint64_t version_max);
 

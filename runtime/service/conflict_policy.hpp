@@ -1,12 +1,13 @@
 #pragma once
-/// What a handler is shown of a record that several replicas wrote without knowing of each other.
-/// Which version replaces which: runtime/crdt/records.hpp.
+/// Selects how a handler sees a record that several replicas wrote concurrently.
+/// runtime/crdt/records.hpp defines which version supersedes which.
 
 namespace understudy {
 
+/// The values of the configuration key `conflicts`.
 enum class conflict_policy : unsigned char {
-  newest,   ///< the newest; the others have no effect
-  siblings  ///< all, when it asks for them: record::versions()
+  newest,   ///< Last-write-wins: the handler sees only the newest version.
+  siblings  ///< The handler can get all concurrent versions from record::siblings().
 };
 
 }  // namespace understudy

@@ -22,8 +22,8 @@ rejection rejection_from_exception() {
 }
 
 std::string too_large_message(std::size_t bytes, std::size_t bytes_max) {
-  return "it would change and answer " + std::to_string(bytes) + " bytes; at most " +
-         std::to_string(bytes_max) + " fit into a message";
+  return "request too large: its changes and reply take " + std::to_string(bytes) +
+         " bytes; at most " + std::to_string(bytes_max) + " fit into a message";
 }
 
 execution_result execute(const service& target, message::Request::Reader request,

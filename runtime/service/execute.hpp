@@ -1,9 +1,12 @@
 #pragma once
-/// Runs the handler of one request, or an upkeep, over the records that a pattern gives it. All
-/// patterns execute here, so that an exception or an unknown request means the same everywhere.
+/// Runs one request handler or periodic task on a record_view. All replication patterns use these
+/// functions, so exceptions and unknown request types are treated identically everywhere.
 ///
-/// The caller keeps what `records` has noted of changes, or drops it when the request was refused.
-/// Throws state_failure only: the records cannot be read, so the replica has to be opened anew.
+/// The view collects the changes. The caller keeps the changes on success, and must discard the
+/// changes after a rejection.
+///
+/// A handler's exception becomes a rejection. The exception is state_failure, which propagates: the
+/// state store is unreadable, and the replica must be reopened.
 
 #include <understudy/service.hpp>
 
@@ -17,32 +20,36 @@
 
 namespace understudy {
 
-/// Why a request was not executed.
+/// The reason why a request was not executed, as a code and as text for the client.
 struct rejection {
   message::Reason reason = message::Reason::NONE;
   std::string text;
 };
 
 struct execution_result {
-  std::string reply;  ///< Cap'n Proto stream message
+  std::string reply;  ///< The reply as a Cap'n Proto stream message; empty if `error` is set.
   std::optional<rejection> error = {};
 };
 
-/// `reply_max`: in bytes; a request with a longer reply is refused.
+/// Runs the handler of `request`. Rejects the request if the type is unknown, the handler throws,
+/// or the reply exceeds `reply_max` bytes. `heartbeat` keeps the node's heartbeats going while the
+/// handler blocks the event loop.
 execution_result execute(const service& target, message::Request::Reader request,
                          record_view& records, busy_heartbeat& heartbeat, std::size_t reply_max);
 
 struct periodic_task_result {
-  bool has_more = false;  ///< there is more to do now
+  bool has_more = false;  ///< True if the task has more work and should run again soon.
   std::optional<rejection> error = {};
 };
+/// Runs the periodic task once. An exception from the task is returned as a rejection.
 periodic_task_result execute(const service::periodic_task& periodic, record_view& records,
                              busy_heartbeat& heartbeat);
 
-/// What the exception that is being handled means for its request. Throws state_failure on.
+/// Converts the current exception into a rejection. Must be called from a catch block. Rethrows
+/// state_failure.
 rejection rejection_from_exception();
 
-/// Why a request is refused whose outcome would not fit into a message.
+/// Returns the rejection text for a request whose changes and reply exceed the message size limit.
 std::string too_large_message(std::size_t bytes, std::size_t bytes_max);
 
 }  // namespace understudy

@@ -1,6 +1,6 @@
 #pragma once
-/// What a service's handlers look like, and errors of the compiler that say what is right where one
-/// looks otherwise.
+/// Compile-time checks of the signatures of a service's handlers. A wrong signature triggers a
+/// static_assert that shows the correct signature.
 
 #include <understudy/record.hpp>
 
@@ -8,7 +8,8 @@
 
 namespace understudy::detail {
 
-/// Of a function or a lambda: its first parameter. `typed`: its parameters have types.
+/// Extracts the first parameter type of a function pointer or call operator. `is_typed` is false if
+/// the parameter types cannot be deduced, as for a generic lambda.
 template <class F>
 struct signature {
   static constexpr bool is_typed = false;
@@ -40,7 +41,7 @@ requires requires {
 }
 struct handler_traits<F> : signature<decltype(&F::operator())> {};
 
-/// Whether a function may keep something between its calls.
+/// True if the callable `F` has data members and so may keep state between calls.
 template <class F>
 constexpr bool has_captures = !std::is_empty_v<F> && !std::is_pointer_v<F>;
 
@@ -59,12 +60,12 @@ constexpr bool check_signature() {
   static_assert(
       shape::is_typed,
       "a handler names the types of its parameters, as in [](understudy::record<Total>& total, "
-      "Add::Reader add, Total::Builder reply) {...}: 'auto' does not say which records it "
-      "is about");
+      "Add::Reader add, Total::Builder reply) {...}: the record type cannot be deduced from "
+      "'auto'");
   if constexpr (shape::is_typed) {
     static_assert(!shape::is_mutable,
-                  "a handler is not 'mutable': what it keeps beside the records is lost with the "
-                  "leader, and the other nodes never have it. Keep it in a record");
+                  "a handler is not 'mutable': captured state is not replicated and is lost on "
+                  "failover. Store the state in a record");
     return !shape::is_mutable;
   }
   return false;
@@ -74,8 +75,8 @@ template <class KeyOf, class Request>
 constexpr bool check_key() {
   constexpr bool is_valid = std::is_invocable_v<KeyOf, typename Request::Reader>;
   static_assert(is_valid,
-                "on<Request, Reply>(key, handler): the key comes first, a function that takes the "
-                "Request::Reader and returns the name of the record that the request is about");
+                "on<Request, Reply>(key, handler): the first argument must be a function that "
+                "takes Request::Reader and returns the key of the record");
   return is_valid;
 }
 
@@ -98,7 +99,7 @@ template <class Handler, class Request, class Reply>
 constexpr bool check_records_handler() {
   using first = typename handler_traits<Handler>::first;
   static_assert(!is_record<first>,
-                "a handler of one record needs a function before it that says which one: "
+                "a handler of one record needs a function before it that returns the key: "
                 "on<Request, Reply>([](Request::Reader r) { return r.getName(); }, handler)");
   constexpr bool is_valid =
       is_records<first> &&

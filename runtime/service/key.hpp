@@ -1,5 +1,5 @@
 #pragma once
-/// Keys that are made of several parts, say a user and a thing of that user.
+/// Builds record keys from several components, such as a user name and an item name.
 
 #include <concepts>
 #include <string>
@@ -28,8 +28,14 @@ void append_component(std::string& to, const Text& component) {
 
 }  // namespace detail
 
-/// "ann/shoes" of "ann" and "shoes". Other parts never give the same key, as they would if they
-/// were only joined: "a/b" and "c" give "a\/b/c", "a" and "b/c" give "a/b\/c".
+/// Joins strings and integers into one key, separated by '/'. Slashes and backslashes inside a
+/// component are escaped, so different lists of strings never produce the same key.
+///
+/// @code
+///   composite_key("ann", "shoes");  // ann/shoes
+///   composite_key("a/b", "c");      // a\/b/c
+///   composite_key("a", "b/c");      // a/b\/c
+/// @endcode
 template <class First, class... Rest>
 std::string composite_key(const First& first, const Rest&... rest) {
   std::string key;

@@ -14,9 +14,10 @@ request_route route_of(const key_set& accessed, std::uint32_t partitions,
                        partition_key_function partition_key) {
   if (partitions <= 1) return {};
   if (accessed.all_records)
-    return {.error = "it needs all records at once, and each partition has a part of them"};
+    return {.error =
+                "the request needs atomic access to all records, but the service is partitioned"};
   if (accessed.merge_replies) return {.merge_replies = accessed.merge_replies};
-  // The first partition answers for those that there are not.
+  // A partition index that is out of range is routed to partition 0.
   if (accessed.partition)
     return {.partition = *accessed.partition < partitions
                              ? static_cast<std::uint32_t>(*accessed.partition)

@@ -1,7 +1,9 @@
 #pragma once
-/// Which records a request may touch, as its service says before it runs. Pure.
+/// The set of records that a request may access, which the service declares before the request
+/// runs.
 ///
-/// Where the request is executed follows from this. So a handler must touch nothing else.
+/// The key set determines the partition that executes the request, so a handler must not access any
+/// record outside the set.
 
 #include "runtime/service/partition.hpp"
 
@@ -13,21 +15,30 @@
 
 namespace understudy {
 
-/// One of these, or nothing.
+/// The records that one request accesses. Set at most one field. An empty set routes the request to
+/// partition 0.
 struct key_set {
-  std::vector<std::string> keys = {};  ///< the records at these
-  /// All records: each partition executes the request, and this makes one reply of theirs.
+  /// The keys of the records, which must all be in one partition.
+  std::vector<std::string> keys = {};
+  /// If set, every partition executes the request, and this function combines the replies.
   request_route::merge_function merge_replies = nullptr;
-  std::optional<std::uint64_t> partition = {};  ///< some records of that partition
-  bool all_records = false;  ///< all records at once, which only a service without partitions has
+  /// The index of the partition that must execute the request.
+  std::optional<std::uint64_t> partition = {};
+  /// True if the request needs all records atomically, which is possible only with one partition.
+  bool all_records = false;
 
-  /// One request does what two would.
+  /// Extends this set to cover `other`, for a request that combines two operations. If `other` is
+  /// anything but a list of keys, the result requires `all_records`.
   void merge(key_set other);
 };
 
-/// The part of a key that decides where its record lies; null: all of it.
+/// Returns the substring of a record key that is hashed to select the partition. A null function
+/// selects the whole key.
 using partition_key_function = std::string_view (*)(std::string_view key);
 
+/// Returns the route of a request that accesses `accessed` in a service with `partitions`
+/// partitions. Sets request_route::error if the keys span partitions or the request needs
+/// `all_records`.
 request_route route_of(const key_set& accessed, std::uint32_t partitions,
                        partition_key_function partition_key = nullptr);
 

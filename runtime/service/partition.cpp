@@ -20,7 +20,7 @@ std::string group_name(std::string_view service, const partition_id& partition) 
 }
 
 actor_key replica_key(std::string_view service, const partition_id& partition) {
-  const auto name = "seat/" + group_name(service, partition);
+  const auto name = "replica/" + group_name(service, partition);
   if (partition.is_sole()) return actor_key_of(name);
   const auto count = mutant(bug::partition_count_not_in_key) ? 0U : partition.count;
   return actor_key_of(name + "/" + std::to_string(count));
@@ -39,7 +39,7 @@ request_route route_keys(std::span<const std::string_view> keys, std::uint32_t p
   const bool same_partition = std::ranges::all_of(
       keys, [&](std::string_view key) { return partition_of(key, partitions) == first; });
   if (same_partition) return {.partition = first};
-  return {.error = "its keys are in different partitions"};
+  return {.error = "the request's keys are in different partitions"};
 }
 
 }  // namespace understudy

@@ -1,9 +1,9 @@
 #pragma once
-/// The partitions of a service: each has a share of the keys, and a group of replicas of its own.
+/// Hash partitioning of a service's keys. Each partition holds a part of the key space and has its
+/// own group of replicas.
 ///
-/// partition_of() is on-disk compatibility: where a record lies follows from it, so it never
-/// changes, and neither does the number of partitions of a service that has data.
-/// Pure: no actor, no state.
+/// partition_of() is part of the on-disk format, because the function determines where a record is
+/// stored. Neither the function nor the partition count of a service with data may ever change.
 
 #include "messages/ids.hpp"
 
@@ -16,41 +16,47 @@
 
 namespace understudy {
 
+/// The maximum number of partitions of one service.
 constexpr std::uint32_t partitions_max = 4096;
 
-/// One of a service's partitions.
+/// Identifies one partition of a service.
 struct partition_id {
+  /// The number of the partition, from 0 to `count` - 1.
   std::uint32_t index = 0;
-  std::uint32_t count = 1;  ///< of the service
+  std::uint32_t count = 1;  ///< The total number of partitions of the service.
 
+  /// Returns true if the service has only this partition.
   bool is_sole() const { return count <= 1; }
   friend constexpr auto operator<=>(const partition_id&, const partition_id&) = default;
 };
 
-/// For people and logs: "kv", or "kv/5" when it has more than one.
+/// Returns the display name of a partition's group: "kv" for an unpartitioned service, otherwise a
+/// name such as "kv/5".
 std::string group_name(std::string_view service, const partition_id& partition);
 
-/// Under which the seat of a service, or of one of its partitions, is listed on every node. With
-/// another number of partitions it is another key: nodes that disagree about the number do not take
-/// each other's messages.
+/// Returns the actor key under which each node registers its replica of a partition. The key
+/// includes the partition count, so nodes that disagree about the count do not receive each other's
+/// messages.
 actor_key replica_key(std::string_view service, const partition_id& partition = {});
 
-/// The partition of a key: XXH3 (64 bits) of its bytes with the seed 0x706172746974696f, times the
-/// number of partitions, the upper 64 bits of the product.
+/// Returns the index of the partition that stores `key`. The index is the upper 64 bits of the
+/// 128-bit product of `partitions` and the key's 64-bit XXH3 hash with seed 0x706172746974696f.
 std::uint32_t partition_of(std::string_view key, std::uint32_t partitions);
 
-/// Which partition executes a request; or all of them do; or none can.
+/// The destination of a request: one partition, all partitions, or an error.
 struct request_route {
-  /// Makes one reply of the partitions' replies, by index: Cap'n Proto stream messages, 8-byte
-  /// aligned, as the result is.
+  /// Combines the replies of all partitions, ordered by partition index, into one reply. The inputs
+  /// and the result are Cap'n Proto stream messages, aligned to 8 bytes.
   using merge_function = std::function<std::string(const std::vector<std::string_view>& replies)>;
 
+  /// The index of the executing partition, unless `merge_replies` or `error` is set.
   std::uint32_t partition = 0;
-  merge_function merge_replies = nullptr;  ///< not null: each partition executes it
-  std::string error{};                     ///< not empty: why no partition can
+  merge_function merge_replies = nullptr;  ///< If set, every partition executes the request.
+  std::string error{};  ///< If not empty, the reason why the request cannot be routed.
 };
 
-/// Refused unless all are in one partition. Of none: the first.
+/// Returns the partition that stores all `keys`, or a route with an error if the keys span
+/// partitions. An empty list routes to partition 0.
 request_route route_keys(std::span<const std::string_view> keys, std::uint32_t partitions);
 
 }  // namespace understudy

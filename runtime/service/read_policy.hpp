@@ -1,5 +1,6 @@
 #pragma once
-/// Who may answer requests that only read, and how old what they see may be.
+/// The consistency levels of read-only requests: which replica may serve a read, and how stale the
+/// result may be.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -10,33 +11,49 @@
 
 namespace understudy {
 
+/// The consistency requirements of a read.
 struct read_policy {
+  /// The consistency levels.
   enum class kind : unsigned char {
-    linearizable,  ///< a majority is asked: everything that it acknowledged before is seen
-    bounded,  ///< any replica: everything acknowledged until `staleness` before it came is seen
-    local,    ///< the replica on the client's node, however old; it also answers when cut off
-    all,      ///< leaderless: every owner is asked, so what only one of them has is seen, too
+    /// The read is confirmed by a majority and sees every write that a majority acknowledged before
+    /// the read.
+    linearizable,
+    /// Bounded staleness: any replica may serve the read. The read sees every write that was
+    /// acknowledged at least `staleness` before the read arrived.
+    bounded,
+    /// The replica on the client's node serves the read, regardless of staleness, even during a
+    /// network partition.
+    local,
+    /// Leaderless only (R=N): the read queries every replica, and so also sees writes that only one
+    /// replica has stored.
+    all,
   };
+  /// The consistency level of the read.
   kind mode = kind::linearizable;
+  /// The staleness bound of the mode `bounded`.
   duration staleness{0};
-  /// Not linearizable ones: what an answer with this index has seen is seen too, so that a client
-  /// may move between nodes and never goes back.
+  /// For reads that are not linearizable: the lowest log index that the read must reflect. Pass
+  /// outcome::index of an earlier request to get read-your-writes and monotonic reads across nodes.
   log_index min_index{};
-  /// Where several nodes write, of any request: the same by outcome::seen.
+  /// The equivalent of `min_index` for leader-leader and leaderless replication, where it applies
+  /// to writes too. Pass outcome::session_token, an encoded version vector.
   std::string min_vector{};
 
   friend bool operator==(const read_policy&, const read_policy&) = default;
 };
 
-/// "linearizable" or "quorum", which are the same, "all", "local", or the bound: a whole number
-/// with ms or s, at most one hour.
+/// Parses "linearizable", its synonym "quorum", "all", "local", or a staleness bound of at most one
+/// hour, written as an integer with the unit "ms" or "s". Returns nullopt for any other text.
 std::optional<read_policy> parse_read_policy(std::string_view text);
+/// Formats the level of `policy` in the syntax of parse_read_policy().
 std::string to_string(const read_policy& policy);
 
-/// What an answer has seen or done (outcome::index, outcome::seen), as clients hand it on: "12", or
-/// "v" and hexadecimal digits. Empty: not known.
+/// Formats outcome::index or outcome::session_token as a token that a client can pass to a later
+/// read. An index becomes a decimal number such as "12". A version vector becomes "v" followed by
+/// hexadecimal digits. Returns an empty string if neither is known.
 std::string format_read_token(log_index index, std::string_view vector);
-/// Requests under the policy see at least that. False: the text is none of seen_text().
+/// Sets `min_index` or `min_vector` of `policy` from a token that format_read_token() produced.
+/// Returns false if `text` is not such a token.
 [[nodiscard]] bool apply_read_token(std::string_view text, read_policy& policy);
 
 }  // namespace understudy

@@ -27,7 +27,8 @@ void append_bytes(std::string& to, capnp::MessageBuilder& message) {
     const auto as_stored = static_cast<std::uint32_t>(number);
     to.append(reinterpret_cast<const char*>(&as_stored), sizeof as_stored);
   };
-  // The stream format: how many segments less one, their sizes, padding to a whole word, they.
+  // The stream format consists of the segment count minus one, the size of each segment, padding to
+  // a word boundary, and the segments.
   put(segments.size() - 1);
   for (const auto segment : segments) put(segment.size());
   if (segments.size() % 2 == 0) put(0);
@@ -69,7 +70,7 @@ scratch_segment::scratch_segment() {
   }
 }
 
-// The builder has zeroed what it used.
+// MallocMessageBuilder has already zeroed the used part of the buffer, so the buffer can be reused.
 scratch_segment::~scratch_segment() {
   auto& free = thread_pool().free;
   if (free.size() < pool::pooled_max) free.push_back(std::move(memory_));
@@ -86,7 +87,8 @@ in_place_builder::in_place_builder(std::string& out, std::size_t words_hint)
 kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) {
   if (out_.empty()) {
     const auto count = std::max<std::size_t>(words_hint_, words_min);
-    const auto bytes = (count + 1) * sizeof(capnp::word);  // the segment table comes first
+    // The first word holds the segment table.
+    const auto bytes = (count + 1) * sizeof(capnp::word);
     reserve(out_, bytes);
     out_.assign(bytes, '\0');
     return {reinterpret_cast<capnp::word*>(out_.data()) + 1, count};
@@ -108,8 +110,8 @@ void in_place_builder::finish() {
 }
 
 capnp::ReaderOptions record_reader_options() {
-  // The limit is against hostile bytes; these are ours, and a handler that reads a large value
-  // in a loop would meet it.
+  // The traversal limit protects against malicious input. Stored records are trusted, and a handler
+  // that reads a large value in a loop would exceed the limit.
   capnp::ReaderOptions options;
   options.traversalLimitInWords = kj::maxValue;
   return options;
@@ -138,8 +140,9 @@ void raw_record::discard() {
 
 void raw_record::flush() {
   if (!builder_) return;
-  reader_.reset();  // it may read the bytes that are replaced now
-  // The handler may hold a Builder and go on with it, so the message stays and is stored again.
+  reader_.reset();  // The reader may point into the bytes that are replaced below.
+  // Keep the message, because the handler may continue to use its Builder. The next flush stores
+  // the message again.
   overwrites_ ? view_.overwrite(key_, to_bytes(*builder_)) : view_.put(key_, to_bytes(*builder_));
 }
 
@@ -152,7 +155,7 @@ capnp::MessageReader* raw_record::reader() {
   return reader_ ? &*reader_ : nullptr;
 }
 
-/// Asked of the view, which has what this request stored before.
+/// Flushes first, so that the siblings from the view include the changes of this request.
 std::vector<capnp::MessageReader*> raw_record::sibling_readers() {
   flush();
   siblings_ = view_.siblings(key_);

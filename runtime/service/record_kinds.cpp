@@ -7,7 +7,7 @@ namespace understudy {
 
 namespace {
 
-/// Before and after a kind's name: no text that people use as a key begins so.
+/// Encloses a kind's name in a stored key. Ordinary text keys never start with a zero byte.
 constexpr char name_delimiter = '\0';
 
 }  // namespace
@@ -41,12 +41,12 @@ std::string record_kinds::validate() const {
     };
     if (const auto other = std::ranges::find_if(kinds_, same); other != kinds_.end())
       return "the records " + each.display_name() + " and " + other->display_name() +
-             " are both named \"" + each.name + "\": give each a name of its own with kind()";
+             " are both named \"" + each.name + "\": give each type a unique name with kind()";
     if (each.has_name || !each.is_used) continue;
     if (plain != nullptr)
       return "the records " + plain->display_name() + " and " + each.display_name() +
-             " have the same keys and would read each other's bytes: give the one that has no data "
-             "yet keys of its own, as with kind<" +
+             " have the same keys and would read each other's bytes: give the type that has no "
+             "data yet its own key namespace, for example with kind<" +
              each.display_name() + ">(\"a name\")";
     plain = &each;
   }
@@ -55,7 +55,8 @@ std::string record_kinds::validate() const {
 
 std::string kind_view::full_key(std::string_view key) const {
   if (prefix_.empty() && key.starts_with(name_delimiter))
-    throw std::invalid_argument{"a key that begins with a zero byte belongs to a named kind"};
+    throw std::invalid_argument{
+        "keys that begin with a zero byte are reserved for named record kinds"};
   return prefix_ + std::string{key};
 }
 

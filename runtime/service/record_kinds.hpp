@@ -1,10 +1,11 @@
 #pragma once
-/// The kinds of records that a service keeps: each is a Cap'n Proto struct, and has keys of its
-/// own.
+/// The record types (kinds) of a service. Each kind is a Cap'n Proto struct with its own key
+/// namespace.
 ///
-/// Records lie in one space of keys, and their bytes do not say what they are. So only one kind may
-/// have plain keys; those of each other one begin, unseen by the handlers, with its name. A service
-/// whose kinds would meet is refused at its start, see mistake().
+/// All records share one key space, and a stored value does not identify its type. Therefore only
+/// one kind may use unprefixed keys. The keys of every other kind are prefixed with the kind's
+/// name, invisibly to handlers. A service whose kinds could collide fails at startup; see
+/// validate().
 
 #include <understudy/record.hpp>
 
@@ -18,9 +19,10 @@
 
 namespace understudy {
 
-/// Makes one record of versions that were written without knowing of each other, the newest first.
+/// Merges the concurrent versions of a record, given newest first, into one serialized record.
 using record_merger = std::function<std::string(const std::vector<std::string_view>& versions)>;
 
+/// The registry of one service's record types, with their key prefixes and merge functions.
 class record_kinds {
  public:
   struct kind {
@@ -28,26 +30,27 @@ class record_kinds {
     std::string name = {};
     bool has_name = false;
     bool is_used = false;
-    record_merger merge = nullptr;  ///< null: the newest is shown
+    record_merger merge = nullptr;  ///< If null, handlers see the newest version.
 
     std::string display_name() const { return type.getShortDisplayName().cStr(); }
-    /// What the keys begin with.
+    /// Returns the prefix of this kind's stored keys, or an empty string if the kind has no name.
     std::string prefix() const;
   };
 
-  /// A handler has records of this type.
+  /// Records that a handler accesses records of `type`.
   void mark_used(capnp::StructSchema type) { find_or_add(type).is_used = true; }
-  /// The keys of this type are apart from all others. An empty name: they are plain, and the
-  /// handlers see to it that they never meet those of another plain kind.
+  /// Gives `type` the key namespace `name`. With an empty name the keys stay unprefixed, and the
+  /// handlers must ensure that the keys never collide with the keys of another unprefixed kind.
   void set_name(capnp::StructSchema type, std::string name);
   void set_merge(capnp::StructSchema type, record_merger function) {
     find_or_add(type).merge = std::move(function);
   }
   const std::vector<kind>& all() const { return kinds_; }
-  /// Calls f with what records of this type lie in.
+  /// Calls `f(record_view&)` with a view of `base` that contains only the records whose Cap'n Proto
+  /// type id is `type`.
   template <class F>
   void with_view(record_view& base, std::uint64_t type, F&& f) const;
-  /// What is wrong; empty: nothing.
+  /// Returns a description of the first two kinds whose keys could collide, or an empty string.
   std::string validate() const;
 
  private:
@@ -57,10 +60,12 @@ class record_kinds {
   std::vector<kind> kinds_;
 };
 
-/// The records of one kind among those of several. Counting and clearing walk through all.
+/// A view of the records of one kind, which adds and strips the kind's key prefix. size() and
+/// clear() scan the records of all kinds.
 class kind_view final : public record_view {
  public:
-  /// An empty prefix: the kind with plain keys.
+  /// Creates a view of the keys in `base` that start with `prefix`. An empty prefix selects the
+  /// unprefixed kind.
   kind_view(record_view& base, std::string prefix) : base_(base), prefix_(std::move(prefix)) {}
 
   record_bytes get(std::string_view key) override { return base_.get(full_key(key)); }

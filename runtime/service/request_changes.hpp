@@ -1,7 +1,9 @@
 #pragma once
-/// What one request has changed so far, kept apart from the records until it has succeeded.
+/// The write set of one request. The changes are buffered here, separately from the records, until
+/// the request has succeeded.
 ///
-/// A view of the records looks here first. Owns keys and values.
+/// A record_view consults the write set before the stored records, so a request reads its own
+/// writes. The write set owns its keys and values.
 
 #include "runtime/storage/state/state.hpp"
 
@@ -21,7 +23,8 @@ struct change {
   change_kind kind;
   std::string key;
   std::string value;
-  bool overwrites = false;  ///< the value was written from nothing
+  /// True for a blind write, whose value is not derived from the old value.
+  bool overwrites = false;
 };
 
 class request_changes {
@@ -42,16 +45,16 @@ class request_changes {
     indexed_ = changes_.size();
   }
 
-  /// As new, but keeps its memory.
+  /// Removes all changes but keeps the allocated memory.
   void reset() {
     changes_.clear();
     cleared_ = false;
     if (std::exchange(indexed_, 0) > 0) latest_.clear();
   }
 
-  /// All records that were there before are gone.
+  /// Returns true if the request has deleted all records with clear().
   bool is_cleared() const { return cleared_; }
-  /// The newest change of that record since all were cleared. Null: none.
+  /// Returns the newest change to `key` since the last clear(), or null if there is no such change.
   const value_type* find(std::string_view key) const {
     constexpr std::size_t linear_search_max = 8;
     if (changes_.size() > linear_search_max) {
@@ -63,26 +66,29 @@ class request_changes {
       if (changes_[position].key == key) return &changes_[position];
     return nullptr;
   }
-  /// Whether no later change replaces this one, which is of all().
+  /// Returns true if `candidate`, an element of all(), is a put or an erase that no later change
+  /// supersedes.
   bool is_latest(const value_type& candidate) const {
     return candidate.kind != change_kind::cleared &&
            (&candidate == &changes_.back() || find(candidate.key) == &candidate);
   }
-  /// Calls f for the newest change of each record that was changed since all were cleared.
+  /// Calls `f` with the newest change to each key that was changed since the last clear(), in
+  /// unspecified order.
   template <class F>
   void for_each_latest(F&& f) const {
     for (const auto& [key, position] : latest_index()) f(changes_[position]);
   }
 
-  /// In the order in which they were made.
+  /// Returns all changes in the order in which the request made them.
   const std::vector<value_type>& all() const { return changes_; }
   std::vector<value_type> release() { return std::move(changes_); }
   bool empty() const { return changes_.empty(); }
-  /// It only takes records away.
+  /// Returns true if the write set contains no put.
   bool has_only_deletes() const {
     return std::ranges::none_of(
         changes_, [](const value_type& each) { return each.kind == change_kind::put; });
   }
+  /// Returns the total size of all keys and values in bytes.
   std::size_t bytes() const {
     std::size_t sum = 0;
     for (const auto& each : changes_) sum += each.key.size() + each.value.size();
@@ -101,7 +107,7 @@ class request_changes {
   static bool implies_overwrite(const value_type* previous) {
     return previous != nullptr && (previous->kind != change_kind::put || previous->overwrites);
   }
-  /// Made once it is needed.
+  /// Returns the index from each key to its newest change. The index is built lazily.
   const index_map& latest_index() const {
     for (; indexed_ < changes_.size(); ++indexed_)
       latest_.insert_or_assign(changes_[indexed_].key, indexed_);
@@ -110,7 +116,7 @@ class request_changes {
 
   std::vector<value_type> changes_;
   bool cleared_ = false;
-  mutable index_map latest_;  ///< of the changes below `indexed_`
+  mutable index_map latest_;  ///< Covers the changes at positions below `indexed_`.
   mutable std::size_t indexed_ = 0;
 };
 

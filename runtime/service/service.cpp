@@ -5,7 +5,8 @@
 
 namespace understudy {
 
-/// Kept for ever: threads that outlive the service may name it in the log. There are few.
+/// Labels are never freed, because threads that outlive the service may still log a label. The
+/// number of labels is small.
 const char* service::intern_label(const std::string& subject) const {
   static std::mutex mutex;
   static auto& labels = *new std::set<std::string>;
@@ -40,7 +41,7 @@ std::string service::validate() const {
       return "service " + name_ + " has two handlers for " + std::string{name} + ": remove one";
     if (find(name) != &each)
       return "service " + name_ + " has two requests named " + std::string{name} +
-             ", and JSON has only the name to tell them apart: rename one";
+             ", but JSON calls identify a request by name: rename one";
   }
   const auto error = kinds_->validate();
   return error.empty() ? error : "service " + name_ + ": " + error;
@@ -51,7 +52,7 @@ request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader reque
   const auto* handler = find(type);
   if (partitions <= 1) return {};
   if (handler == nullptr) return {.error = "service " + name_ + " has no such request"};
-  if (!handler->keys_of) return {.error = "it does not say which records it touches"};
+  if (!handler->keys_of) return {.error = "the request type does not declare its keys"};
   return route_of(handler->keys_of(request), partitions, partition_key_);
 }
 

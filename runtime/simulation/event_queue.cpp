@@ -24,14 +24,14 @@ event event_queue::pop() {
   auto slot = heap_.back().slot;
   heap_.pop_back();
   free_slots_.push_back(slot);
-  // What it holds is moved out, so the slot keeps nothing alive.
+  // Moving the event out ensures that the free slot holds no reference to a frame or an actor.
   return std::move(slots_[slot]);
 }
 
 void event_queue::clear() {
   heap_.clear();
   free_slots_.clear();
-  // What an event holds may schedule again while it is destroyed.
+  // Empty the queue before destroying the events, because a destructor may schedule a new event.
   auto old = std::exchange(slots_, {});
 }
 

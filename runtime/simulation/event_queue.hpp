@@ -1,6 +1,6 @@
 #pragma once
-/// Events of a simulated run, ordered by virtual time and, at the same time, by the order in
-/// which they were scheduled.
+/// The priority queue of a simulation's events. Events are ordered by virtual time, and events with
+/// the same time are ordered by insertion, which keeps runs deterministic.
 
 #include "messages/frame.hpp"
 #include "runtime/caf/task.hpp"
@@ -14,22 +14,23 @@
 namespace understudy::sim {
 
 enum class event_kind : std::uint8_t {
-  frame,          ///< arrives at node `to`
-  damaged_frame,  ///< arrives with bits flipped
-  timer,          ///< of node `to`
-  disk_job,       ///< the job in front of lane `from` of node `to` ends
-  call,           ///< of the simulation itself: faults, a test's after()
+  frame,          ///< A frame arrives at node `to`.
+  damaged_frame,  ///< A frame arrives at node `to` with flipped bits.
+  timer,          ///< A timer of node `to` fires.
+  disk_job,       ///< The first job in executor lane `from` of node `to` finishes.
+  call,           ///< The simulator runs a callback, such as a fault or a test's after() function.
 };
 
 struct event {
   event_kind kind = event_kind::call;
   std::uint32_t from = 0;
   std::uint32_t to = 0;
-  std::uint64_t start_count = 0;  ///< timer, disk_job: which start of the node it belongs to
-  time_point deadline{};          ///< timer: by the node's own clock
+  /// For `timer` and `disk_job`, identifies the node incarnation that scheduled the event.
+  std::uint64_t start_count = 0;
+  time_point deadline{};  ///< For `timer`, the deadline on the node's local clock.
   frame payload{};
   caf::actor receiver{};
-  task work{};  ///< timer, call
+  task work{};  ///< For `timer` and `call`, the function to run.
 };
 
 class event_queue {
@@ -39,12 +40,13 @@ class event_queue {
   duration next_time() const { return heap_.front().time; }
 
   void push(duration time, event e);
-  /// The first one, removed.
+  /// Removes and returns the earliest event. The queue must not be empty.
   event pop();
   void clear();
 
  private:
-  // Heap entries stay small: events themselves lie still in slots that are used again.
+  // Heap entries hold only a slot index, so that heap operations do not move the large events. The
+  // slots are reused.
   struct entry {
     duration time;
     std::uint64_t sequence;
@@ -52,7 +54,7 @@ class event_queue {
   };
   struct later_first {
     bool operator()(const entry& x, const entry& y) const {
-      // Without a branch: which of two comes first cannot be predicted.
+      // The comparison is branchless, because the branch predictor cannot predict the result.
       return (x.time > y.time) | ((x.time == y.time) & (x.sequence > y.sequence));
     }
   };

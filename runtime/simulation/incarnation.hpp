@@ -1,5 +1,6 @@
 #pragma once
-/// One life of a simulated node, shared with its ports, which do nothing once it has ended.
+/// The state of one incarnation of a simulated node, from one start to the next crash or stop. The
+/// node's ports share this object, and the ports do nothing once `alive` is false.
 
 #include "runtime/node/context.hpp"
 #include "runtime/simulation/ports/sim_clock.hpp"
@@ -20,8 +21,9 @@ class executor_port;
 class incarnation {
  public:
   world* sim = nullptr;
-  std::uint32_t node_index = 0;   ///< its index
-  std::uint64_t start_count = 0;  ///< counts the node's starts, from 1
+  std::uint32_t node_index = 0;  ///< The index of the node in world::nodes().
+  /// The number of the node's start that created this incarnation, from 1.
+  std::uint64_t start_count = 0;
   std::string name;
   bool alive = true;
   time_point died_at{};
@@ -32,9 +34,9 @@ class incarnation {
   node_ptr context;
   caf::actor root;
   std::vector<caf::actor> extra_actors;
-  /// Its actors that have not ended.
+  /// The number of actors of this incarnation that have not terminated.
   std::int64_t live_actors = 0;
-  /// The root ended by itself, and why.
+  /// True once the root actor has terminated. The next two fields give the reason.
   bool root_exited = false;
   bool graceful_exit = false;
   std::string exit_reason;

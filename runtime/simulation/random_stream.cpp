@@ -44,7 +44,7 @@ duration random_stream::between(duration low, duration high) {
 bool random_stream::bernoulli(double probability) {
   if (probability <= 0) return false;
   if (probability >= 1) return true;
-  // 53 bits: what a double holds, so the comparison is the same in every build.
+  // A double represents 53 bits exactly, so the comparison gives the same result in every build.
   return static_cast<double>(next() >> 11) * 0x1.0p-53 < probability;
 }
 

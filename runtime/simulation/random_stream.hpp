@@ -1,9 +1,12 @@
 #pragma once
-/// Chance of a simulated run: one tree of streams grown from one seed.
+/// Deterministic random numbers for simulations: a tree of independent streams derived from one
+/// seed.
 ///
-/// Each concern (a link, a disk, a node's own chance, the fault plan) draws from a stream of
-/// its own, named by a path, so that one more draw in one place shifts no other place.
-/// Source: xoshiro256** and splitmix64 (Blackman, Vigna 2018).
+/// Each consumer, such as a link, a disk, a node or the fault plan, draws from a separate named
+/// stream. An additional draw by one consumer therefore does not change the numbers of any other
+/// consumer.
+///
+/// Source: xoshiro256** and splitmix64 (Blackman and Vigna 2018).
 
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/random.hpp"
@@ -20,9 +23,10 @@ class random_stream final : public random_source {
 
   std::uint64_t next() override;
   using random_source::between;
-  /// Uniform in [low, high].
+  /// Returns a uniformly distributed duration in [low, high].
   duration between(duration low, duration high);
-  /// True with probability p; draws only when 0 < p < 1.
+  /// Returns true with the given probability. Consumes a random number only if the probability is
+  /// strictly between 0 and 1.
   bool bernoulli(double probability);
 
  private:
@@ -34,9 +38,9 @@ class seed_tree {
   explicit seed_tree(std::uint64_t seed) : seed_(seed) {}
 
   std::uint64_t seed() const { return seed_; }
-  /// The stream of this name; the same name gives the same draws from the start.
+  /// Returns a new stream for `name`. The same seed and name always give the same sequence.
   random_stream stream(std::string_view name) const;
-  /// A tree whose streams have nothing in common with this one's.
+  /// Returns a subtree for `name`, whose streams are independent of the streams of this tree.
   seed_tree branch(std::string_view name) const;
 
  private:

@@ -85,7 +85,7 @@ std::shared_ptr<incarnation> node::make_incarnation() {
 }
 
 void node::start() {
-  // One that is asked to stop still runs: it starts again once it has ended.
+  // If the node is still shutting down, restart the node after the shutdown completes.
   if (incarnation_) {
     restart_pending_ = stopping_;
     return;
@@ -101,7 +101,7 @@ void node::start() {
   run_iteration([&] {
     try {
       process->root = program_(world_.system(), process->context);
-      if (!process->root) process->exit_reason = "the program gave no root";
+      if (!process->root) process->exit_reason = "the program returned no root actor";
     } catch (const std::exception& e) {
       process->exit_reason = e.what();
     }
@@ -150,7 +150,7 @@ void node::pause() {
 
 void node::stall() {
   if (!incarnation_ || paused_) return;
-  world_.log_event("work " + name_);
+  world_.log_event("stall " + name_);
   paused_ = true;
   stall_started_at_ = world_.now();
 }
@@ -200,7 +200,7 @@ bool node::stop(duration limit) {
 
 caf::actor node::spawn(
     const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& factory) {
-  if (!incarnation_) world_.fail("node " + name_ + " is down and can host no actor");
+  if (!incarnation_) world_.fail("node " + name_ + " is down and cannot spawn an actor");
   auto process = incarnation_;
   caf::actor actor;
   run_iteration([&] {
@@ -264,7 +264,8 @@ void node::terminate(exit_kind kind) {
   process->context.reset();
   if (kind == exit_kind::power_loss) disk_->lose_unsynced();
   if (process->live_actors != 0)
-    world_.fail(std::to_string(process->live_actors) + " actors of " + name_ + " survived its end");
+    world_.fail(std::to_string(process->live_actors) + " actors of " + name_ +
+                " are still alive after the node terminated");
 }
 
 }  // namespace understudy::sim

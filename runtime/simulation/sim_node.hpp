@@ -1,10 +1,12 @@
 #pragma once
-/// One simulated node: its disk and clock, which stay, and its incarnations, which come and go.
+/// A simulated node: a disk and a clock that persist across restarts, and at most one running
+/// incarnation (process).
 ///
-/// Owns the running incarnation's context and root. Each start makes a new context with new
-/// ports; those of the former incarnation are dead: nothing of it is delivered, its timers and
-/// disk jobs never come back, what it sends is dropped.
-/// Invariant: once an incarnation has ended, not one of its actors is left.
+/// The node owns the context and the root actor of the running incarnation. Each start creates a
+/// new context with new ports. The ports of an ended incarnation are inert: timers and disk jobs
+/// never complete, and outgoing frames are dropped.
+///
+/// Invariant: no actor of an incarnation is alive after the incarnation has ended.
 
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/ports/sim_clock.hpp"
@@ -24,88 +26,111 @@ class world;
 class incarnation;
 struct event;
 
-/// Of a node of another cluster that has the same name: see foreign_cluster.hpp.
+/// Identifies a node of a foreign cluster that has the same cluster name. See foreign_cluster.hpp.
 struct foreign_identity {
-  std::string claimed_name;  ///< as it calls itself
-  std::string target_node;   ///< whose address its configuration file has from this cluster
+  std::string claimed_name;  ///< The node name that the foreign node presents to peers.
+  /// The node of the tested cluster whose address appears in the foreign node's configuration.
+  std::string target_node;
 };
 
+/// One simulated machine, and the functions that start, stop and crash its process.
 class node {
  public:
+  /// @internal
   node(world& sim, std::size_t index, std::string name, node_program program, bool is_member,
        std::optional<foreign_identity> identity = {});
   ~node();
 
+  /// Returns the node's name, such as "a".
   const std::string& name() const { return name_; }
+  /// Returns the node's id.
   node_id id() const { return id_; }
+  /// Returns true if the node is in the cluster's configuration.
   bool is_member() const { return is_member_; }
+  /// Returns the identity of a node of a foreign cluster, or nullopt for any other node.
   const std::optional<foreign_identity>& foreign() const { return foreign_; }
+  /// Returns the program that the next start runs.
   const node_program& program() const { return program_; }
 
-  // -- life
-  /// Starts a new incarnation on the disk as it is. No effect when it runs; one that was asked to
-  /// stop is started once it has.
+  /// Starts a new incarnation on the existing disk. Does nothing if the node is running. If the
+  /// node is stopping, the new incarnation starts after the stop completes.
   void start();
-  /// Power loss: at once, the disk's unsynced writes lost, kept or torn, and a job of the executor
-  /// cut off in its middle. No effect when it is down.
+  /// Simulates a power loss. Each unsynced write is lost, kept or torn, and running disk jobs are
+  /// interrupted partway. Does nothing if the node is down.
   void crash();
-  /// The process dies (kill -9): as crash, but what was written is kept by the page cache.
+  /// Simulates `kill -9`. Like crash(), except that unsynced writes survive in the page cache.
   void kill();
-  /// Starts it again; a running node is crashed first.
+  /// Crashes the node if the node is running, and then starts the node.
   void restart();
-  /// The same with a new, empty disk.
+  /// Like restart(), but replaces the disk with an empty disk.
   void restart_empty();
-  /// Nothing of the node is scheduled, and what is for it waits (SIGSTOP); clocks go on.
+  /// Simulates SIGSTOP. Events for the node are deferred until resume(). The node's clocks keep
+  /// running.
   void pause();
-  /// Its loop is at one long piece of work: as pause(), but its pulse says so.
+  /// Simulates an event loop that is blocked by a long-running handler. Like pause(), except that
+  /// peers still receive the node's busy heartbeats.
   void stall();
-  /// Ends either.
+  /// Ends a pause or a stall, and delivers the deferred events.
   void resume();
-  /// Asks the root to end in order (user_shutdown) and runs until it has. False: it did not
-  /// within the limit of virtual time.
+  /// Requests a graceful shutdown and runs the simulation until the node has stopped. Returns false
+  /// if the node is still running after `limit` of virtual time.
   [[nodiscard]] bool stop(duration limit = std::chrono::seconds{10});
-  /// Asks the root to end in order and does not wait.
+  /// Sends `user_shutdown` to the root actor and returns without waiting for the node to stop.
   void request_stop();
-  /// The program that upgrade(), and with it the fault of that name, puts in place: another
-  /// version, say.
+  /// Sets the program, such as a newer version, that upgrade() and the `upgrade` fault install.
   void set_next_program(node_program next) { next_program_ = std::move(next); }
-  /// From the next start on the node runs what upgrade_to() gave; without that, what it ran.
+  /// Installs the program from set_next_program() for all later starts. Does nothing if no next
+  /// program is set.
   void upgrade();
 
+  /// Returns true if the node has a process, even if the process is paused or stopping.
   bool running() const { return incarnation_ != nullptr; }
-  /// It is down since it lost power: there is no kernel either that would refuse a connection.
+  /// Returns true if the node is down after a power loss. Such a node has no kernel that could
+  /// refuse connections.
   bool powered_off() const { return powered_off_; }
+  /// Returns true between pause() or stall() and the next resume().
   bool paused() const { return paused_; }
-  /// It runs, and was asked to end in order: ways in are closed first, so that no client connects.
+  /// Returns true if a graceful shutdown was requested since the last start. A stopping node closes
+  /// the listeners first, so clients cannot connect.
   bool stopping() const { return stopping_; }
-  /// When its pulse has told last that it is at work, in virtual time; nullopt: not since it
-  /// started.
+  /// Returns the virtual time of the node's last busy heartbeat. Returns nullopt if the node is
+  /// down or has not stalled since the last start.
   std::optional<duration> last_busy_heartbeat() const;
-  /// How often it was started.
+  /// Returns the number of times that the node has been started.
   std::uint64_t start_count() const { return start_count_; }
-  /// Why the last incarnation ended by itself or did not start; empty otherwise.
+  /// Returns the reason why the last incarnation exited or failed to start, or an empty string.
   const std::string& exit_message() const { return exit_message_; }
 
-  // -- inside
-  /// The running incarnation's context; null when the node is down.
+  /// Returns the context of the running incarnation, or null if the node is down.
   const node_ptr& context() const;
-  /// The root of the running incarnation; null when the node is down.
+  /// Returns the root actor of the running incarnation, or null if the node is down.
   caf::actor root() const;
-  /// What can be looked at now; empty when the node is down.
+  /// Returns the replicas that are registered for inspection. The list is empty if the node is
+  /// down.
+  /// @internal
   const std::vector<const inspectable*>& replicas() const;
-  /// Starts an actor beside the program's, e.g. a client; it ends with the incarnation.
+  /// Spawns an additional actor, such as a test client, on the running node. The actor is killed
+  /// when the incarnation ends.
   caf::actor spawn(const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& factory);
-  /// Runs `f` as if an event had come to this node: the way to call into its actors.
+  /// Runs `f` in the node's context and then runs the actors until all actors are idle. Tests use
+  /// this function to send messages to the node's actors.
   void call(const std::function<void()>& f);
+  /// Returns the node's disk, for fault injection and inspection.
   disk_image& disk() { return *disk_; }
+  /// Returns the node's clock, for fault injection and inspection.
   clock_state& clock() { return clock_; }
 
-  // -- for the world
+  // -- used by the simulator's event loop (world)
+  /// @internal
   std::size_t index() const { return index_; }
+  /// @internal
   incarnation* current_incarnation() const { return incarnation_.get(); }
-  /// Runs `f` and the coordinator, and counts this node's actors.
+  /// Runs `f` and then all ready actors. Afterwards handles an exit of the root actor, or checks
+  /// the replicas' invariants.
+  /// @internal
   void run_iteration(const std::function<void()>& f);
-  /// Keeps an event that came while the node was paused.
+  /// Queues an event that arrived while the node was paused. resume() delivers the event.
+  /// @internal
   void defer(event e);
 
  private:
@@ -133,7 +158,7 @@ class node {
   std::uint64_t start_count_ = 0;
   bool paused_ = false;
   bool powered_off_ = false;
-  std::optional<duration> stall_started_at_;  ///< while it is at work
+  std::optional<duration> stall_started_at_;  ///< Set while the node is stalled.
   std::optional<duration> last_busy_heartbeat_;
   bool stopping_ = false;
   bool restart_pending_ = false;

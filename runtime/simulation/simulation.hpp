@@ -1,23 +1,24 @@
 #pragma once
-/// A whole cluster in one process under virtual time, replayable by its seed.
+/// Deterministic simulation of a whole cluster in one process and in virtual time, in the style of
+/// FoundationDB's simulator and TigerBeetle's VOPR.
 ///
-/// Runs the same actors as live, on CAF's test coordinator in one thread, over simulated
-/// ports: each node has a clock, a disk, an executor and links that can be told to fail. The
-/// seed decides everything: the same seed and the same calls give the same trace_hash(),
-/// in every run and build. Nothing is global: simulations may follow one another or lie
-/// side by side.
+/// The simulation runs the production actors in one thread, on CAF's test coordinator. Each node
+/// has a simulated clock, disk, executor and network links, all of which support fault injection.
+/// The same seed and the same calls give the same trace_hash() in every run and every build. The
+/// simulator has no global state, so several simulations can exist at once.
 ///
-///   understudy::simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()},
-///   make_program(...)}; sim.run_for(1s); sim.network().split({"a"}, {"b", "c"});
+///   understudy::simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()}, program};
+///   sim.run_for(1s);
+///   sim.network().split({"a"}, {"b", "c"});
 ///   EXPECT_TRUE(sim.run_until([&] { return leader_of(sim) == "b"; }, 3s));
 ///   sim.node("a").crash();
 ///
-/// Time: virtual, in nanoseconds since the start. One event (a frame arrives, a timer fires, a
-/// disk job ends, a fault) is followed by everything that it makes the actors do, then by the
-/// registered checks.
-/// Errors: a broken check, an invariant_violation in an actor, an actor that outlives its node, or
-/// a turn that never ends throws simulation_failure, whose text has the seed and the timeline's
-/// end. Source: the simulators of FoundationDB and TigerBeetle (VOPR).
+/// An event is a frame arrival, a timer, a finished disk job or a fault. After each event, the
+/// simulator runs the actors until all actors are idle, and then runs the registered checks.
+///
+/// The simulator throws simulation_failure if a check fails, an actor violates an invariant, an
+/// actor outlives the actor's node, or the actors never become idle. The message contains the seed
+/// and the last entries of the timeline.
 
 #include "runtime/coverage.hpp"
 #include "runtime/node/program.hpp"
@@ -42,80 +43,103 @@ namespace sim {
 class world;
 }
 
+/// The settings of a simulation.
 struct simulation_options {
+  /// The names of the initial nodes.
   std::vector<std::string> nodes{"a", "b", "c"};
+  /// The seed from which all randomness of the run is derived.
   std::uint64_t seed = 1;
+  /// The cluster name that every node receives.
   std::string cluster = "simulated";
+  /// The heartbeat intervals and timeouts that every node uses.
   understudy::timing timing = {};
-  /// Whether the constructor starts every node.
+  /// If true, the constructor of the simulation starts all nodes.
   bool auto_start = true;
-  /// A node whose root ended by itself starts again after this long, as under a launcher.
-  /// 0: it stays down.
+  /// The delay after which a node restarts if the node's root actor exits unexpectedly, as under a
+  /// process supervisor. 0 disables the automatic restart.
   duration restart_delay{0};
-  /// Whether debug logs go into the timeline too.
+  /// If true, the timeline also includes debug log messages.
   bool debug_logs = false;
 };
 
+/// A simulated cluster with a virtual clock, fault injection and invariant checks. Not thread-safe.
 class simulation {
  public:
+  /// Creates the nodes in `options.nodes`, each of which runs `program`.
   simulation(simulation_options options, node_program program);
+  /// Kills all running nodes.
   ~simulation();
   simulation(const simulation&) = delete;
   simulation& operator=(const simulation&) = delete;
 
-  // -- time
-  /// Virtual time since the start.
+  /// Returns the virtual time since the start of the simulation.
   duration now() const;
+  /// Processes events until the virtual time has advanced by `length`.
   void run_for(duration length);
-  /// Runs until `done()` holds (asked now and after every event) or the limit has passed.
+  /// Processes events until `done()` returns true. Evaluates `done()` before the first event and
+  /// after each event. Returns false if `limit` of virtual time elapses first.
   [[nodiscard]] bool run_until(const std::function<bool()>& done, duration limit);
-  /// Calls `f` at that time from now, between two events.
+  /// Schedules `f` to run as a separate event after `delay` of virtual time.
   void after(duration delay, std::function<void()> f);
-  /// Calls `f` between any two steps of a node's actors, also within one event. There it may send
-  /// that node's actors what another thread of the process would: a socket's, HTTP's.
+  /// Sets a hook that runs after each actor step, also within one event, and receives the node's
+  /// name. The hook may send messages to that node's actors, to emulate another thread of the
+  /// process, such as a socket or HTTP thread.
   void set_step_hook(std::function<void(const std::string& node)> f);
 
-  // -- parts
+  /// Returns the node called `name`. Throws simulation_failure if no such node exists.
   sim::node& node(std::string_view name);
-  const std::vector<std::string>& nodes() const;  ///< names, sorted
+  const std::vector<std::string>& nodes() const;  ///< Returns the names of all nodes, sorted.
+  /// Returns the simulated network, which offers partitions, message loss and delays.
   sim::sim_network& network();
-  /// Adds a node, not started. A member is in the `members` of nodes started from now on;
-  /// a client outside of the cluster is none.
+  /// Adds a node without starting the node. If `is_member` is true, nodes that start later include
+  /// the new node in their list of cluster nodes. Pass false for a client outside the cluster.
   sim::node& add_node(const std::string& name, node_program program, bool is_member = true);
-  /// Chance for the test's own workload.
+  /// Returns the random stream that is reserved for the test's workload.
   sim::random_stream& random();
 
-  // -- faults
-  /// Schedules the faults of a plan, relative to now. Returns it with what its recipe gave.
+  /// Schedules the faults of `plan` relative to the current time. Returns the plan with
+  /// `fault_plan::generate` expanded into concrete faults. Throws simulation_failure if a fault
+  /// names an unknown node or too few nodes.
   fault_plan play(fault_plan plan);
-  /// Who leads, for faults that strike the leader. Without it they strike the first node.
+  /// Sets the function that names the current leader, for faults that target `current_leader`. If
+  /// no locator is set or the locator returns an empty name, such faults target the node with the
+  /// lowest name.
   void set_leader_locator(std::function<std::string()> locator);
-  /// Asked before a fault takes a node's disk away (fault_kind::replace); false: it does not.
+  /// Sets a predicate that runs before a fault wipes or overwrites a node's disk, as
+  /// fault_kind::replace does. If the predicate returns false, the fault is skipped.
   void set_disk_loss_guard(std::function<bool(const std::string& node)> guard);
-  /// Safety phase: runs under a plan made from the seed for `length`, then heals everything.
-  /// Returns the plan. Call run_for or run_until for the liveness phase.
+  /// Runs a safety phase: injects random faults of intensity `level` for `length`, and then calls
+  /// heal_all(). Returns the generated plan. Call run_for() or run_until() afterwards to check
+  /// liveness.
   fault_plan run_with_faults(intensity level, duration length);
+  /// Like the overload above, but generates the faults from `generator`.
   fault_plan run_with_faults(const generator_options& generator);
-  /// Network healed, disks mended, paused nodes resumed, stopped or crashed ones restarted. Cancels
-  /// what is left of the plans being played.
+  /// Heals the network and all disks and clocks, resumes paused nodes, and restarts nodes that are
+  /// down. Cancels the remaining faults of all plans.
   void heal_all();
 
-  // -- checking
-  /// Called after every event; returns what is wrong, or nullopt.
+  /// Registers a check that runs after every event. `f` returns a description of the violation, or
+  /// nullopt if the check passes. `name` prefixes the failure message.
   void add_check(std::string name, std::function<std::optional<std::string>()> f);
-  /// Called for each replica of a node after every event of that node, its own invariants being
-  /// checked already; returns what is wrong, or nullopt.
+  /// A check of one replica. Returns a description of the violation, or nullopt if the check
+  /// passes.
   using replica_check = std::function<std::optional<std::string>(sim::node&, const inspectable&)>;
+  /// Registers a check that runs for each replica of a node after an event has reached one of the
+  /// node's replicas. The check runs after the replica's own check_invariants().
   void add_replica_check(replica_check f);
-  /// Hash over every event so far: time, kind, from, to, type and bytes of frames.
+  /// Returns a hash of all events and log messages so far. The hash covers each event's time, kind,
+  /// sender and receiver, and the type and bytes of each frame.
   std::uint64_t trace_hash() const;
+  /// Returns the number of events processed so far.
   std::uint64_t event_count() const;
-  /// Which rare branches the nodes took so far, and how often.
+  /// Returns how often the nodes have hit each coverage mark (a marked, rarely executed branch).
   const coverage_counts& coverage() const;
+  /// Returns the seed of this simulation.
   std::uint64_t seed() const;
-  /// What nodes logged, and the faults, oldest first; bounded.
+  /// Returns the most recent log messages and faults, oldest first.
   const sim::timeline& timeline() const;
-  /// Ends the run: throws simulation_failure with the seed and the timeline's end.
+  /// Aborts the run by throwing simulation_failure with `message`, the seed and the last entries of
+  /// the timeline.
   [[noreturn]] void fail(const std::string& message) const;
 
  private:

@@ -1,5 +1,6 @@
 #pragma once
-/// What a simulated run throws when it cannot go on: its text has the seed and the timeline's end.
+/// The exception that aborts a simulated run. The message contains the seed and the last entries of
+/// the timeline.
 
 #include <stdexcept>
 

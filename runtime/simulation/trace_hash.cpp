@@ -4,8 +4,8 @@
 
 namespace understudy::sim {
 
-// With what came before as its seed, XXH3 is slow for all but short pieces; a stream would buffer
-// every one of them.
+// Hash the bytes without a seed and mix in the result. Seeded XXH3 is slow for all but short
+// inputs, and the streaming API would copy every input into a buffer.
 void trace_hash::add(std::span<const std::byte> bytes) {
   add(std::uint64_t{XXH3_64bits(bytes.data(), bytes.size())});
 }

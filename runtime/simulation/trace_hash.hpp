@@ -1,5 +1,6 @@
 #pragma once
-/// A running hash over a run's events: two runs with the same value went the same way.
+/// A running hash of a simulation's events. Tests compare the hashes of two runs to verify
+/// determinism.
 
 #include <bit>
 #include <cstddef>

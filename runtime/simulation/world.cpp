@@ -17,7 +17,7 @@ namespace understudy::sim {
 
 namespace {
 
-/// A turn of more jobs than this is a loop of actors that never waits.
+/// An iteration that runs this many actor jobs is treated as a livelock.
 constexpr std::size_t iteration_jobs_max = 1'000'000;
 
 }  // namespace
@@ -37,7 +37,7 @@ world::~world() {
     try {
       each->kill();
     } catch (const std::exception& e) {
-      // Actors that outlive their system take the process down later, at a place that says nothing.
+      // A leaked actor would crash the process later, at an unrelated place. Report the leak here.
       std::fprintf(stderr, "%s\n", e.what());
       if (!failed_before) std::abort();
     }
@@ -127,7 +127,7 @@ bool world::step(duration limit) {
   if (queue_.empty() || queue_.next_time() > limit) return false;
   events_at_current_time_ = queue_.next_time() == now_ ? events_at_current_time_ + 1 : 0;
   if (events_at_current_time_ > iteration_jobs_max)
-    fail("timers without delay keep time from going on");
+    fail("livelock: zero-delay timers prevent virtual time from advancing");
   now_ = queue_.next_time();
   dispatch(queue_.pop());
   return true;
@@ -161,7 +161,7 @@ void world::dispatch_to_node(node& target, event& e) {
 
 void world::fire_timer(node& target, event& e) {
   auto& clock = target.clock();
-  // The clock was slowed after the timer was set: not yet time.
+  // The node's clock was slowed after the timer was set, so the local deadline is still ahead.
   if (auto remaining = e.deadline - clock.now(); remaining > duration{0}) {
     queue_.push(now_ + std::max(clock.virtual_delay(remaining), duration{1}), std::move(e));
     return;
@@ -217,19 +217,22 @@ bool world::run_until(const std::function<bool()>& done, duration limit) {
 
 void world::run_iteration(incarnation& process, const std::function<void()>& f) {
   if (in_iteration_) {
-    // CAF takes what an actor throws: the run must end all the same.
+    // CAF catches exceptions from actors, so also record the violation to make sure that the run
+    // fails.
     report_violation("the simulation was called from within an actor of " + process.name);
     fail(*violation_);
   }
   in_iteration_ = true;
   const coverage_scope coverage_guard{coverage_};
   const auto actors_before = static_cast<std::int64_t>(system().registry().running());
-  caf::logger::set_current_actor_system(nullptr);  // else each message asks its logger for more
+  // Otherwise CAF calls into the logger for every message.
+  caf::logger::set_current_actor_system(nullptr);
   f();
   const auto jobs = run_actors(process);
   process.live_actors += static_cast<std::int64_t>(system().registry().running()) - actors_before;
   in_iteration_ = false;
-  if (jobs >= iteration_jobs_max) fail("the actors of " + process.name + " never come to rest");
+  if (jobs >= iteration_jobs_max)
+    fail("the actors of " + process.name + " never become idle (livelock)");
 }
 
 std::size_t world::run_actors(const incarnation& process) {

@@ -1,10 +1,11 @@
 #pragma once
-/// The inside of a simulation: actor system, events, nodes, network. One loop: take the next
-/// event, set the time, do it, run the actors until none has a job left, then the
-/// checks.
+/// The implementation of `simulation`. Owns the actor system, the event queue, the nodes and the
+/// network.
 ///
-/// Owns everything of the run; ports know it through their incarnation and are silent once
-/// that has ended. CAF's own clock and timeouts are not used: they stand still.
+/// The event loop pops the next event, advances the virtual time, dispatches the event, runs the
+/// actors until all actors are idle, and then runs the checks. Ports reach the world through their
+/// incarnation, and do nothing after the incarnation has ended. CAF's own clock never advances, so
+/// CAF's timeouts are not used.
 
 #include "runtime/caf/systems.hpp"
 #include "runtime/coverage.hpp"
@@ -28,7 +29,7 @@ class world {
   explicit world(simulation_options options);
   ~world();
 
-  // -- what there is
+  // -- components
   const duration& now() const { return now_; }
   const simulation_options& options() const { return options_; }
   const seed_tree& seeds() const { return seeds_; }
@@ -45,12 +46,15 @@ class world {
   node* find(node_id id);
   std::vector<peer> members() const;
 
-  /// Whom a fault aimed at the leader strikes: whom aim() tells, else the first node.
+  /// Sets the function that leader() uses to resolve faults that target the leader.
   void set_leader_locator(std::function<std::string()> locator) {
     leader_locator_ = std::move(locator);
   }
+  /// Returns the name from the leader locator, or the lowest node name if the locator gives no
+  /// name.
   std::string leader() const;
-  /// Whether a fault may take this node's disk away; without a guard it may.
+  /// Sets the predicate that decides whether a fault may destroy a node's disk. Without a
+  /// predicate, any disk may be destroyed.
   void set_disk_loss_guard(std::function<bool(const std::string&)> guard) {
     disk_loss_guard_ = std::move(guard);
   }
@@ -64,17 +68,19 @@ class world {
                       task work);
   void schedule_disk_job(const incarnation& process, std::size_t lane, duration delay);
   void schedule_call(duration delay, std::function<void()> f);
-  /// Takes back what waited for a paused node.
+  /// Reschedules, at the current time, the events that were deferred while a node was paused.
   void requeue(std::vector<event> deferred);
 
-  // -- running
-  /// Does the next event if it is not after `limit`.
+  // Processes the next event. Returns false if no event is due at or before the virtual time
+  // `limit`.
   bool step(duration limit);
   void run_to(duration end);
   bool run_until(const std::function<bool()>& done, duration limit);
-  /// Runs `f` and all that the actors make of it; counts what `who` gained or lost in actors.
+  /// Runs `f` and then all ready actors. Attributes all actors that were spawned or terminated
+  /// meanwhile to `process`.
   void run_iteration(incarnation& process, const std::function<void()>& f);
-  /// Has an actor of `who` handle a frame or a task, as the first thing in its turn.
+  /// Makes the actor `to` of `process` handle a frame or a task immediately, as the first step of
+  /// an iteration.
   template <class Message>
   void deliver(const incarnation& process, const caf::actor& to, Message message) {
     system_.deliver_now(to, std::move(message));
@@ -82,21 +88,22 @@ class world {
   }
   void set_step_hook(std::function<void(const std::string&)> f) { step_hook_ = std::move(f); }
 
-  // -- watching
+  // -- logging and checks
   void log_event(std::string message, severity level = severity::info);
   void log(const incarnation& process, severity level, std::string message);
-  /// An actor broke an invariant: the run fails after this turn.
+  /// Records an invariant violation. The run fails after the current event. Only the first
+  /// violation is kept.
   void report_violation(std::string message);
   void add_check(std::string name, std::function<std::optional<std::string>()> f);
   void add_replica_check(simulation::replica_check f) { replica_checks_.push_back(std::move(f)); }
-  /// Looks at the replicas of a node that has just had an event, if that reached one.
+  /// Runs check_invariants() and the registered replica checks on each replica of `target`.
   void check_replicas(node& target);
   const coverage_counts& coverage() const { return coverage_; }
   std::uint64_t hash() const { return hash_.value(); }
   std::uint64_t event_count() const { return event_count_; }
   [[noreturn]] void fail(const std::string& message);
 
-  /// Plans played before the last heal_everything() no longer act.
+  /// Incremented by heal_all(). Scheduled faults from an earlier generation are ignored.
   std::uint64_t plan_generation = 0;
 
  private:
@@ -116,12 +123,14 @@ class world {
   trace_hash hash_;
   coverage_counts coverage_;
   std::uint64_t event_count_ = 0;
-  std::uint64_t events_at_current_time_ = 0;  ///< at this very time
+  /// Counts consecutive events without progress of the virtual time, to detect livelocks.
+  std::uint64_t events_at_current_time_ = 0;
   random_stream workload_random_;
-  std::vector<std::unique_ptr<node>> nodes_;  ///< in the order added: the index in events
+  /// In insertion order. Events refer to a node by the index in this vector.
+  std::vector<std::unique_ptr<node>> nodes_;
   std::function<std::string()> leader_locator_;
   std::function<bool(const std::string&)> disk_loss_guard_;
-  std::vector<std::string> names_;  ///< sorted
+  std::vector<std::string> names_;  ///< The node names, sorted.
   understudy::sim::foreign_cluster foreign_;
   sim_network network_;
   std::vector<std::pair<std::string, std::function<std::optional<std::string>()>>> checks_;

@@ -1,6 +1,7 @@
 #pragma once
-/// The living children of one supervisor, by name. Thread-safe: the supervisor writes it,
-/// anyone reads. A handle may be of an actor that has just ended.
+/// Maps the names of one supervisor's children to the running actors. The supervisor updates the
+/// registry, and any thread may read the registry. A returned handle may refer to an actor that has
+/// just terminated.
 
 #include "runtime/caf/post.hpp"
 
@@ -15,14 +16,14 @@ namespace understudy {
 
 class child_registry {
  public:
-  /// The current actor of a child; null while it is down, or when there is no such child.
+  /// Returns the child's current actor, or null if the child is not running or does not exist.
   caf::actor find(std::string_view name) const;
-  /// How often a child was started, the first time included.
+  /// Returns how often the child has been started, including the first start.
   std::uint64_t start_count(std::string_view name) const;
 
   void set(std::string_view name, caf::actor actor);
   void clear(std::string_view name);
-  /// Ends every living child at once.
+  /// Kills all running children immediately.
   void kill_all();
 
  private:

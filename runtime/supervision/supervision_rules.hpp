@@ -1,9 +1,11 @@
 #pragma once
-/// What a supervisor decides, as rules without actors, clocks or I/O: who is restarted,
-/// how soon, and when restarting is given up. Usable by any actor that replaces others.
+/// The restart rules of a supervisor: which children to restart, after what delay, and when to give
+/// up. The rules use no actors, clocks or I/O, so any actor that restarts other actors can use the
+/// rules.
 ///
-/// Source: Erlang/OTP's supervisor behaviour (restart kinds, strategies, intensity);
-/// backoff: exponential with equal jitter, so that a delay is never near zero.
+/// Source: the supervisor behaviour of Erlang/OTP (restart types, strategies and restart
+/// intensity). The backoff is exponential with equal jitter, so that a delay is never close to
+/// zero.
 
 #include "runtime/ports/clock.hpp"
 
@@ -15,22 +17,22 @@
 
 namespace understudy {
 
-/// When a child that ended is started again.
+/// Determines whether a terminated child is restarted.
 enum class restart : unsigned char {
-  permanent,  ///< always
-  transient,  ///< when it ended with an error
-  temporary,  ///< never
+  permanent,  ///< Always restart the child.
+  transient,  ///< Restart the child only after an error.
+  temporary,  ///< Never restart the child.
 };
 
-/// Whom the end of one child takes along.
+/// Determines which siblings are restarted together with a failed child.
 enum class strategy : unsigned char {
-  one_for_one,   ///< nobody
-  one_for_all,   ///< every sibling
-  rest_for_one,  ///< the siblings started after it
+  one_for_one,   ///< Restart only the failed child.
+  one_for_all,   ///< Restart all children.
+  rest_for_one,  ///< Restart the failed child and the children that were started later.
 };
 
-/// Bounds on restarting. `restarts_max` restarts within `window` are tolerated, one more
-/// ends the supervisor with an error.
+/// Limits the restart intensity. The supervisor tolerates `restarts_max` restarts within `window`,
+/// and terminates with an error if another restart is needed.
 struct restart_policy {
   std::size_t restarts_max = 5;
   duration window = std::chrono::seconds{10};
@@ -40,14 +42,16 @@ struct restart_policy {
 
 namespace supervision {
 
-/// `in_order`: the child ended without an error (normally, or shut down on purpose).
+/// Returns true if a terminated child of type `kind` must be restarted. `clean_exit` is true if the
+/// child terminated normally or was shut down on purpose.
 bool should_restart(restart kind, bool clean_exit);
 
-/// First of the children, by position, that end together with the one at `failed`.
+/// Returns the index of the first child that is restarted when the child at index `failed` fails.
 std::size_t first_affected(strategy kind, std::size_t failed);
 
-/// Delay before the `attempt`th restart in a row (from 1): half of min(backoff_min *
-/// 2^(attempt-1), backoff_max), plus up to the other half by `chance`.
+/// Returns the delay before consecutive restart number `attempt`, counted from 1. The delay lies
+/// between half and all of min(backoff_min * 2^(attempt-1), backoff_max), and `random` selects the
+/// jitter.
 duration backoff(const restart_policy& policy, std::size_t attempt, std::uint64_t random);
 
 /// Counts restarts within a sliding window.
@@ -55,7 +59,7 @@ class restart_window {
  public:
   explicit restart_window(const restart_policy& policy) : policy_(policy) {}
 
-  /// Notes a restart at `now`. False: it is one too many.
+  /// Records a restart at `now`. Returns false if the restart exceeds the policy's limit.
   [[nodiscard]] bool record_restart(time_point now);
   std::size_t count() const { return times_.size(); }
 
@@ -64,10 +68,12 @@ class restart_window {
   std::deque<time_point> times_;
 };
 
-/// Counts failures in a row: a child that ran for a whole window starts again at 1.
+/// Counts the consecutive failures of one child. The count restarts at 1 if the child ran for a
+/// whole restart window before failing.
 class failure_streak {
  public:
-  /// The child started at `started` and ended at `now`. Returns the attempt that follows.
+  /// Records that a child that started at `started_at` failed at `now`. Returns the number of the
+  /// next restart attempt, counted from 1.
   std::size_t record_failure(const restart_policy& policy, time_point started_at, time_point now);
 
  private:

@@ -40,21 +40,23 @@ supervisor::supervisor(caf::actor_config& config, node_ptr node, supervisor_spec
 supervisor::~supervisor() = default;
 
 caf::behavior supervisor::make_behavior() {
-  // Runs however this actor ends, kill included, which no handler sees.
+  // The functor runs on every termination, including a kill, which bypasses the exit handler.
   attach_functor([registry = registry_] { registry->kill_all(); });
   set_down_handler([this](const caf::down_msg& down) { on_down(down); });
   set_exit_handler([this](const caf::exit_msg& exit) { on_exit(exit); });
-  // In a turn of its own: a first start that fails may already end this actor.
+  // Start the children from a separate message, because a failed first start may already terminate
+  // this actor.
   defer([this] { start_waiting(0); });
   return serve({});
 }
 
-// -- starting
+// -- Starting children
 
 void supervisor::start_waiting(std::size_t first) {
   for (auto index = first; index < children_.size() && !shutting_down_; ++index) {
     if (children_[index].state != phase::waiting) continue;
-    if (!start(index) && strategy_ != strategy::one_for_one) return;  // it restarts as a group
+    // After a failed start, the group restart also starts the remaining children.
+    if (!start(index) && strategy_ != strategy::one_for_one) return;
   }
 }
 
@@ -64,11 +66,12 @@ bool supervisor::start(std::size_t index) {
   caf::error reason;
   try {
     entry.actor = entry.spec.start(system());
-    if (!entry.actor) reason = make_error(caf::sec::runtime_error, "the factory made no actor");
+    if (!entry.actor)
+      reason = make_error(caf::sec::runtime_error, "the child's factory returned no actor");
   } catch (const std::exception& e) {
     reason = make_error(caf::sec::runtime_error, std::string{e.what()});
   } catch (...) {
-    reason = make_error(caf::sec::runtime_error, "the factory threw");
+    reason = make_error(caf::sec::runtime_error, "the child's factory threw an unknown exception");
   }
   if (reason) {
     on_child_ended(index, reason);
@@ -81,7 +84,7 @@ bool supervisor::start(std::size_t index) {
   return true;
 }
 
-// -- a child ended
+// -- Handling terminated children
 
 void supervisor::on_down(const caf::down_msg& down) {
   for (std::size_t index = 0; index < children_.size(); ++index) {
@@ -96,7 +99,7 @@ void supervisor::on_down(const caf::down_msg& down) {
 void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   ++entry.generation;
-  if (index >= stop_from_) {  // it was to end anyway
+  if (index >= stop_from_) {  // The supervisor was stopping this child anyway.
     entry.state =
         shutting_down_ || entry.spec.restart == restart::temporary ? phase::ended : phase::waiting;
     return stop_next();
@@ -142,7 +145,7 @@ void supervisor::restart_group(std::size_t first, duration delay) {
   stop_next();
 }
 
-// -- stopping
+// -- Stopping children
 
 void supervisor::on_exit(const caf::exit_msg& exit) {
   if (exit.reason) stop_all(exit.reason);
@@ -161,7 +164,7 @@ void supervisor::stop_all(caf::error reason) {
 
 void supervisor::stop_next() {
   for (auto index = children_.size(); index-- > stop_from_;) {
-    if (children_[index].state == phase::stopping) return;  // its down message comes
+    if (children_[index].state == phase::stopping) return;  // Wait for the child's down message.
     if (children_[index].state == phase::running) return drain(index);
   }
   const auto first = std::exchange(stop_from_, no_child);
@@ -181,7 +184,7 @@ void supervisor::drain(std::size_t index) {
     node().ports.log->write(severity::warning, "child_killed",
                             {{"supervisor", name_},
                              {"child", current.spec.name},
-                             {"reason", "not down within its drain timeout"}});
+                             {"reason", "did not terminate within the drain timeout"}});
     kill_now(current.actor);
   });
 }
@@ -190,7 +193,7 @@ void supervisor::escalate(std::size_t index, const caf::error& reason) {
   const auto window_ms = std::chrono::duration_cast<std::chrono::milliseconds>(policy_.window);
   const auto text = "supervisor " + name_ + " of " + node().name + " gives up after " +
                     std::to_string(window_.count()) + " failures in " +
-                    std::to_string(window_ms.count()) + " ms, the last one of " +
+                    std::to_string(window_ms.count()) + " ms; the last failure was in " +
                     children_[index].spec.name + ": " + system().render(reason);
   node().ports.log->write(severity::event, text);
   stop_all(make_error(caf::sec::runtime_error, text));

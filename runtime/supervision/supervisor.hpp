@@ -1,18 +1,23 @@
 #pragma once
-/// Supervisor: starts children in order, replaces those that end, stops them in
-/// reverse order. Supervisors nest: a child may be a supervisor.
+/// An Erlang/OTP-style supervisor. The supervisor starts child actors in order, restarts children
+/// that terminate, and stops the children in reverse order. A child may itself be a supervisor.
 ///
-/// Owns its children: however it ends, they end. Receives down messages, tasks, and exits:
-/// user_shutdown (or any error) stops the children one after another, last first, each with
-/// user_shutdown and, after its drain timeout, kill; then the supervisor ends with the reason
-/// it was given. kill ends it and all children at once.
-/// A child that ends is replaced by restart kind and strategy after a backoff. A factory
-/// that throws, or returns no actor, counts as a restart. One restart more than the policy
-/// allows ends the supervisor with an error, so that its own parent decides (escalation).
-/// A child is started again only when its predecessor is down (leases are back by then).
-/// Invariants: at most one living actor per child; a down message of a former one, or a second
-/// one, changes nothing.
-/// Time: the node's clock. Chance: the jitter of the backoff.
+/// The supervisor owns the children, which terminate whenever the supervisor terminates. The
+/// supervisor receives down messages, tasks and exit messages:
+/// - An exit with user_shutdown or any other error stops the children one at a time, last child
+///   first. Each child receives user_shutdown and is killed after the child's drain timeout. The
+///   supervisor then terminates with the received reason.
+/// - An exit with kill terminates the supervisor and all children immediately.
+/// - A down message restarts the child after a backoff, according to the restart type and the
+///   strategy. A factory that throws or returns no actor counts as a failed child. If the restarts
+///   exceed the policy's limit, the supervisor terminates with an error, which escalates the
+///   failure to the parent.
+///
+/// Invariants: each child has at most one running actor. A child is restarted only after the
+/// previous actor has terminated and thereby returned its leases. Stale and duplicate down messages
+/// are ignored.
+///
+/// The supervisor uses the node's clock port for timers and the random port for backoff jitter.
 
 #include <understudy/actor.hpp>
 
@@ -30,27 +35,29 @@
 namespace understudy {
 
 struct child_spec {
-  std::string name;  ///< unique among its siblings
-  /// Starts the child; runs in the supervisor's context, again for each restart. May throw.
+  std::string name;  ///< Unique among the children of one supervisor.
+  /// The factory that spawns the child. Runs in the supervisor's context for every start and
+  /// restart. May throw.
   std::function<caf::actor(caf::actor_system&)> start;
   understudy::restart restart = restart::permanent;
-  /// From user_shutdown to kill.
+  /// How long the supervisor waits after sending user_shutdown before killing the child.
   duration drain_timeout = std::chrono::seconds{5};
 };
 
 struct supervisor_spec {
-  std::string name;  ///< in logs, errors and metrics
+  std::string name;  ///< Identifies the supervisor in logs, errors and metrics.
   understudy::strategy strategy = strategy::one_for_one;
   restart_policy policy;
-  std::vector<child_spec> children;  ///< started in this order
+  std::vector<child_spec> children;  ///< The children, in start order.
 };
 
 struct supervisor_handle {
-  caf::actor root;                                 ///< the supervisor
-  std::shared_ptr<const child_registry> children;  ///< its living children by name
+  caf::actor root;                                 ///< The supervisor actor.
+  std::shared_ptr<const child_registry> children;  ///< The running children by name.
 };
 
-/// Children are started in the supervisor's first turn, not before this returns.
+/// Spawns a supervisor. The supervisor starts the children asynchronously, so the children may not
+/// exist yet when this function returns.
 supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node,
                                    supervisor_spec spec);
 
@@ -70,20 +77,21 @@ class supervisor final : public node_actor {
     phase state = phase::waiting;
     caf::actor actor;
     time_point started_at{};
-    std::uint64_t generation = 0;  ///< tells timers of a former incarnation
+    /// Incremented on each start and termination, to detect stale timers.
+    std::uint64_t generation = 0;
     supervision::failure_streak streak;
   };
 
-  // starting
+  // Starting children.
   void start_waiting(std::size_t first);
   bool start(std::size_t index);
-  // a child ended
+  // Handling terminated children.
   void on_down(const caf::down_msg& down);
   void on_child_ended(std::size_t index, const caf::error& reason);
   void on_child_failed(std::size_t index, const caf::error& reason);
   void restart_one(std::size_t index, duration delay);
   void restart_group(std::size_t first, duration delay);
-  // stopping
+  // Stopping children.
   void on_exit(const caf::exit_msg& exit);
   void stop_all(caf::error reason);
   void stop_next();
@@ -100,8 +108,10 @@ class supervisor final : public node_actor {
   supervision::restart_window window_;
 
   static constexpr std::size_t no_child = static_cast<std::size_t>(-1);
-  std::size_t stop_from_ = no_child;  ///< children from here on are being stopped
-  duration restart_delay_{};          ///< what follows once they are, unless ending_
+  /// The index of the first child that is being stopped, or no_child.
+  std::size_t stop_from_ = no_child;
+  /// The delay between stopping and restarting these children. Unused during shutdown.
+  duration restart_delay_{};
   std::uint64_t group_generation_ = 0;
   bool shutting_down_ = false;
   caf::error exit_reason_;

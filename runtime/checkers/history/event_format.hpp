@@ -1,6 +1,6 @@
 #pragma once
-/// One line of a history file as an event, per format. Errors: the text of what is wrong with the
-/// line, without its place.
+/// Parsers that convert one line of a history file into an event, one parser per file format. An
+/// error message describes the problem but omits the file name and line number.
 
 #include <understudy/error.hpp>
 
@@ -10,10 +10,12 @@
 
 namespace understudy::checkers {
 
-/// {"process":0,"type":"ok","f":"read","key":"x","value":3,"time_ns":17}
+/// Parses a JSON line such as
+///   {"process":0,"type":"ok","f":"read","key":"x","value":3,"time_ns":17}
 result<history_event> parse_json_event(const std::string& line);
 
-/// {:process 0, :type :ok, :f :get, :key "9", :value "x"}
+/// Parses a line in Porcupine's EDN format, such as
+///   {:process 0, :type :ok, :f :get, :key "9", :value "x"}
 result<history_event> parse_porcupine_event(const std::string& line);
 
 }  // namespace understudy::checkers

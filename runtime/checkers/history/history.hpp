@@ -1,16 +1,16 @@
 #pragma once
-/// What clients asked of a system and what they were told, in the order in which it happened: the
-/// one input of every checker.
+/// A history of client operations, which is the input of the consistency checkers (Herlihy and Wing
+/// 1990, section 2).
 ///
-/// Owns its operations. A recorder calls begin when a client sends a request and end when its
-/// outcome is known; an operation that is never ended stays open: it may have happened at any
-/// moment after it began, or not at all.
+/// A recorder calls history::invoke() when a client sends a request, and history::complete() when
+/// the outcome is known. An operation that never completes stays open. An open operation may take
+/// effect at any time after the invocation, or never.
 ///
-/// Time: positions in the history (0, 1, 2, ...), not clocks, say what came before what;
-/// nanoseconds are kept for people and for files, and never go back.
+/// Each invocation and completion has a position (0, 1, 2, ...), and only positions define the
+/// order of events. Timestamps are kept for display and for files.
 ///
-/// Invariants (broken by the caller: ensure throws): a process has one operation at a time; an
-/// operation ends once. Source: Herlihy and Wing 1990, section 2.
+/// The caller must maintain three invariants, or ensure() throws: a process has at most one pending
+/// operation, an operation completes at most once, and timestamps never decrease.
 
 #include "runtime/checkers/history/history_value.hpp"
 
@@ -23,59 +23,88 @@
 
 namespace understudy::checkers {
 
+/// The outcome of an operation.
 enum class operation_outcome {
-  done,    ///< it happened, between its two positions
-  failed,  ///< it certainly changed nothing; of a cas: the register did not hold what was expected
-  open,    ///< not known: it may have happened, or may still happen
+  done,  ///< The operation took effect between the invocation and the completion.
+  /// The operation had no effect. For a cas, the register did not hold the expected value.
+  failed,
+  open,  ///< The outcome is unknown. The operation may have taken effect, or may still take effect.
 };
 
-/// What a client asks for.
+/// The start of an operation: the request that a client sends.
 struct invocation {
-  std::int64_t process = 0;  ///< client or session: does one thing at a time
-  std::string f;             ///< "read", "write", "cas", "get", "put", "append", or a user's own
-  std::string key;           ///< the object; operations on different keys do not touch
-  history_value input;       ///< what is written, put or appended
-  history_value expected;    ///< of a cas: what the register must hold
+  /// The client or session. A process has at most one pending operation.
+  std::int64_t process = 0;
+  /// The function name: "read", "write", "cas", "get", "put", "append", or a function of a
+  /// user-defined model.
+  std::string f;
+  std::string key;         ///< The object to access. Operations on different keys are independent.
+  history_value input;     ///< The value to write, put or append.
+  history_value expected;  ///< For a compare-and-set (cas), the value that the register must hold.
+  /// The time of the invocation, in nanoseconds.
   std::int64_t time_ns = 0;
 };
 
+/// An invocation together with the outcome and the positions in the history.
 struct operation : invocation {
+  /// The value of `completed_at` for an open operation.
   static constexpr std::size_t never = std::numeric_limits<std::size_t>::max();
 
-  history_value output;       ///< what a read or get returned
-  std::uint64_t version = 0;  ///< of what was read or written, where the system tells; else 0
+  history_value output;  ///< The value that a read or get returned.
+  /// The version that was read or written, or 0 if the system reports no versions.
+  std::uint64_t version = 0;
+  /// The outcome. Stays `open` until the operation completes.
   operation_outcome outcome = operation_outcome::open;
-  std::size_t invoked_at = 0;        ///< position at which it was sent
-  std::size_t completed_at = never;  ///< position at which its outcome came; never: open
+  std::size_t invoked_at = 0;  ///< The position of the invocation in the history.
+  /// The position of the completion, or `never` if the operation is open.
+  std::size_t completed_at = never;
+  /// The time of the completion, in nanoseconds.
   std::int64_t completed_ns = 0;
-  std::size_t invocation_line = 0;  ///< in the file it was read from; 0: not from a file
+  /// The line number of the invocation in the history file, or 0 if the history was not read from a
+  /// file.
+  std::size_t invocation_line = 0;
+  /// The line number of the completion in the history file, or 0 if no such line exists.
   std::size_t completion_line = 0;
 };
 
-/// How an operation ended.
+/// The end of an operation: the result that a client receives.
 struct completion {
+  /// The outcome of the operation.
   operation_outcome outcome = operation_outcome::done;
+  /// The value that a read or get returned.
   history_value output{};
+  /// The version that was read or written, or 0 if the system reports no versions.
   std::uint64_t version = 0;
+  /// The time of the completion, in nanoseconds.
   std::int64_t time_ns = 0;
 };
 
+/// Records operations in invocation order, and assigns a position to each invocation and
+/// completion.
 class history {
  public:
-  using index = std::size_t;  ///< of an operation, by the order in which they began
+  /// Identifies an operation. Indexes count from 0 in invocation order.
+  using index = std::size_t;
 
+  /// Records the invocation of an operation and returns the operation's index. `call.process` must
+  /// have no pending operation.
   index invoke(invocation call);
-  /// With operation_outcome::open the process gives up waiting and may go on; the operation stays
-  /// open.
+  /// Records the completion of the pending operation `op_index`. With operation_outcome::open, the
+  /// operation stays open, but the process may invoke another operation.
   void complete(index op_index, completion result);
 
+  /// Returns all operations in invocation order.
   const std::vector<operation>& operations() const { return operations_; }
+  /// Returns the operation at `op_index`, which must be less than size().
   const operation& operator[](index op_index) const { return operations_[op_index]; }
+  /// Returns the number of operations.
   std::size_t size() const { return operations_.size(); }
+  /// Returns true if the history has no operations.
   bool empty() const { return operations_.empty(); }
-  /// How many beginnings and ends there were.
+  /// Returns the number of recorded invocations and completions.
   std::size_t event_count() const { return event_count_; }
 
+  /// Stores the line numbers of an operation that was read from a file, for use in explanations.
   void set_lines(index op_index, std::size_t invocation_line, std::size_t completion_line);
 
  private:
@@ -85,9 +114,11 @@ class history {
   std::int64_t latest_ns_ = std::numeric_limits<std::int64_t>::min();
 };
 
-/// "write(3)", "cas(1, 2)", "read() -> null", "get() -> \"a\"", with how it ended if not well.
+/// Formats an operation, such as "write(3)", "cas(1, 2)" or "read() -> null". Appends the outcome
+/// if the operation is failed or open.
 std::string to_text(const operation& op);
-/// The same with who and where: "process 4, lines 12-15: write(3)".
+/// Like to_text(), but prepends the process and any line numbers, as in "process 4, lines 12-15:
+/// write(3)".
 std::string to_text_with_location(const operation& op);
 
 }  // namespace understudy::checkers

@@ -12,18 +12,18 @@ bool is_read_function(std::string_view f) {
   return f == "read" || f == "get";
 }
 
-/// What an operation is invoked with: a pair for cas, one value for what writes, nothing needed
-/// else.
+/// Checks the value of an invocation. A cas needs a pair, a write needs a single value, and a read
+/// needs no value. Returns an error message, or nullopt if the value is valid.
 maybe_error validate_input(const history_event& event) {
   if (event.f == "cas") {
-    if (!event.is_pair || event.value.size() != 2) return "value: of a cas must be [old, new]";
+    if (!event.is_pair || event.value.size() != 2) return "value: must be [old, new] for a cas";
     return {};
   }
   if (is_read_function(event.f)) return {};
-  if (event.is_pair) return "value: of a " + event.f + " must be one value, is a list";
-  if (event.value.empty()) return "value: is missing, a " + event.f + " has one";
+  if (event.is_pair) return "value: must be a single value for a " + event.f + ", is a list";
+  if (event.value.empty()) return "value: is missing, but a " + event.f + " requires a value";
   if (event.f == "append" && is_null(event.value[0]))
-    return std::string{"value: of an append must not be null"};
+    return std::string{"value: must not be null for an append"};
   return {};
 }
 
@@ -49,11 +49,11 @@ std::optional<event_type> parse_event_type(std::string_view name) {
 
 maybe_error history_builder::validate(const history_event& event) {
   if (!supports_operation(model_, event.f)) {
-    return "f: " + to_text(history_value{event.f}) + " is not of this model; known are " +
-           std::string{operation_names(model_)};
+    return "f: " + to_text(history_value{event.f}) +
+           " is not an operation of this model; expected " + std::string{operation_names(model_)};
   }
   if (event.time_ns && latest_ns_ && *event.time_ns < *latest_ns_) {
-    return "time_ns: goes back, from " + std::to_string(*latest_ns_) + " to " +
+    return "time_ns: decreases from " + std::to_string(*latest_ns_) + " to " +
            std::to_string(*event.time_ns);
   }
   return {};
@@ -70,7 +70,7 @@ maybe_error history_builder::invoke(const history_event& event) {
   const auto pending = pending_.find(event.process);
   if (pending != pending_.end()) {
     return "process: " + std::to_string(event.process) +
-           " invokes a second operation, its first of line " +
+           " invokes a second operation, but its operation from line " +
            std::to_string(history_[pending->second].invocation_line) + " has not completed";
   }
   if (auto error = validate_input(event)) return error;
@@ -102,17 +102,17 @@ maybe_error history_builder::complete(const history_event& event) {
   const auto invoked = ", line " + std::to_string(op.invocation_line) + " invoked ";
   if (event.f != op.f) return "f: completes " + event.f + invoked + op.f;
   if (event.key && *event.key != op.key) {
-    return "key: completes one on " + to_text(history_value{*event.key}) + invoked + "one on " +
-           to_text(history_value{op.key});
+    return "key: completes an operation on " + to_text(history_value{*event.key}) + invoked +
+           "an operation on " + to_text(history_value{op.key});
   }
   completion result{.outcome = outcome_of(event.type),
                     .output = {},
                     .version = event.version,
                     .time_ns = event.time_ns.value_or(latest_ns_.value_or(0))};
   if (event.type == event_type::ok && is_read_function(event.f)) {
-    if (event.is_pair) return "value: of a " + event.f + " must be one value, is a list";
+    if (event.is_pair) return "value: must be a single value for a " + event.f + ", is a list";
     if (event.value.empty())
-      return "value: is missing, what the " + event.f + " returned (null for nothing)";
+      return "value: is missing, expected the result of the " + event.f + " (null if absent)";
     result.output = event.value[0];
   }
   pending_.erase(pending);

@@ -1,10 +1,10 @@
 #pragma once
-/// Makes a history of events read from a file: finds for each completion what it completes, and
-/// refuses what cannot have been recorded (a completion of nothing, a process that does two things
-/// at once, time that goes back, values that do not fit the operation).
+/// Builds a history from the events that the parsers in event_format.hpp read from a file.
 ///
-/// Owns the history until it is taken. No file, no format: the readers of formats give it events.
-/// Errors: one line for a person, "field: what is wrong and what would be right".
+/// The builder matches each completion with the pending invocation of the same process. The builder
+/// rejects a completion without an invocation, concurrent operations of one process, decreasing
+/// timestamps, and values that do not fit the operation. An error message is one line of the form
+/// "field: problem".
 
 #include "runtime/checkers/history/history.hpp"
 #include "runtime/checkers/models/object_model.hpp"
@@ -19,14 +19,17 @@ namespace understudy::checkers {
 enum class event_type { invoke, ok, fail, info };
 std::optional<event_type> parse_event_type(std::string_view name);
 
+/// One line of a history file, independent of the file format.
 struct history_event {
   std::size_t line = 0;
   std::int64_t process = 0;
   event_type type = event_type::invoke;
   std::string f;
-  std::optional<std::string> key;    ///< of a completion: nothing, or that of its invocation
-  bool is_pair = false;              ///< value is [first, second]
-  std::vector<history_value> value;  ///< none: not given; one; two of a pair
+  /// Optional in a completion. If present, the key must match the invocation's key.
+  std::optional<std::string> key;
+  bool is_pair = false;  ///< True if the value is a list, such as [old, new].
+  /// Empty if the event has no value. Holds one element for a scalar and two for a pair.
+  std::vector<history_value> value;
   std::optional<std::int64_t> time_ns;
   std::uint64_t version = 0;
 };
@@ -35,10 +38,11 @@ class history_builder {
  public:
   explicit history_builder(object_model model) : model_(model) {}
 
-  /// What is wrong with the event, or nothing.
+  /// Adds `event` to the history. Returns an error message if the event is invalid, or nullopt on
+  /// success.
   std::optional<std::string> add(const history_event& event);
 
-  /// Operations without completion are open.
+  /// Moves the history out of the builder. Operations without a completion stay open.
   history build() { return std::move(history_); }
 
  private:

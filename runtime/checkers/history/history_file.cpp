@@ -9,7 +9,8 @@ namespace {
 
 enum class line_state { read, end, too_long };
 
-/// The next line without its end; stops at the bound, so that no input makes it hold more.
+/// Reads the next line into `line`, without the newline. Stops after `bytes_max` bytes, so that
+/// malicious input cannot exhaust memory.
 line_state next_line(std::istream& in, std::string& line, std::size_t bytes_max) {
   line.clear();
   auto* buffer = in.rdbuf();
@@ -60,7 +61,8 @@ result<history> read_history(std::istream& in, const std::string& name, object_m
                         "more than " + std::to_string(limits.operations_max) + " operations");
     }
   }
-  if (invoked == 0) return failure{errc::invalid_input, name + ":1: there is no operation in it"};
+  if (invoked == 0)
+    return failure{errc::invalid_input, name + ":1: the history contains no operations"};
   return builder.build();
 }
 

@@ -7,9 +7,11 @@ namespace understudy::checkers {
 
 namespace {
 
-constexpr std::size_t quoted_bytes_max = 120;  ///< bytes of a string in a message
+/// The maximum number of bytes of a string that a message shows.
+constexpr std::size_t quoted_bytes_max = 120;
 
-/// Printable ASCII as it is, everything else as \xNN: a message is one line whatever was read.
+/// Appends `from[begin, end)` to `to`. Escapes all bytes other than printable ASCII as \xNN, so
+/// that a message stays on one line for any input.
 void append_quoted(std::string& to, const std::string& from, std::size_t begin, std::size_t end) {
   constexpr const char* digits = "0123456789abcdef";
   for (auto i = begin; i < end; ++i) {

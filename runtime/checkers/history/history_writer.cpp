@@ -1,4 +1,4 @@
-// Histories as JSON lines.
+// Implements write_history(), which serializes a history as JSON Lines.
 #include "runtime/checkers/history/history_file.hpp"
 
 #include <nlohmann/json.hpp>
@@ -45,7 +45,8 @@ json completion_json(const operation& op) {
   return line;
 }
 
-/// A process that gave up an operation and went on has to say so before its next one.
+/// Returns the `info` event that ends an open operation. The file format requires this event before
+/// the same process invokes another operation.
 json info_json(const operation& op, std::int64_t time_ns) {
   return event_json(op, "info", input_json(op), time_ns);
 }

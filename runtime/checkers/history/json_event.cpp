@@ -1,5 +1,6 @@
-// One JSON object as an event. It is read as a stream of tokens: nothing is built from what is not
-// needed, however deep it is, and a number that does not fit is seen as it was written.
+// Parses one JSON line of a history file into an event. The parser uses the SAX interface, so that
+// unknown fields allocate no tree regardless of nesting depth, and so that integer overflow can be
+// detected from the number's literal text.
 #include "runtime/checkers/history/event_format.hpp"
 
 #include <nlohmann/json.hpp>
@@ -14,7 +15,7 @@ namespace {
 struct field {
   enum class kind { absent, scalar, list, invalid } kind = kind::absent;
   std::vector<history_value> items;
-  std::string error;  ///< why it cannot be a value
+  std::string error;  ///< The reason why the field is invalid.
 };
 
 constexpr std::array<std::string_view, 7> field_names{"process", "type",    "f",      "key",
@@ -22,7 +23,7 @@ constexpr std::array<std::string_view, 7> field_names{"process", "type",    "f",
 enum field_index { process, type, f, key_field, value, time_ns, version, field_count };
 using fields = std::array<field, field_count>;
 
-/// Collects the known fields of one object.
+/// A SAX handler that collects the known fields of one JSON object.
 class event_sax_handler {
  public:
   using number_integer_t = nlohmann::json::number_integer_t;
@@ -39,12 +40,12 @@ class event_sax_handler {
   bool number_integer(number_integer_t n) { return add_item(history_value{std::int64_t{n}}); }
   bool number_unsigned(number_unsigned_t n) {
     if (n > static_cast<number_unsigned_t>(std::numeric_limits<std::int64_t>::max()))
-      return reject("does not fit into 64 bits with a sign: write it as a string");
+      return reject("does not fit into a signed 64-bit integer: write it as a string");
     return add_item(history_value{static_cast<std::int64_t>(n)});
   }
   bool number_float(number_float_t n, const string_t& literal) {
     if (literal.find_first_of(".eE") == string_t::npos)
-      return reject("does not fit into 64 bits with a sign: write it as a string");
+      return reject("does not fit into a signed 64-bit integer: write it as a string");
     return add_item(number_value(n));
   }
   bool string(string_t& text) { return add_item(history_value{std::move(text)}); }
@@ -68,15 +69,14 @@ class event_sax_handler {
     for (std::size_t i = 0; i < field_count; ++i)
       if (field_names.at(i) == name) current_ = &fields_.at(i);
     if (current_ != nullptr && current_->kind != field::kind::absent)
-      return fail(name + ": is there twice");
+      return fail(name + ": appears twice");
     return true;
   }
   bool parse_error(std::size_t column, const std::string&, const nlohmann::json::exception& e) {
     const std::string_view text{e.what()};
     if (text.find("out_of_range") != std::string_view::npos)
       return fail("a number is out of range at column " + std::to_string(column));
-    return fail("is not a JSON object: something is wrong or missing at column " +
-                std::to_string(column));
+    return fail("is not a JSON object: syntax error at column " + std::to_string(column));
   }
 
  private:
@@ -95,7 +95,8 @@ class event_sax_handler {
     if (depth_ == 0) return fail("must be a JSON object");
     if (current_ == nullptr || current_->kind == field::kind::invalid) return true;
     if (depth_ == 1) current_->kind = field::kind::scalar;
-    if (current_->items.size() == 3) return true;  // more than any list may have
+    // Three items already make the list invalid, so further items need not be stored.
+    if (current_->items.size() == 3) return true;
     current_->items.push_back(std::move(v));
     return true;
   }
@@ -110,7 +111,8 @@ failure invalid_event(std::string text) {
   return {errc::invalid_input, std::move(text)};
 }
 
-/// The one value of a field that is of type T; what is wrong with it else.
+/// Returns the value of field `index` if the field is a scalar of type T. Otherwise returns an
+/// error that includes `requirement`.
 template <class T>
 result<T> read_scalar(const fields& parsed, field_index index, const char* requirement) {
   const auto& entry = parsed.at(index);
@@ -131,7 +133,7 @@ bool is_present(const fields& parsed, field_index index) {
          !(entry.kind == field::kind::scalar && is_null(entry.items[0]));
 }
 
-/// The fields that say what happened to what.
+/// Reads the fields `process`, `type`, `f` and `key` into `e`. Returns the first error, or nullopt.
 std::optional<failure> read_operation_fields(const fields& parsed, history_event& e) {
   const auto process_id = read_scalar<std::int64_t>(parsed, process, "must be an integer");
   if (!process_id) return process_id.error();

@@ -1,5 +1,5 @@
-// One EDN map of porcupine's recorded histories as an event: keywords, integers, strings, nil and
-// vectors.
+// Parses one line of a Porcupine history into an event. Supports the subset of EDN that such
+// histories use: maps, keywords, integers, strings, nil and vectors.
 #include "runtime/checkers/history/event_format.hpp"
 
 #include <charconv>
@@ -14,8 +14,8 @@ failure edn_error(std::string text) {
   return {errc::invalid_input, std::move(text)};
 }
 
-/// A cursor over one line. Every reader leaves it after what it has read, and says whether it
-/// could.
+/// A cursor over one line of EDN. Each read function advances the cursor past the parsed token and
+/// returns false on a syntax error.
 class edn_parser {
  public:
   explicit edn_parser(std::string_view text) : rest_(text) {}
@@ -48,7 +48,7 @@ class edn_parser {
   }
 
  private:
-  void skip_space() {  // a comma is space in EDN
+  void skip_space() {  // EDN treats commas as whitespace.
     rest_.remove_prefix(std::min(rest_.find_first_not_of(" \t\r,"), rest_.size()));
   }
   std::string_view read_word() {
@@ -119,7 +119,8 @@ const T* find_scalar(const edn_map& map, const char* name) {
   return std::get_if<T>(&found->second.items[0]);
 }
 
-/// The name of a keyword's value, without its colon.
+/// Returns the keyword stored in `field`, without the leading colon. Returns an empty string if the
+/// field is missing or is not a keyword.
 std::string keyword_name(const edn_map& map, const char* field) {
   const auto* text = find_scalar<std::string>(map, field);
   return text != nullptr && text->starts_with(':') ? text->substr(1) : "";

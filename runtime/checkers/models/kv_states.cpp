@@ -24,7 +24,8 @@ kv_states::kv_states(const history& hist, const std::vector<std::size_t>& subset
     if (p.is_mutation()) continue;
     auto& r = read_values_[p.from];
     r.last_completion = std::max(r.last_completion, p.completed_at);
-    r.last_read = &p;  // they come in the order of their beginnings
+    // `operations_` is sorted by invocation, so the last assignment is the latest get.
+    r.last_read = &p;
     last_read_invocation_ = std::max(last_read_invocation_, p.invoked_at);
   }
   prefixes_.resize(2);
@@ -178,7 +179,7 @@ void kv_states::index_restoring_puts() {
     }
     last_put[texts_[p.to]] = p.invoked_at;
     lengths.insert(texts_[p.to].size());
-    apply(dead, p);  // so that last_helped knows it
+    apply(dead, p);  // Fill `transitions_`, which last_enabled_invocation() looks up.
   }
   last_restoring_invocation_.assign(read_values_.size(), last_removed);
   for (std::size_t number = 1; number < read_values_.size(); ++number) {
@@ -193,7 +194,9 @@ void kv_states::index_restoring_puts() {
   }
 }
 
-// Only puts make what was appended before worth forgetting: without them nothing is looked up.
+// Indexes which get results contain which appended texts. The index allows pruning only when a put
+// can overwrite an append, so the index is skipped for histories without puts. The index is also
+// skipped if building the index would take too long.
 void kv_states::index_substrings() {
   constexpr std::size_t lookups_max = 20'000'000;
   std::set<std::size_t> lengths;

@@ -1,9 +1,10 @@
 #pragma once
-/// object_states of a key-value object. See object_states.hpp.
+/// The object_states implementation for one key of a key-value store with get, put and append.
 ///
-/// A state matters only as far as a get may still return it or something that it grows into, so a
-/// state is a prefix of values that gets returned: a range of them in sorted order and a length.
-/// What is no prefix of any is dead, and stays so whatever is appended.
+/// A stored value matters only if the value is a prefix of a result that some get returned. A state
+/// is therefore represented as a prefix length and the range of the sorted get results that share
+/// the prefix. A value that is not a prefix of any result maps to the `dead` state, and stays dead
+/// after any append.
 
 #include "runtime/checkers/models/object_states.hpp"
 
@@ -35,18 +36,21 @@ class kv_states final : public object_states {
 
  private:
   static constexpr state absent = 1;
-  /// Gets that returned the same; number 0 are those that returned null.
+  /// Summarizes all gets that returned the same value. Index 0 stands for the gets that returned
+  /// null.
   struct read_value {
     std::string_view value;
     std::size_t last_completion = 0;
     const encoded_operation* last_read = nullptr;
   };
   struct prefix {
-    std::uint32_t first = 0;  ///< of returned_, that begin with it
-    std::uint32_t last = 0;   ///< one past
+    /// The index of the first entry of `read_values_` that starts with the prefix.
+    std::uint32_t first = 0;
+    std::uint32_t last = 0;  ///< One past the index of the last such entry.
     std::size_t length = 0;
-    std::size_t last_observation = 0;  ///< end of a get that covers it
-    std::size_t last_invocation = 0;   ///< beginning of one
+    /// The latest completion of a get whose result starts with the prefix.
+    std::size_t last_observation = 0;
+    std::size_t last_invocation = 0;  ///< The latest invocation of such a get.
     bool covers(std::uint32_t value) const { return first <= value && value < last; }
   };
 
@@ -57,26 +61,31 @@ class kv_states final : public object_states {
   void index_substrings();
   void index_substrings_in(std::uint32_t value, std::size_t length);
   std::uint32_t intern_text(const history_value& v);
-  /// The state `within` with `more` appended.
+  /// Returns the state that results from appending `suffix` to the prefix `base`.
   state extend(const prefix& base, std::string_view suffix);
   state intern_prefix(prefix p);
   prefix with_read_bounds(prefix p) const;
   bool contains(std::uint32_t value, std::uint32_t text) const;
 
   static constexpr std::uint32_t null_text = 0;
-  std::deque<std::string> strings_;      ///< what the views below look at
-  std::vector<read_value> read_values_;  ///< sorted from number 1 on
-  std::vector<prefix> prefixes_;         ///< by state; dead and absent first
-  std::map<std::pair<std::uint32_t, std::size_t>, state> state_ids_;  ///< by first and length
-  std::vector<std::string_view> texts_;                               ///< what is put and appended
+  std::deque<std::string> strings_;      ///< Owns the bytes that the string views below refer to.
+  std::vector<read_value> read_values_;  ///< Sorted by value, starting at index 1.
+  /// Indexed by state. The first two states are `dead` and `absent`.
+  std::vector<prefix> prefixes_;
+  /// Keyed by `prefix::first` and `prefix::length`.
+  std::map<std::pair<std::uint32_t, std::size_t>, state> state_ids_;
+  std::vector<std::string_view> texts_;  ///< The distinct arguments of all puts and appends.
   std::unordered_map<std::string_view, std::uint32_t> text_ids_;
-  std::unordered_map<std::uint64_t, state> transitions_;  ///< after, by state and text
-  std::vector<std::size_t> last_restoring_invocation_;    ///< by number of returned
-  mutable std::unordered_map<std::uint64_t, const encoded_operation*>
-      invalidated_cache_;  ///< by both states
+  /// Caches the next state for each pair of state and text ID.
+  std::unordered_map<std::uint64_t, state> transitions_;
+  std::vector<std::size_t> last_restoring_invocation_;  ///< Indexed like `read_values_`.
+  /// Caches the scan in find_later_invalidated() for each pair of previous and current state.
+  mutable std::unordered_map<std::uint64_t, const encoded_operation*> invalidated_cache_;
   bool has_substring_index_ = false;
-  std::unordered_set<std::uint64_t> substring_index_;  ///< returned value and a text in it
-  std::vector<std::size_t> last_containing_;           ///< by text: beginning of a get that has it
+  /// The pairs of get result and text ID for which the result contains the text.
+  std::unordered_set<std::uint64_t> substring_index_;
+  /// For each text ID, the latest invocation of a get whose result contains the text.
+  std::vector<std::size_t> last_containing_;
   std::size_t last_read_invocation_ = 0;
 };
 

@@ -1,16 +1,16 @@
 #pragma once
-/// The two kinds of object that histories of ours are about, as sequential specifications: what
-/// each operation does to one key's state, and whether what it returned agrees with it. Keys are
-/// independent objects, so a state is that of one key.
+/// Sequential specifications of the built-in object types: a register and a key-value store. Keys
+/// are independent objects, so a model's state is the state of one key.
 ///
-/// register: read, write, cas. Begins as null. A read returns the state; a cas [old, new] that is
-/// done found old and left new; a cas that failed found something else than old. (As porcupine's
-/// model of etcd has it.) Values compare with their kinds: 1 is not "1".
+/// The register supports read, write and compare-and-set (cas), and is initially null. A successful
+/// cas [old, new] found `old` and stored `new`. A failed cas found a value other than `old`. Values
+/// of different types are unequal, so 1 differs from "1". This model matches Porcupine's etcd
+/// model.
 ///
-/// kv: get, put, append. Begins absent. Values are strings of bytes, a number is its text. A get
-/// of an absent key returns null, or "" where a system does not tell them apart; an append to an
-/// absent key begins at ""; a put of null removes the key. (As porcupine's model of a key-value
-/// store, which knows only "".)
+/// The key-value store supports get, put and append, and each key is initially absent. Values are
+/// byte strings, and a number stands for the number's text. A get of an absent key may return null
+/// or "". An append to an absent key starts from "". A put of null deletes the key. This model
+/// extends Porcupine's key-value model, which represents an absent key as "".
 
 #include "runtime/checkers/history/history.hpp"
 
@@ -22,17 +22,26 @@
 
 namespace understudy::checkers {
 
-enum class object_model { cas_register, key_value };
+/// Selects a built-in sequential specification.
+enum class object_model {
+  cas_register,  ///< A register with read, write and cas. See register_model.
+  key_value,     ///< A key-value store with get, put and append. See kv_model.
+};
 
-/// "register" or "kv".
+/// Parses the model name "register" or "kv". Returns nullopt for any other name.
 std::optional<object_model> parse_object_model(std::string_view name);
-/// Whether the model knows this f.
+/// Returns true if `model` has an operation with the function name `f`.
 bool supports_operation(object_model model, std::string_view f);
-/// "read, write or cas"
+/// Returns the function names of `model` for error messages, such as "read, write or cas".
 std::string_view operation_names(object_model model);
 
-/// What a model is: a state to begin with, what an operation makes of a state (nothing: it cannot
-/// have happened there with the output that it has; of an open one there is no output), and a hash.
+/// A sequential specification that check_linearizable() can use. A model provides:
+///
+/// - `state`, the equality-comparable type of one object's state.
+/// - `initial()`, which returns the initial state.
+/// - `step(state, op)`, which returns the state after `op`, or nullopt if `op` cannot produce the
+///   recorded output in `state`. An open operation has no output to check.
+/// - `hash(state)`, which returns a hash of the state.
 template <class Model>
 concept sequential_model = requires(const Model& model, const typename Model::state& state,
                                     const operation& op) {
@@ -42,21 +51,32 @@ concept sequential_model = requires(const Model& model, const typename Model::st
   { state == state } -> std::convertible_to<bool>;
 };
 
+/// The sequential specification of a register with read, write and compare-and-set.
 struct register_model {
+  /// The value of the register.
   using state = history_value;
+  /// Returns the initial state, which is null.
   state initial() const { return {}; }
+  /// Returns the state after `op`, or nullopt if the result of `op` contradicts `current`.
   std::optional<state> step(const state& current, const operation& op) const;
+  /// Returns a hash of `s`.
   std::size_t hash(const state& s) const { return std::hash<state>{}(s); }
 };
 
+/// The sequential specification of one key of a key-value store with get, put and append.
 struct kv_model {
-  using state = std::optional<std::string>;  ///< nothing: absent
+  /// The value of the key, or nullopt if the key is absent.
+  using state = std::optional<std::string>;
+  /// Returns the initial state, in which the key is absent.
   state initial() const { return {}; }
+  /// Returns the state after `op`, or nullopt if the result of `op` contradicts `current`.
   std::optional<state> step(const state& current, const operation& op) const;
+  /// Returns a hash of `s`.
   std::size_t hash(const state& s) const { return std::hash<state>{}(s); }
 };
 
-/// A value as the bytes that a key-value store keeps; nothing: null.
+/// Converts `v` to the byte string that a key-value store would hold. Returns nullopt if `v` is
+/// null.
 std::optional<std::string> kv_bytes(const history_value& v);
 
 }  // namespace understudy::checkers

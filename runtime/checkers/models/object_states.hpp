@@ -1,12 +1,13 @@
 #pragma once
-/// What the frontier search must know of an object, for the operations of one key: how it changes,
-/// what observes it, and what of its past can still matter.
+/// The interface through which the frontier search (frontier_search.hpp) accesses the operations
+/// and states of one key. Besides state transitions, the interface provides the lookahead queries
+/// that the search uses for pruning.
 ///
-/// Operations are of five kinds, and that is all that registers and key-value objects have. States
-/// are small numbers; `dead` stands for every state that nothing which is still to end can tell
-/// from another that nothing expects.
+/// All register and key-value operations are encoded as one of five kinds. States are small
+/// integers. The special state `dead` represents all states that no remaining operation expects or
+/// can distinguish.
 ///
-/// Positions are those of the history; an open operation ends at operation::never.
+/// Positions refer to the history. An open operation completes at operation::never.
 
 #include "runtime/checkers/history/history.hpp"
 #include "runtime/checkers/models/object_model.hpp"
@@ -18,24 +19,26 @@
 
 namespace understudy::checkers {
 
+/// An operation whose values are replaced by small integer IDs. The kinds `set`, `swap` and
+/// `append` are called mutations.
 struct encoded_operation {
   enum class kind : std::uint8_t {
-    observe,      ///< saw the state
-    observe_not,  ///< saw that the state was not this
-    set,          ///< whatever the state was
-    swap,         ///< found one state and left another
-    append,       ///< made the state longer
+    observe,      ///< A read or get that returned `from`.
+    observe_not,  ///< A failed cas, which observed a state other than `from`.
+    set,          ///< A write or put, which stores `to` regardless of the previous state.
+    swap,         ///< A successful or open cas, which replaces `from` with `to`.
+    append,       ///< An append of `to` to the current value.
   };
   enum kind kind = kind::observe;
-  std::uint32_t from = 0;  ///< what it observes or finds (a number that its object_states gave)
-  std::uint32_t to = 0;    ///< what it leaves or appends
+  std::uint32_t from = 0;  ///< The ID of the observed or expected value, assigned by object_states.
+  std::uint32_t to = 0;    ///< The ID of the stored or appended value.
   std::size_t invoked_at = 0;
   std::size_t completed_at = operation::never;
-  std::size_t index = 0;  ///< in the history
+  std::size_t index = 0;  ///< The index of the operation in the history.
 
   bool is_mutation() const { return kind >= kind::set; }
   bool is_open() const { return completed_at == operation::never; }
-  /// Needs a state to be there before it ends: what it observes, or finds.
+  /// Returns true if the operation can be linearized only while the object holds the value `from`.
   bool expects_state() const { return kind == kind::observe || kind == kind::swap; }
 };
 
@@ -48,39 +51,50 @@ class object_states {
   const std::vector<encoded_operation>& operations() const { return operations_; }
 
   virtual state initial() const = 0;
-  /// The state that `o`, which changes, leaves; nothing: it cannot happen there.
+  /// Returns the state after applying the mutation `op` to `s`, or nullopt if `op` cannot take
+  /// effect in `s`.
   virtual std::optional<state> apply(state s, const encoded_operation& op) = 0;
+  /// Returns true if the observation `op` returns the recorded result in state `s`.
   virtual bool is_consistent(state s, const encoded_operation& op) const = 0;
-  /// The last end of an operation that can tell `s` from other states; 0: none can.
+  /// Returns the latest completion position of an operation that can distinguish `s` from other
+  /// states, or 0 if no such operation exists.
   virtual std::size_t last_observation(state s) const = 0;
 
-  /// Whether using `change` can be what lets `o` agree; may err to true.
+  /// Returns true if linearizing `mutation` may produce the state that `op` requires. False
+  /// positives are allowed.
   virtual bool can_enable(const encoded_operation& mutation, const encoded_operation& op) const = 0;
-  /// The last beginning of an operation that `change` helps; may err to later.
+  /// Returns an upper bound on the invocation positions of the operations that `mutation` can
+  /// enable.
   virtual std::size_t last_enabled_invocation(const encoded_operation& mutation) const = 0;
 
-  /// Whether `o` expects what can come out of `before` without a set, and cannot out of `now`.
+  /// Returns true if the state that `op` expects is reachable without a `set` from `previous`, but
+  /// not from `current`.
   virtual bool is_invalidated(state previous, state current, const encoded_operation& op) const = 0;
-  /// One operation that begins after `position` and is lost by the step; nothing: none is known.
+  /// Returns an operation that is invoked after `position` and that the transition from `previous`
+  /// to `current` invalidates. Returns nullptr if no such operation is known.
   virtual const encoded_operation* find_later_invalidated(state previous, state current,
                                                           std::size_t position) const = 0;
-  /// Whether `change` can begin a way to what `o` expects, out of any state.
+  /// Returns true if `mutation` can be the first step from an unrelated state towards the state
+  /// that `op` expects.
   virtual bool can_restore(const encoded_operation& mutation,
                            const encoded_operation& op) const = 0;
-  /// The last beginning of a change that restores what `o` expects.
+  /// Returns the latest invocation position of a mutation that can restore the state that `op`
+  /// expects.
   virtual std::size_t last_restoring_invocation(const encoded_operation& op) const = 0;
 
  protected:
   std::vector<encoded_operation> operations_;
 };
 
-/// The operations `subset` of `h` as they look to somebody who stops listening at position `until`:
-/// what has not ended by then is open, and what has not begun is not there.
+/// Encodes the operations `subset` of `hist` for the history prefix before position `until`.
+/// Operations that complete at or after `until` become open, and operations that are invoked at or
+/// after `until` are omitted.
 std::unique_ptr<object_states> make_object_states(const history& hist,
                                                   const std::vector<std::size_t>& subset,
                                                   object_model model, std::size_t until);
 
-/// The part of an operation's plan that every model shares; nothing: it is not seen before `until`.
+/// Encodes the model-independent fields of operation `index`: the positions and the index. Returns
+/// nullopt if the operation is invoked at or after `until`.
 std::optional<encoded_operation> encode_interval(const history& hist, std::size_t index,
                                                  std::size_t until);
 

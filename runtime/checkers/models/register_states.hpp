@@ -1,5 +1,5 @@
 #pragma once
-/// object_states of a register: a state is the number of a value. See object_states.hpp.
+/// The object_states implementation for a register. Each distinct value is one state.
 
 #include "runtime/checkers/models/object_states.hpp"
 
@@ -27,11 +27,14 @@ class register_states final : public object_states {
 
  private:
   struct value_info {
-    std::size_t last_observation = 0;           ///< end of what can tell it from others
-    std::size_t last_expecting_invocation = 0;  ///< beginning of what observes or finds it
-    std::size_t last_writing_invocation = 0;    ///< beginning of what leaves it
-    std::optional<std::size_t>
-        last_expecting_operation;  ///< operation that must see it and begins last
+    /// The latest completion of a read or cas that tests for the value.
+    std::size_t last_observation = 0;
+    /// The latest invocation of a read or cas that requires the value.
+    std::size_t last_expecting_invocation = 0;
+    /// The latest invocation of a write or cas that stores the value.
+    std::size_t last_writing_invocation = 0;
+    /// The index of the last-invoked completed operation that requires the value.
+    std::optional<std::size_t> last_expecting_operation;
   };
   state intern(const history_value& v);
   void encode(const operation& op, encoded_operation encoded);
@@ -39,7 +42,7 @@ class register_states final : public object_states {
 
   std::unordered_map<history_value, state> state_ids_;
   std::vector<value_info> values_;
-  std::size_t last_failed_cas_invocation_ = 0;  ///< beginning of the last observe_not
+  std::size_t last_failed_cas_invocation_ = 0;  ///< The latest invocation of a failed cas.
   state initial_ = dead;
 };
 

@@ -7,7 +7,7 @@ namespace understudy::checkers {
 
 namespace {
 
-/// Whether `a` allows all that `b` does.
+/// Returns true if `a` has all usable and settled bits of `b`. Does not compare the states.
 bool subsumes(candidate_view a, candidate_view b) {
   for (std::size_t i = 1; i < a.size(); ++i)
     if ((b[i] & ~a[i]) != 0) return false;
@@ -75,7 +75,7 @@ void candidate_set::clear() {
 }
 
 std::size_t candidate_set::bytes() const {
-  constexpr std::size_t bookkeeping = 120;  // of the two maps, per candidate
+  constexpr std::size_t bookkeeping = 120;  // Estimated bytes per candidate in the two hash maps.
   return dropped_.size() * (layout_.row_words() * sizeof(std::uint64_t) + bookkeeping);
 }
 

@@ -1,13 +1,16 @@
 #pragma once
-/// Candidates of a search: what may be true of an object at some moment, and only those worth
-/// keeping.
+/// The set of candidates of the frontier search (frontier_search.hpp), pruned by subsumption.
 ///
-/// A candidate is a state and, per pending operation (a slot), two bits: usable (it may still be
-/// given its moment) and settled (it owes nothing: it has had its moment, or can be given one that
-/// changes nothing). More bits allow more, so of two candidates with one state, one
-/// whose bits include the other's makes that one superfluous.
+/// A candidate is one possible configuration at the current position of the history. A candidate
+/// consists of the object's state and two bits for each pending operation (see slot_table.hpp):
 ///
-/// Owns rows of words: state, then the usable bits, then the settled bits.
+/// - usable: the operation is a mutation that the search may still linearize.
+/// - settled: the operation may complete, because the operation is already linearized, is open, or
+///   can be linearized without a visible effect.
+///
+/// Each set bit permits more continuations. A candidate therefore subsumes another candidate that
+/// has the same state and a subset of the bits. A candidate is stored as a row of 64-bit words: the
+/// state, the usable bits and the settled bits.
 
 #include <cstddef>
 #include <cstdint>
@@ -17,7 +20,7 @@
 
 namespace understudy::checkers {
 
-/// Where the parts of a candidate lie in its words.
+/// The size of a candidate's row. `words()` is the length of each of the two bit masks.
 struct candidate_layout {
   std::size_t slots = 0;
   std::size_t words() const { return (slots + 63) / 64; }
@@ -31,8 +34,10 @@ class candidate_set {
  public:
   explicit candidate_set(candidate_layout layout) : layout_(layout) {}
 
-  /// False: one that is in it makes this one superfluous. Those that this one makes so are dropped.
+  /// Adds `c` and removes the candidates that `c` subsumes. Returns false, and changes nothing, if
+  /// an existing candidate subsumes `c`.
   bool add(candidate_view c);
+  /// Returns true if a candidate in the set is found to equal or subsume `c`.
   bool covers(candidate_view c) const;
   void clear();
 
@@ -44,11 +49,12 @@ class candidate_set {
     for (std::size_t row_index = 0; row_index < dropped_.size(); ++row_index)
       if (!dropped_[row_index]) f(row(row_index));
   }
-  /// Keeps the `count` candidates that allow most.
+  /// Keeps only the `count` candidates that have the most bits set.
   void keep_best(std::size_t count);
 
  private:
-  /// How many of the newest of one state are compared with a new one.
+  /// Subsumption checks compare a candidate only with this many of the newest candidates that have
+  /// the same state.
   static constexpr std::size_t compared_max = 2048;
   candidate_view row(std::size_t row_index) const {
     return {rows_.data() + row_index * layout_.row_words(), layout_.row_words()};

@@ -6,7 +6,7 @@ namespace understudy::checkers {
 
 using kind = enum encoded_operation::kind;
 
-// A state that nothing which is still to end can tell from another: all such states are one.
+// Maps every state that no remaining operation can observe to the single state `dead`.
 object_states::state candidate_steps::canonical_state(object_states::state s) const {
   return states_.last_observation(s) < position_ ? object_states::dead : s;
 }
@@ -17,10 +17,10 @@ bool candidate_steps::settles_in(object_states::state s, const encoded_operation
   return after && canonical_state(*after) == s;
 }
 
-// An observer whose state is here is given its moment here: it changes nothing, so whoever would
-// give it a later moment can leave it out there. A change that changes nothing here may have its
-// moment here at no cost, so it owes nothing any more; it stays usable, in case it is worth more
-// later.
+// Settles every pending operation that can be linearized in the current state without changing the
+// state. Linearizing a matching read early is safe, because a read has no effect on other
+// operations. A mutation without effect also stays usable, because the mutation may enable another
+// operation later.
 void candidate_steps::settle(candidate& c) {
   const auto s = state_of(c);
   for (slot each = 0; each < slots_.slots(); ++each)
@@ -35,8 +35,9 @@ void candidate_steps::on_invocation(candidate& c, slot s) {
   if (op.is_open() || settles_in(state_of(c), op)) set_bit(settled_bits(c), s);
 }
 
-// Right before a set, any set and append may have its moment unseen, and a swap may where it finds
-// what it needs; all of them have begun, and none of those that owe something has ended.
+// Settles the pending mutations that can be linearized immediately before a `set`, which overwrites
+// their effects. Any `set` or `append` qualifies, and a cas qualifies if the current state matches.
+// The order is valid, because every unsettled operation is invoked and has not completed.
 void candidate_steps::hide_before_set(candidate& c) const {
   for (slot each = 0; each < slots_.slots(); ++each) {
     if (slots_[each] == slot_table::free || is_settled(c, each) ||
@@ -47,8 +48,7 @@ void candidate_steps::hide_before_set(candidate& c) const {
   }
 }
 
-// A step is fruitful when it let an observer or a change be settled by the new state, or lets a
-// swap that owes something happen.
+// Returns true if the new state settled an operation, or enables a cas that is not settled yet.
 bool candidate_steps::makes_progress(candidate_view before, candidate_view after) const {
   if (!std::ranges::equal(before.subspan(1 + words_), after.subspan(1 + words_))) return true;
   for (slot each = 0; each < slots_.slots(); ++each) {
@@ -68,8 +68,8 @@ bool candidate_steps::is_restorable(candidate_view c, const encoded_operation& o
   return false;
 }
 
-// Whether something still expects what was lost by leaving the state, and nothing can bring it
-// back.
+// Returns true if a pending or later operation requires a state that was reachable from `previous`,
+// and no remaining mutation can restore that state.
 bool candidate_steps::is_dead_end(candidate_view c, object_states::state previous) const {
   const auto current = state_of(c);
   if (const auto* later = states_.find_later_invalidated(previous, current, position_))
@@ -85,15 +85,16 @@ bool candidate_steps::is_dead_end(candidate_view c, object_states::state previou
   return false;
 }
 
-// A change is useless when all that it could help has begun, is pending here, and is settled. To
-// use it once more would serve nobody: whatever was hidden before it can be placed in its stead,
-// for nothing sees the state until the next set.
+// Returns true if every operation that the mutation in slot `s` could enable is already invoked and
+// settled. Linearizing such a mutation gains nothing. Mutations that were hidden before the useless
+// mutation can take the same position, because no operation observes the state until the next
+// `set`.
 bool candidate_steps::is_useless(candidate_view c, slot s) const {
   if (states_.last_enabled_invocation(operation_at(s)) > position_) return false;
   const auto& enabled = slots_.enabled_by(s);
   for (std::size_t word = 0; word < words_; ++word)
     if ((enabled[word] & ~c[1 + words_ + word]) != 0) return false;
-  // A swap that is helped may want to be used although it owes nothing.
+  // An enabled cas may still have to be linearized, even if the cas is settled.
   for (slot each = 0; each < slots_.slots(); ++each)
     if (has_bit(enabled.data(), each) && operation_at(each).is_mutation() && is_usable(c, each))
       return false;
@@ -104,8 +105,8 @@ bool candidate_steps::is_worth_linearizing(candidate_view c, slot s) const {
   return operation_at(s).is_mutation() && is_usable(c, s) && !is_useless(c, s);
 }
 
-// What owes nothing and serves nobody is the same used or unused: it counts as the one that allows
-// more.
+// Sets the usable bit of each mutation that is settled and useless. The bit does not affect the
+// outcome, and setting the bit lets the candidate subsume otherwise identical candidates.
 void candidate_steps::normalize_useless(candidate& c) const {
   for (slot each = 0; each < slots_.slots(); ++each) {
     if (slots_[each] == slot_table::free || !operation_at(each).is_mutation()) continue;
@@ -133,8 +134,9 @@ std::optional<candidate_steps::step_result> candidate_steps::linearize(candidate
 
 namespace {
 
-/// Equal for changes that are the same from here on: sets and swaps by the state that they leave
-/// (what two of them leave is dead, if it is, for ever), appends by what they append.
+/// Returns a key that is equal for mutations with the same future effect. A `set` or cas is
+/// identified by the resulting state, because a dead state stays dead. An append is identified by
+/// the appended text.
 std::uint64_t effect_key(const encoded_operation& op, object_states::state after) {
   const std::uint64_t effect = op.kind == kind::append ? op.to : after;
   return effect << 2u |
@@ -143,15 +145,16 @@ std::uint64_t effect_key(const encoded_operation& op, object_states::state after
 
 }  // namespace
 
-// Not worth a try: what owes nothing and either serves nobody or changes nothing. A set that
-// changes nothing may still be what others hide before.
+// Returns true if the mutation is settled and is either useless or leaves the state unchanged. A
+// `set` that leaves the state unchanged is still needed, because the `set` can hide other
+// mutations.
 bool candidate_steps::is_redundant(candidate_view c, slot s, object_states::state after) const {
   return is_settled(c, s) && (is_useless(c, s) || (after == state_of(c) && !is_set(s)));
 }
 
-// Of changes that do the same, the one that ends first is tried: who used a later one could have
-// used this. Those that owe something and those that do not are apart, because what owes cannot be
-// left.
+// Among mutations with the same effect, only the mutation that completes first is tried. Any
+// linearization that uses a later mutation here could swap the two mutations. Settled and unsettled
+// mutations are grouped separately, because an unsettled mutation cannot be omitted.
 void candidate_steps::collect_moves(candidate_view c, bool allow_sets, std::vector<slot>& out) {
   out.clear();
   moves_.clear();

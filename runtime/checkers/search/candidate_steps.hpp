@@ -1,9 +1,10 @@
 #pragma once
-/// What may come of a candidate: the rules of frontier_search.hpp for one candidate at one
-/// position.
+/// The transition and pruning rules of the frontier search (frontier_search.hpp), applied to one
+/// candidate at one position of the history. See candidate_set.hpp for the terms "usable" and
+/// "settled".
 ///
-/// Owns nothing but scratch. A step never loses the way to a linearization: each rule in
-/// candidate_steps.cpp says why.
+/// The class owns only scratch memory. No rule discards the last path to a valid linearization.
+/// candidate_steps.cpp gives the argument for each rule.
 
 #include "runtime/checkers/models/object_states.hpp"
 #include "runtime/checkers/search/candidate_set.hpp"
@@ -19,24 +20,29 @@ class candidate_steps {
   using slot = slot_table::slot;
   struct step_result {
     candidate next;
-    bool made_progress = false;  ///< it settled something other than itself and what it hides
+    /// True if the new state settled another operation or enabled an unsettled cas. Mutations that
+    /// are only hidden before a `set` do not count.
+    bool made_progress = false;
   };
 
   candidate_steps(object_states& states, const slot_table& slots)
       : states_(states), slots_(slots), words_(slots.layout().words()) {}
 
-  /// Everything is as it looks at this position; observed states may have become dead.
+  /// Sets the current position in the history. States that no later operation observes become
+  /// `dead`.
   void set_position(std::size_t position) { position_ = position; }
   object_states::state canonical_state(object_states::state s) const;
 
-  /// An operation has begun and taken a slot.
+  /// Initializes the bits in `c` for the operation that was just invoked in slot `s`.
   void on_invocation(candidate& c, slot s);
-  /// Gives the change its moment now; nothing: it cannot be, or leads nowhere.
+  /// Linearizes the mutation in slot `s` at the current position. Returns nullopt if the mutation
+  /// cannot take effect or leads to a dead end.
   std::optional<step_result> linearize(candidate_view c, slot s);
-  /// The changes worth trying, the most promising last. `any`: also sets.
+  /// Fills `out` with the slots of the mutations that the search should try, with the most
+  /// promising mutation last. Includes `set` operations only if `allow_sets` is true.
   void collect_moves(candidate_view c, bool allow_sets, std::vector<slot>& out);
 
-  /// Whether giving the pending operation its moment may yet matter to another one.
+  /// Returns true if linearizing the mutation in slot `s` may still enable another operation.
   bool is_worth_linearizing(candidate_view c, slot s) const;
   bool is_settled(candidate_view c, slot s) const { return has_bit(c.data() + 1 + words_, s); }
   bool is_usable(candidate_view c, slot s) const { return has_bit(c.data() + 1, s); }
@@ -61,7 +67,7 @@ class candidate_steps {
   void normalize_useless(candidate& c) const;
 
   struct move {
-    std::uint64_t effect;  ///< what the change does, as far as it matters
+    std::uint64_t effect;  ///< Equal for mutations that are interchangeable. See effect_key().
     slot slot_index;
     bool needed_later;
   };

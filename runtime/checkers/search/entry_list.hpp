@@ -1,8 +1,11 @@
 #pragma once
-/// The beginnings and ends of some operations of a history, in order, as a doubly linked list out
-/// of which operations are lifted and into which they are put back, last out first in.
+/// A doubly linked list of the invocations and completions of a set of operations, in history
+/// order. The Wing-Gong search removes ("lifts") an operation when linearizing the operation, and
+/// reinserts operations in LIFO order when backtracking.
 ///
-/// Entries are numbers; 0 is the head, before the first. An open operation has no end in it.
+/// Entries are integer indexes, and entry 0 is a sentinel before the first event. An open operation
+/// has no completion entry.
+///
 /// Source: Wing and Gong 1993; Lowe 2017, section 3.
 
 #include "runtime/checkers/history/history.hpp"
@@ -17,22 +20,26 @@ class entry_list {
   static constexpr entry head = 0;
   static constexpr entry tail = static_cast<entry>(-1);
 
-  /// What ends at position `until` or later counts as open.
+  /// Builds the list for the operations `subset` of `hist`. An operation that completes at or after
+  /// position `until` counts as open.
   entry_list(const history& hist, const std::vector<std::size_t>& subset, std::size_t until);
 
   entry next(entry e) const { return nodes_[e].next; }
-  /// Which of the subset it is of.
+  /// Returns the index into `subset` of the operation to which `e` belongs.
   std::uint32_t operation_of(entry e) const { return nodes_[e].operation; }
   bool is_invocation(entry e) const { return nodes_[e].is_invocation; }
 
+  /// Removes the invocation `call` and the matching completion from the list.
   void lift(entry call);
+  /// Undoes the most recent lift(), which must have removed `call`.
   void unlift(entry call);
 
  private:
   struct node {
     entry previous = head;
     entry next = tail;
-    entry match = head;  ///< of a beginning: its end; the head: none
+    /// For an invocation, the matching completion, or `head` if the operation is open.
+    entry match = head;
     std::uint32_t operation = 0;
     bool is_invocation = false;
   };

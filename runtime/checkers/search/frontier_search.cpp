@@ -30,7 +30,7 @@ std::vector<search_event> events_of(const object_states& states) {
   return events;
 }
 
-/// One pass through the events that holds at most `width` candidates.
+/// One pass over all events that keeps at most `beam_width` candidates.
 class frontier_pass {
  public:
   frontier_pass(object_states& states, const search_limits& limits, std::size_t beam_width)
@@ -70,8 +70,9 @@ class frontier_pass {
   using slot = slot_table::slot;
   struct search_node {
     candidate value;
-    bool allow_sets;  ///< sets may follow; after a step that bore no fruit only what builds on it
-                      ///< may
+    /// False after a step that made no progress. The next step must then build on the new state,
+    /// and must not be a `set`.
+    bool allow_sets;
   };
 
   void on_invocation(slot s, std::size_t position) {
@@ -114,8 +115,9 @@ class frontier_pass {
     return c;
   }
 
-  /// Gives changes their moments until the operation that ends is settled or, if it may matter,
-  /// used: it is the last occasion.
+  /// Linearizes pending mutations, depth first, until the completing operation `target` is settled.
+  /// If `target` may enable another operation, the search also tries to linearize `target` itself,
+  /// because the completion is the last opportunity.
   void try_moves(candidate c, slot target) {
     std::vector<search_node> stack;
     stack.push_back({std::move(c), true});
@@ -137,8 +139,8 @@ class frontier_pass {
     auto step = steps_.linearize(from, s);
     if (!step) return;
     if (steps_.is_settled(step->next, target)) {
-      // By another change: only if it did more than hide the one that ends, which else could come
-      // first, and the other one later.
+      // If another mutation settled `target`, keep the candidate only if that mutation did more
+      // than hide `target`. Otherwise `target` can be linearized now and the other mutation later.
       const bool by_other =
           !steps_.is_settled(from, target) && (step->made_progress || !steps_.is_set(s));
       if (s == target || by_other) next_.add(without_slot(step->next, target));
@@ -168,8 +170,9 @@ class frontier_pass {
   candidate_steps steps_;
   candidate_set frontier_;
   candidate_set next_;
-  candidate_set visited_;                   ///< at the present end
-  candidate_set visited_without_progress_;  ///< by a step that bore no fruit
+  candidate_set visited_;  ///< The candidates reached while processing the current completion.
+  /// Like `visited_`, for candidates reached by a step that made no progress.
+  candidate_set visited_without_progress_;
   std::size_t moves_tried_ = 0;
   std::size_t limit_checks_ = 0;
   bool pruned_ = false;

@@ -1,22 +1,26 @@
 #pragma once
-/// Decides whether the operations of one register or key-value object are linearizable.
+/// Decides whether the operations on one register or key-value key are linearizable, using
+/// just-in-time linearization (Lowe 2017, section 5).
 ///
-/// Goes through the beginnings and ends in order and holds every candidate (candidate_set.hpp) of
-/// what may be true by then. An operation is given its moment as late as possible: when it ends, or
-/// when another one that ends needs it (just-in-time linearization: Lowe 2017, section 5). When no
-/// candidate is left, the history is not linearizable.
+/// The search processes invocations and completions in history order. The search maintains a
+/// frontier of candidates (candidate_set.hpp), which are the configurations that are possible at
+/// the current position. A mutation is linearized as late as possible: when the mutation completes,
+/// or when another completing operation depends on the mutation. If the frontier becomes empty, the
+/// history is not linearizable.
 ///
-/// What keeps candidates few; each rule is argued where it stands (candidate_steps.cpp):
-/// - an observer is given its moment as soon as a state agrees with it;
-/// - a change need not be placed when it can be hidden: where it changes nothing, or right before a
-/// set;
-/// - states that nothing can tell apart any more are one (`dead`);
-/// - a candidate that allows all that another allows replaces it;
-/// - a state that is still expected is not left when nothing can bring it back.
+/// Five rules keep the frontier small. candidate_steps.cpp justifies the rules.
 ///
-/// Goes wide in steps: first with few candidates, which finds most linearizations, then with more.
-/// To find one with some candidates left out is a proof; not to find one is a proof only when none
-/// was.
+/// - A read is linearized as soon as the state matches the read's result.
+/// - A mutation need not be linearized explicitly if the mutation has no effect or can be hidden
+///   immediately before a write that overwrites the effect.
+/// - States that no remaining operation can distinguish are merged into the state `dead`.
+/// - A candidate replaces each candidate that permits only a subset of the continuations.
+/// - The search never leaves a state that a remaining operation requires and that no mutation can
+///   restore.
+///
+/// The search is a beam search with iterative widening. A narrow beam finds most linearizations,
+/// and any linearization is a proof. An empty frontier proves non-linearizability only if the pass
+/// dropped no candidate.
 
 #include "runtime/checkers/models/object_states.hpp"
 #include "runtime/checkers/search/search_result.hpp"
@@ -26,9 +30,12 @@ namespace understudy::checkers {
 struct frontier_outcome {
   enum verdict verdict = verdict::undecided;
   std::string undecided_reason;
-  std::size_t blocked = search_result::none;  ///< the operation at whose end no candidate was left
+  /// The history index of the operation at whose completion the frontier became empty.
+  std::size_t blocked = search_result::none;
 };
 
+/// Searches for a linearization of the operations in `states`. The verdict is `undecided` if the
+/// search reaches one of `limits`.
 frontier_outcome search_frontier(object_states& states, const search_limits& limits);
 
 }  // namespace understudy::checkers

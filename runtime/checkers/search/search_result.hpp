@@ -1,5 +1,5 @@
 #pragma once
-/// What a search for a linearization is bounded by, and what it returns.
+/// The resource limits and the result type that all linearizability searches share.
 
 #include <cstddef>
 #include <cstdint>
@@ -9,22 +9,35 @@
 
 namespace understudy::checkers {
 
-enum class verdict { linearizable, not_linearizable, undecided };
+/// The answer of a linearizability search.
+enum class verdict {
+  linearizable,      ///< A valid sequential order of the operations exists.
+  not_linearizable,  ///< No valid order exists.
+  undecided,         ///< The search reached its memory or time limit.
+};
 
+/// Bounds the memory and the time of a search. Deciding linearizability is NP-complete.
 struct search_limits {
-  std::size_t memory_bytes = std::size_t{1} << 30;  ///< of what a search remembers, about
-  /// Asked now and then; true ends the search as undecided. Empty: never.
+  /// The approximate memory limit of the search's data structures.
+  std::size_t memory_bytes = std::size_t{1} << 30;
+  /// Polled periodically. Returning true ends the search with `verdict::undecided`. An empty
+  /// function means no time limit.
   std::function<bool()> should_stop;
 };
 
+/// The result of the search for one key. Operation indexes refer to the whole history.
 struct search_result {
+  /// Whether the operations on the key are linearizable.
   enum verdict verdict = verdict::undecided;
-  std::string undecided_reason;         ///< "memory limit" or "time limit"
-  std::vector<std::size_t> linearized;  ///< the longest order found, as indices of operations
-  std::size_t blocked = none;  ///< the operation that ended before it could be given a moment
-  std::vector<std::size_t>
-      unplaced;  ///< begun before `blocked` ended, not in `linearized`; with it
+  std::string undecided_reason;  ///< "memory limit" or "time limit" if the verdict is `undecided`.
+  std::vector<std::size_t> linearized;  ///< The longest linearization found, as operation indexes.
+  /// The operation that completed before the search could linearize the operation.
+  std::size_t blocked = none;
+  /// The operations that were invoked before `blocked` completed and are not in `linearized`.
+  /// Includes `blocked`.
+  std::vector<std::size_t> unplaced;
 
+  /// The value of `blocked` if no operation is blocked.
   static constexpr std::size_t none = static_cast<std::size_t>(-1);
 };
 

@@ -6,7 +6,7 @@ namespace understudy::checkers {
 
 namespace {
 
-/// The most operations that are ever pending at once.
+/// Returns the maximum number of operations that are pending at the same time.
 std::size_t peak_concurrency(const object_states& states) {
   std::vector<std::size_t> ends;
   for (const auto& op : states.operations())

@@ -1,8 +1,11 @@
 #pragma once
-/// Where the pending operations of a search stand: a slot from beginning to end (an open one keeps
-/// its slot for ever), and for each change the slots of the operations that it helps.
+/// Assigns a slot, which is a bit position in each candidate, to each pending operation of the
+/// frontier search.
 ///
-/// Owns the masks; knows the operations by their numbers in object_states.
+/// An operation holds a slot from invocation to completion. An open operation holds a slot until
+/// expired_slots() reports the slot. For each pending mutation, the table also keeps a mask of the
+/// pending operations that the mutation can enable. Operations are identified by their index in
+/// object_states::operations().
 
 #include "runtime/checkers/models/object_states.hpp"
 #include "runtime/checkers/search/candidate_set.hpp"
@@ -23,12 +26,14 @@ class slot_table {
   candidate_layout layout() const { return layout_; }
   slot acquire(std::uint32_t operation);
   void release(slot s);
-  /// The operation that has the slot, or `free`.
+  /// Returns the operation that holds slot `s`, or `free`.
   std::uint32_t operator[](slot s) const { return operation_by_slot_[s]; }
   slot slots() const { return static_cast<slot>(layout_.slots); }
+  /// Returns the mask of the slots whose operations the mutation in slot `s` can enable.
   const mask& enabled_by(slot s) const { return enabled_[s]; }
-  /// Slots of open operations that can help nothing that has not ended by `position`. They owe
-  /// nothing, so they may be forgotten.
+  /// Returns the slots of the open operations that can enable no operation that is pending at
+  /// `position` or invoked later. An open operation need not be linearized, so the caller may
+  /// release these slots.
   std::vector<slot> expired_slots(std::size_t position) const;
 
  private:
@@ -40,7 +45,7 @@ class slot_table {
   std::vector<mask> enabled_;
 };
 
-/// A bit of a row of words.
+/// Helpers that test, set and clear one bit in an array of 64-bit words.
 inline bool has_bit(const std::uint64_t* words, std::uint32_t bit) {
   return ((words[bit / 64] >> (bit % 64)) & 1u) != 0;
 }

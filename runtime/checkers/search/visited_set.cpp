@@ -6,7 +6,7 @@ namespace understudy::checkers {
 
 namespace {
 
-/// Spreads a number over 64 bits (the finalizer of splitmix64, Steele et al. 2014).
+/// Mixes the bits of `x` with the finalizer of splitmix64 (Steele et al. 2014).
 std::uint64_t mix64(std::uint64_t x) {
   x += 0x9e3779b97f4a7c15u;
   x = (x ^ (x >> 30u)) * 0xbf58476d1ce4e5b9u;
@@ -14,7 +14,8 @@ std::uint64_t mix64(std::uint64_t x) {
   return x ^ (x >> 31u);
 }
 
-constexpr std::size_t row_header_words = 2;  ///< hash and state, before the set
+/// The hash and the state precede the operation set in each row.
+constexpr std::size_t row_header_words = 2;
 
 }  // namespace
 

@@ -1,9 +1,10 @@
 #pragma once
-/// Remembers which pairs of (set of placed operations, state) a search has reached.
+/// The memoization cache of the Wing-Gong search. Stores each pair of linearized operation set and
+/// object state that the search has reached.
 ///
-/// Owns a set of bits that changes one at a time, and its hash, which follows each change in
-/// constant time. The remembered sets lie one after another in blocks, found through a table of
-/// open addressing.
+/// The class also holds the current operation set as a bitset, with a Zobrist hash that is updated
+/// in constant time. The stored pairs are packed into blocks and indexed by an open-addressing hash
+/// table.
 
 #include <cstddef>
 #include <cstdint>
@@ -16,9 +17,10 @@ class visited_set {
  public:
   explicit visited_set(std::size_t operations);
 
-  /// Puts an operation into the set, or takes it out.
+  /// Adds `operation` to the current set, or removes `operation` if the set already contains the
+  /// operation.
   void toggle(std::uint32_t operation);
-  /// False: the present set with this state was remembered before.
+  /// Stores the pair of the current set and `state`. Returns false if the pair was already stored.
   bool insert(std::uint32_t state);
 
   std::size_t bytes() const;
@@ -29,12 +31,14 @@ class visited_set {
   bool row_equals(std::size_t row_index, std::uint64_t hash, std::uint32_t state) const;
   void grow();
 
-  std::size_t words_;  ///< of a set
+  std::size_t words_;  ///< The number of 64-bit words in one operation set.
   std::vector<std::uint64_t> set_;
   std::uint64_t set_hash_ = 0;
-  std::vector<std::unique_ptr<std::uint64_t[]>> blocks_;  ///< rows: hash, state, set
+  /// Each row holds a hash, a state and an operation set.
+  std::vector<std::unique_ptr<std::uint64_t[]>> blocks_;
   std::size_t rows_ = 0;
-  std::vector<std::uint32_t> table_;  ///< row number + 1; 0: free
+  /// Each bucket holds a row index plus 1, or 0 if the bucket is empty.
+  std::vector<std::uint32_t> table_;
 };
 
 }  // namespace understudy::checkers

@@ -1,13 +1,13 @@
 #pragma once
-/// Searches for a linearization of one object's operations, by any sequential model.
+/// The Wing-Gong linearizability search with Lowe's memoization, for one object and any sequential
+/// model. Porcupine and Knossos use the same algorithm.
 ///
-/// Depth first: of the operations that have begun before the first end among those not yet placed,
-/// one that the model allows is placed next; where none is left, the last one is taken back. A pair
-/// of (which are placed, state) that was reached before is not searched again.
+/// The search is depth first. The next operation to linearize must be invoked before the earliest
+/// completion among the remaining operations, and must be accepted by the model. If no operation
+/// qualifies, the search backtracks. A pair of linearized operation set and state is explored only
+/// once. States are interned, and search_limits bounds the memory.
 ///
-/// Owns what it remembers, within search_limits; states are kept once. Source: Wing and Gong 1993;
-/// Lowe, Testing for linearizability, 2017 (the memory, and lists to lift from); the same shape as
-/// porcupine and knossos.
+/// Source: Wing and Gong 1993; Lowe, Testing for linearizability, 2017.
 
 #include "runtime/checkers/models/object_model.hpp"
 #include "runtime/checkers/search/entry_list.hpp"
@@ -24,8 +24,9 @@ class wing_gong_search {
  public:
   using state = typename Model::state;
 
-  /// `subset`: indices of one object's operations in `h`, in the order in which they began. What
-  /// ends at position `until` or later counts as open.
+  /// `subset` holds the indexes in `hist` of one object's operations, in invocation order. An
+  /// operation that completes at or after position `until` counts as open. All reference arguments
+  /// must outlive this object.
   wing_gong_search(const history& hist, const std::vector<std::size_t>& subset, const Model& model,
                    const search_limits& limits, std::size_t until = operation::never)
       : history_(hist),
@@ -65,7 +66,7 @@ class wing_gong_search {
  private:
   struct stack_frame {
     entry_list::entry call;
-    std::uint32_t previous_state;  ///< the state before it
+    std::uint32_t previous_state;  ///< The ID of the state before `call` was linearized.
   };
   struct state_hash {
     const Model* model;
@@ -93,7 +94,9 @@ class wing_gong_search {
     return 0;
   }
 
-  /// The state after the operation is placed, unless the model or the memory says no.
+  /// Linearizes `call` in the state `current` and returns the ID of the new state. Returns nullopt
+  /// if the model rejects the operation or if the search has already visited the resulting
+  /// configuration.
   std::optional<std::uint32_t> place(entry_list::entry call, std::uint32_t current) {
     const auto& op = operation_at(call);
     auto next = model_.step(*states_by_id_[current], op);
@@ -123,7 +126,8 @@ class wing_gong_search {
     return indices;
   }
 
-  /// At the end entry at which the search got stuck.
+  /// Saves the current partial linearization if no longer linearization has been found. `end` is
+  /// the completion entry that forces the search to backtrack.
   void record_longest(entry_list::entry end) {
     if (result_.blocked != search_result::none && placed_.size() <= result_.linearized.size())
       return;

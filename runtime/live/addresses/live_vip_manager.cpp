@@ -9,7 +9,8 @@ namespace understudy {
 
 namespace {
 
-/// `then` in the receiver's context, with a copy of what the worker found.
+/// Returns a callback for the worker thread that runs `on_done` in the context of `receiver`, with
+/// a copy of the callback's argument.
 template <class Function>
 auto bind_to_actor(caf::actor receiver, Function on_done) {
   return [receiver = std::move(receiver), on_done = std::move(on_done)](auto found) {

@@ -1,6 +1,7 @@
 #pragma once
-/// The address owner on a real interface: netlink adds and removes, raw packets announce and probe
-/// (see address_worker). Thread-safe.
+/// Implements the virtual IP (VIP) manager port on a real network interface. A vip_worker thread
+/// adds and removes the addresses through netlink, and sends announcements and probes as raw
+/// packets. Thread-safe.
 
 #include "runtime/live/addresses/vip_worker.hpp"
 #include "runtime/ports/vip_manager.hpp"
@@ -9,8 +10,9 @@ namespace understudy {
 
 class live_vip_manager final : public vip_manager {
  public:
-  /// `left`: what a former process had left on the interface, removed now. Errors are one line for
-  /// a person: missing capabilities, no such interface.
+  /// Creates the manager. Removes the addresses that a previous process left on the interface, and
+  /// appends these addresses to `stale_addresses`. Fails with a one-line message for the operator
+  /// if capabilities are missing or the interface does not exist.
   static result<std::shared_ptr<live_vip_manager>> open(vip_options options,
                                                         std::vector<ip_prefix>& stale_addresses);
 

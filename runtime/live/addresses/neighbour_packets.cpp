@@ -11,7 +11,7 @@ constexpr std::size_t ethernet_bytes = 14;
 constexpr std::size_t arp_bytes = 28;
 constexpr std::size_t ipv6_bytes = 40;
 constexpr std::size_t neighbour_bytes =
-    24;  ///< of a solicitation or advertisement, without options
+    24;  ///< The size of a neighbour solicitation or advertisement without options.
 constexpr std::size_t option_bytes = 8;
 constexpr std::uint16_t type_arp = 0x0806;
 constexpr std::uint16_t type_ipv6 = 0x86dd;
@@ -59,7 +59,8 @@ packet make_arp(unsigned operation, const hardware_address& local_mac,
   return w.finish();
 }
 
-// RFC 1071 over the pseudo header (RFC 8200 8.1) and the ICMPv6 message.
+// Stores the Internet checksum (RFC 1071) of the pseudo-header (RFC 8200, section 8.1) and the
+// ICMPv6 message in `frame`.
 void fill_checksum(packet& frame) {
   const std::size_t message = ethernet_bytes + ipv6_bytes;
   std::uint32_t sum = static_cast<std::uint32_t>(frame.size() - message) + next_icmpv6;
@@ -67,7 +68,7 @@ void fill_checksum(packet& frame) {
     for (auto i = from; i + 1 < to; i += 2)
       sum += static_cast<std::uint32_t>(frame[i] << 8 | frame[i + 1]);
   };
-  add(ethernet_bytes + 8, ethernet_bytes + ipv6_bytes);  // both addresses
+  add(ethernet_bytes + 8, ethernet_bytes + ipv6_bytes);  // The source and destination addresses.
   add(message, frame.size());
   while (sum >> 16 != 0) sum = (sum & 0xffff) + (sum >> 16);
   frame[message + 2] = static_cast<unsigned char>(~sum >> 8);
@@ -93,7 +94,7 @@ packet make_advertisement(const hardware_address& local_mac, const ip_prefix& ad
   w.ethernet({0x33, 0x33, 0, 0, 0, 1}, local_mac, type_ipv6);
   write_ipv6_header(w, neighbour_bytes + option_bytes, address.bytes, all_nodes);
   w.byte(advertisement).byte(0).word(0).byte(override_flag).zeros(3).raw(address.bytes);
-  w.byte(2).byte(1).raw(local_mac);  // target link-layer address
+  w.byte(2).byte(1).raw(local_mac);  // The Target Link-Layer Address option.
   auto frame = w.finish();
   fill_checksum(frame);
   return frame;

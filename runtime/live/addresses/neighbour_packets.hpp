@@ -1,9 +1,9 @@
 #pragma once
-/// Ethernet frames by which hosts tell each other who has an address: ARP for IPv4, neighbour
-/// discovery for IPv6. Bytes only: no socket.
+/// Builds and parses the Ethernet frames that map IP addresses to MAC addresses: ARP for IPv4 and
+/// neighbour discovery for IPv6. The module performs no I/O.
 ///
-/// Source: RFC 826, RFC 5227 (probe, announcement), RFC 4861 7.2.6 (unsolicited advertisement),
-/// RFC 4862 5.4 (duplicate address detection).
+/// Sources: RFC 826 (ARP), RFC 5227 (probes and announcements), RFC 4861 section 7.2.6 (unsolicited
+/// advertisements), RFC 4862 section 5.4 (duplicate address detection).
 
 #include "runtime/ports/vip_manager.hpp"
 
@@ -15,18 +15,20 @@ namespace understudy::neighbour {
 
 using packet = std::vector<unsigned char>;
 
-/// "I have it, at this hardware address": every form that neighbours are known to learn from.
+/// Returns the frames that announce `address` at `local_mac`: a gratuitous ARP request and reply
+/// for IPv4, because neighbours differ in which form they accept, or an unsolicited neighbour
+/// advertisement for IPv6.
 std::vector<packet> make_announcements(const hardware_address& local_mac, const ip_prefix& address);
-/// "Who has it?", asked without claiming anything.
+/// Returns a probe that checks whether another host uses `address`, without claiming the address.
 packet make_probe(const hardware_address& local_mac, const ip_prefix& address);
 
-/// Somebody says that an address is at `who`.
+/// A host's statement that `address` is reachable at `mac`.
 struct claim {
-  ip_prefix address;  ///< its length is that of a single address
+  ip_prefix address;  ///< A host address, with prefix length 32 or 128.
   hardware_address mac{};
 };
-/// Nothing when the frame is no claim, or is malformed. ARP: replies, requests and announcements,
-/// but no probes. Neighbour discovery: advertisements.
+/// Parses the claim in an ARP reply, request or announcement, or in a neighbour advertisement.
+/// Returns nullopt for ARP probes, other frames and malformed frames.
 std::optional<claim> read_claim(std::span<const unsigned char> frame);
 
 }  // namespace understudy::neighbour

@@ -48,13 +48,15 @@ using link_ptr = std::unique_ptr<rtnl_link, link_deleter>;
 failure netlink_failure(const std::string& action, int error) {
   std::string reason = nl_geterror(error);
   if (error == -NLE_PERM)
-    reason += "; that needs CAP_NET_ADMIN: run it as root, or setcap cap_net_admin,cap_net_raw+ep";
+    reason +=
+        "; the operation needs CAP_NET_ADMIN: run the program as root, or use setcap "
+        "cap_net_admin,cap_net_raw+ep";
   return {errc::io_failed, action + ": " + reason};
 }
 
 result<socket_ptr> connect_netlink() {
   socket_ptr s{nl_socket_alloc()};
-  if (!s) return failure{errc::io_failed, "netlink: no memory"};
+  if (!s) return failure{errc::io_failed, "cannot open netlink: out of memory"};
   if (const auto error = nl_connect(s.get(), NETLINK_ROUTE); error < 0)
     return netlink_failure("cannot open netlink", error);
   return s;
@@ -76,15 +78,17 @@ address_ptr make_address(int interface, const ip_prefix& address, unsigned lifet
   rtnl_addr_set_family(entry.get(), family_of(address));
   rtnl_addr_set_local(entry.get(), bytes.get());
   rtnl_addr_set_prefixlen(entry.get(), 8 * bytes_of(address));
-  // We look for duplicates ourselves: the kernel would keep the address from answering meanwhile.
+  // Disable the kernel's duplicate address detection, which would keep the address unusable for a
+  // while. The VIP manager probes for duplicates instead.
   if (address.v6) rtnl_addr_set_flags(entry.get(), IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
-  rtnl_addr_set_preferred_lifetime(entry.get(), 0);  // deprecated
+  // A preferred lifetime of 0 marks the address as deprecated.
+  rtnl_addr_set_preferred_lifetime(entry.get(), 0);
   rtnl_addr_set_valid_lifetime(entry.get(), lifetime_s != 0 ? lifetime_s : infinite_lifetime);
   return entry;
 }
 
-/// The address's subnet, on the interface. Another address there makes the same route with a lesser
-/// metric, which is used then.
+/// Adds or deletes the route to the subnet of `address` on the interface. If the interface has
+/// another address in the subnet, that address's route has a lower metric and takes precedence.
 int change_route(nl_sock* socket, int type, int interface, const ip_prefix& address,
                  unsigned lifetime_s) {
   auto subnet = address.bytes;
@@ -102,13 +106,14 @@ int change_route(nl_sock* socket, int type, int interface, const ip_prefix& addr
   nla_put(message, RTA_DST, bytes_of(address), subnet.data());
   nla_put_u32(message, RTA_OIF, static_cast<std::uint32_t>(interface));
   nla_put_u32(message, RTA_PRIORITY, lowest_priority_metric);
-  // The kernel removes the route with its source address (IPv4), or when its time is over (IPv6).
+  // The kernel removes an IPv4 route together with the route's source address, and an IPv6 route
+  // when the route expires.
   if (!address.v6) nla_put(message, RTA_PREFSRC, bytes_of(address), address.bytes.data());
   if (address.v6 && lifetime_s != 0) nla_put_u32(message, RTA_EXPIRES, lifetime_s);
   return nl_send_sync(socket, message);
 }
 
-/// A route for the address alone would say nothing.
+/// Returns false for a host address (/32 or /128), which needs no subnet route.
 bool has_subnet(const ip_prefix& address) {
   return address.length < 8u * static_cast<unsigned>(bytes_of(address));
 }
@@ -122,15 +127,16 @@ bool is_up(unsigned flags) {
 status check_network_capabilities() {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
   __user_cap_data_struct data[2]{};
-  if (::syscall(SYS_capget, &header, data) != 0) return done{};  // what is missing shows later
+  // If the query fails, a missing capability causes an error in a later operation.
+  if (::syscall(SYS_capget, &header, data) != 0) return done{};
   std::string missing;
   if ((data[0].effective & (1u << CAP_NET_ADMIN)) == 0) missing = "CAP_NET_ADMIN";
   if ((data[0].effective & (1u << CAP_NET_RAW)) == 0)
     missing += missing.empty() ? "CAP_NET_RAW" : " and CAP_NET_RAW";
   if (missing.empty()) return done{};
-  return failure{errc::io_failed,
-                 "a virtual address needs " + missing +
-                     ": run it as root, or once: setcap cap_net_admin,cap_net_raw+ep PROGRAM"};
+  return failure{errc::io_failed, "a virtual address needs " + missing +
+                                      ": run the program as root, or grant the capabilities once: "
+                                      "setcap cap_net_admin,cap_net_raw+ep PROGRAM"};
 }
 
 struct netlink::impl {
@@ -153,9 +159,9 @@ result<interface_state> netlink::interface(const std::string& name) {
   if (const auto error = rtnl_link_get_kernel(impl_->socket.get(), 0, name.c_str(), &found);
       error == -NLE_NODEV || error == -NLE_OBJ_NOTFOUND)
     return failure{errc::not_found, "there is no interface " + name + " (" + nl_geterror(error) +
-                                        "); `ip link` shows those that there are"};
+                                        "); `ip link` lists the available interfaces"};
   else if (error < 0)
-    return netlink_failure("cannot look at " + name, error);
+    return netlink_failure("cannot query interface " + name, error);
   link_ptr link{found};
   interface_state state;
   state.index = rtnl_link_get_ifindex(link.get());
@@ -205,7 +211,7 @@ status netlink::remove(int interface, const ip_prefix& address) {
   const auto entry = make_address(interface, address, 0);
   const auto error = rtnl_addr_delete(socket, entry.get(), 0);
   if (error == -NLE_NOADDR || error == -NLE_OBJ_NOTFOUND || error == -NLE_NODEV)
-    return failure{errc::not_found, to_string(address) + " is not there"};
+    return failure{errc::not_found, to_string(address) + " is not configured on the interface"};
   if (error < 0) return netlink_failure("cannot remove " + to_string(address), error);
   return done{};
 }
@@ -216,8 +222,8 @@ struct netlink_monitor::impl {
 
   void on_link(nlmsghdr* header) {
     const auto* info = static_cast<const ifinfomsg*>(nlmsg_data(header));
-    // Messages of another family are about a bridge's ports. Wireless events have no hardware
-    // address.
+    // Ignore messages of other address families, which describe bridge ports, and wireless events,
+    // which contain no MAC address.
     if (!nlmsg_valid_hdr(header, sizeof *info) || info->ifi_family != AF_UNSPEC) return;
     const auto* name = nlmsg_find_attr(header, sizeof *info, IFLA_IFNAME);
     if (name == nullptr || nlmsg_find_attr(header, sizeof *info, IFLA_WIRELESS) != nullptr) return;
@@ -269,7 +275,7 @@ result<std::unique_ptr<netlink_monitor>> netlink_monitor::open(listener callback
   nl_socket_modify_cb(raw, NL_CB_VALID, NL_CB_CUSTOM, &impl::receive, state.get());
   const auto error =
       nl_socket_add_memberships(raw, RTNLGRP_LINK, RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV6_IFADDR, 0);
-  if (error < 0) return netlink_failure("cannot listen to netlink", error);
+  if (error < 0) return netlink_failure("cannot subscribe to netlink notifications", error);
   nl_socket_set_nonblocking(raw);
   return std::unique_ptr<netlink_monitor>{new netlink_monitor{std::move(state)}};
 }

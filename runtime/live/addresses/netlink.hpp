@@ -1,15 +1,17 @@
 #pragma once
-/// Interfaces and their addresses, over rtnetlink. Calls block for the kernel's answer (tens of
-/// microseconds), so they are made from the address owner's thread.
+/// Queries network interfaces and manages their IP addresses through rtnetlink. Each call blocks
+/// until the kernel replies (tens of microseconds), so the calls are made on the vip_worker thread.
 ///
-/// An address is added for itself alone (/32, /128), whatever its prefix. With the prefix it could
-/// become the first IPv4 address of its subnet on the interface, and with the first the kernel
-/// removes all others there: the machine's own. The prefix becomes a route behind all others, for
-/// an interface that has no other address there.
-/// An address is added as deprecated: the machine's own connections do not begin at one that moves,
-/// and by that a later process knows what was added here.
+/// An address is always added as a host address (/32 or /128). With its real prefix, the address
+/// could become the primary IPv4 address of the subnet. Removing a primary address makes the kernel
+/// remove all secondary addresses, including the machine's own address. The prefix is instead added
+/// as a lowest-priority route, for interfaces that have no other address in the subnet.
 ///
-/// Errors: one line for a person; what needs a capability says which.
+/// An address is also marked as deprecated. The machine then does not use the floating address as
+/// the source of outgoing connections, and a later process can recognize the addresses that this
+/// module added.
+///
+/// Errors have a one-line message for the operator, which names any missing capability.
 
 #include <understudy/error.hpp>
 
@@ -22,19 +24,20 @@
 
 namespace understudy {
 
-/// Whether this process may do what the owner does: CAP_NET_ADMIN and CAP_NET_RAW.
+/// Returns an error unless this process has CAP_NET_ADMIN and CAP_NET_RAW, which virtual IP
+/// addresses require.
 status check_network_capabilities();
 
 struct interface_state {
-  int index = 0;  ///< 0: it is not there
+  int index = 0;  ///< The kernel's interface index, or 0 if the interface does not exist.
   hardware_address hardware{};
-  bool up = false;  ///< administratively up, with carrier
+  bool up = false;  ///< True if the interface is administratively up and has a carrier.
 };
 
-/// Who has set an address on an interface.
+/// Describes which program configured an address on an interface. Both flags can be true.
 struct address_origin {
-  bool ours = false;     ///< add(), of this process or a former one
-  bool foreign = false;  ///< somebody else, perhaps beside it
+  bool ours = false;     ///< Added by netlink::add(), in this process or a previous process.
+  bool foreign = false;  ///< Added by another program.
 };
 
 class netlink {
@@ -44,13 +47,14 @@ class netlink {
   netlink(const netlink&) = delete;
   netlink& operator=(const netlink&) = delete;
 
-  /// not_found: there is none of that name.
+  /// Returns the state of the interface `name`, or not_found if the interface does not exist.
   result<interface_state> interface(const std::string& name);
   result<address_origin> origin(int interface, const ip_prefix& address);
-  /// Adds it, or renews it when it is there. `lifetime_s`: the kernel removes it by itself when it
-  /// is not renewed for so long; 0: never.
+  /// Adds `address` to the interface, or renews the address if already present. The kernel removes
+  /// the address unless the address is renewed within `lifetime_s` seconds. A lifetime of 0 is
+  /// unlimited.
   status add(int interface, const ip_prefix& address, unsigned lifetime_s);
-  /// not_found: it is not there.
+  /// Removes `address` from the interface. Returns not_found if the address is not configured.
   status remove(int interface, const ip_prefix& address);
 
  private:
@@ -59,13 +63,15 @@ class netlink {
   std::unique_ptr<impl> impl_;
 };
 
-/// Hears of changes of interfaces and addresses from the kernel.
+/// Receives the kernel's notifications about changed interfaces and removed addresses.
 class netlink_monitor {
  public:
   struct listener {
-    /// An interface as it is now; without an index when it has gone, which `index` was.
+    /// Called with the current state of a changed interface. If the interface was deleted,
+    /// `current.index` is 0 and `index` is the former index.
     std::function<void(const std::string& name, int index, const interface_state& current)> on_link;
-    std::function<void(int index, const ip_prefix&)> on_removed;  ///< an address, by whomever
+    /// Called when an address is removed, by this process or by another program.
+    std::function<void(int index, const ip_prefix&)> on_removed;
   };
 
   static result<std::unique_ptr<netlink_monitor>> open(listener callbacks);
@@ -74,7 +80,8 @@ class netlink_monitor {
   netlink_monitor& operator=(const netlink_monitor&) = delete;
 
   int descriptor() const;
-  /// Call when the descriptor is readable. False: messages were lost; look at the interface anew.
+  /// Processes pending notifications. Call when descriptor() is readable. Returns false if
+  /// notifications were lost, in which case the caller should query the interface again.
   bool read();
 
  private:

@@ -17,11 +17,13 @@ failure socket_failure(const char* action) {
   const int error = errno;
   if (error == EPERM)
     return {errc::io_failed,
-            "raw packets need CAP_NET_RAW: run it as root, or setcap cap_net_admin,cap_net_raw+ep"};
+            "raw packets need CAP_NET_RAW: run the program as root, or use setcap "
+            "cap_net_admin,cap_net_raw+ep"};
   return posix_failure(action, "a packet socket", error);
 }
 
-/// Of IPv6 only neighbour advertisements: next header at 20, ICMPv6 type at 54.
+/// Attaches a BPF filter that passes only IPv6 neighbour advertisements. The Next Header field is
+/// at byte 20 of the frame, and the ICMPv6 type is at byte 54.
 bool attach_advertisement_filter(int descriptor) {
   sock_filter program[] = {
       BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 20), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 58, 0, 3),
@@ -35,17 +37,18 @@ bool attach_advertisement_filter(int descriptor) {
 
 result<packet_socket> packet_socket::open(int interface, family kind) {
   const auto protocol = kind == family::arp ? ETH_P_ARP : ETH_P_IPV6;
-  // Without a protocol nothing arrives until the filter and the interface are set.
+  // With protocol 0, the socket receives no packets until the filter is attached and the socket is
+  // bound to the interface.
   owned_socket s{::socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
-  if (!s) return socket_failure("cannot open");
+  if (!s) return socket_failure("open");
   if (kind == family::neighbour_discovery && !attach_advertisement_filter(s.get()))
-    return socket_failure("cannot filter");
+    return socket_failure("attach a filter to");
   sockaddr_ll address{};
   address.sll_family = AF_PACKET;
   address.sll_protocol = htons(static_cast<std::uint16_t>(protocol));
   address.sll_ifindex = interface;
   if (::bind(s.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
-    return socket_failure("cannot bind");
+    return socket_failure("bind");
   return packet_socket{std::move(s)};
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-/// Whole Ethernet frames on one interface: sends any, receives those that say who has an address.
-/// Never blocks. Needs CAP_NET_RAW.
+/// A non-blocking raw socket on one network interface. The socket sends arbitrary Ethernet frames
+/// and receives ARP packets or IPv6 neighbour advertisements. Requires CAP_NET_RAW.
 
 #include <understudy/error.hpp>
 
@@ -17,9 +17,11 @@ class packet_socket {
   static result<packet_socket> open(int interface, family kind);
 
   int descriptor() const { return socket_.get(); }
-  /// A frame that cannot be sent now is dropped: announcements are repeated anyway.
+  /// Sends `frame`, or drops the frame if the socket is not ready. A drop is harmless because
+  /// announcements are repeated.
   void send(const neighbour::packet& frame) const;
-  /// The next claim that has arrived; nothing when there is none. Other frames are skipped.
+  /// Returns the next received address claim, or nullopt if no claim is pending. Skips other
+  /// frames.
   std::optional<neighbour::claim> next_claim() const;
 
  private:

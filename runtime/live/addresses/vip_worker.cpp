@@ -20,7 +20,9 @@ using std::chrono::seconds;
 
 constexpr milliseconds duplicate_report_interval{500};
 constexpr seconds link_check_interval{1};
-constexpr seconds renew_interval{1};  ///< what has no lifetime: another program may have removed it
+/// The renewal interval for addresses without a lifetime. Renewal restores an address that another
+/// program has removed.
+constexpr seconds renew_interval{1};
 constexpr std::size_t reported_duplicates_max = 64;
 
 }  // namespace
@@ -43,7 +45,8 @@ status vip_worker::prepare(std::vector<ip_prefix>& stale_addresses) {
   interface_ = *found;
   auto monitor = netlink_monitor::open(
       {[this](const std::string& name, int index, const interface_state& current) {
-         // One of its number and another name is it, renamed.
+         // The same index with a different name means that the interface was renamed, which is
+         // treated like a deletion.
          if (name == options_.interface || index == interface_.index)
            on_link(name == options_.interface ? current : interface_state{});
        },
@@ -52,7 +55,7 @@ status vip_worker::prepare(std::vector<ip_prefix>& stale_addresses) {
   monitor_ = std::move(*monitor);
   if (auto listening = open_packet_sockets(interface_.index); !listening) return listening;
   wakeup_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-  if (!wakeup_) return posix_failure("cannot make", "an eventfd", errno);
+  if (!wakeup_) return posix_failure("create", "an eventfd", errno);
   for (const auto& address : options_.addresses) {
     auto origin = netlink_->origin(interface_.index, address);
     if (!origin) return origin.error();
@@ -62,7 +65,8 @@ status vip_worker::prepare(std::vector<ip_prefix>& stale_addresses) {
   return done{};
 }
 
-/// They belong to one interface, and hear nothing any more once that is gone.
+/// Opens one packet socket per address family in use. A packet socket is bound to an interface
+/// index, so the sockets must be reopened when the interface is recreated.
 status vip_worker::open_packet_sockets(int interface) {
   sockets_.clear();
   for (const bool v6 : {false, true}) {
@@ -103,10 +107,11 @@ void vip_worker::watch(event_callback f) {
 
 void vip_worker::acquire(time_point until, status_callback on_done) {
   post([this, until, on_done = std::move(on_done)] {
-    // A hold that has already ended means that the caller was itself stopped meanwhile: take
-    // nothing.
+    // If the hold deadline has already passed, the caller was paused in the meantime. Do not
+    // acquire the addresses.
     if (monotonic_now() >= until)
-      return on_done(failure{errc::io_failed, "the time to hold the addresses was over"});
+      return on_done(failure{errc::io_failed,
+                             "cannot acquire the addresses: the hold deadline has already passed"});
     hold_until(until);
     auto added = held_ ? status{done{}} : check_free();
     if (added) added = add_all();
@@ -162,8 +167,8 @@ void vip_worker::wait() {
   (void)::ppoll(watched.data(), watched.size(), &timeout, nullptr);
 }
 
-// The kernel may drop a message about a change, and sends none for changes before the monitor was
-// open.
+// Polls the interface state once per second. The kernel may drop notifications, and sends no
+// notifications for changes that happened before the netlink monitor was opened.
 void vip_worker::check_link() {
   if (monotonic_now() - link_checked_at_ < link_check_interval) return;
   link_checked_at_ = monotonic_now();
@@ -180,7 +185,7 @@ void vip_worker::run_commands() {
     commands.swap(commands_);
   }
   for (auto& command : commands) {
-    check_deadlines();  // a stop of the process may have come between any two
+    check_deadlines();  // The process may have been paused between two commands.
     command();
   }
 }
@@ -190,7 +195,8 @@ void vip_worker::check_deadlines() {
     const auto late = std::chrono::duration_cast<milliseconds>(monotonic_now() - hold_deadline());
     (void)remove_all();
     notify(vip_event_kind::expired,
-           "not renewed in time; released " + std::to_string(late.count()) + " ms after its end");
+           "the hold was not renewed in time; the addresses were released " +
+               std::to_string(late.count()) + " ms after the deadline");
   }
   if (held_ && monotonic_now() >= renew_at_)
     if (auto renewed = add_all(); !renewed) notify(vip_event_kind::removed, renewed.error().text);
@@ -204,14 +210,15 @@ void vip_worker::check_deadlines() {
   }
 }
 
-/// What somebody else has set on this interface is not ours to hold, and to remove.
+/// Returns an error if another program has configured one of the addresses on the interface. The
+/// worker must neither hold nor remove such an address.
 status vip_worker::check_free() {
   for (const auto& address : options_.addresses) {
     auto origin = netlink_->origin(interface_.index, address);
     if (!origin) return origin.error();
     if (origin->foreign)
-      return failure{errc::io_failed, address_text(address) + " is on " + options_.interface +
-                                          " already, and was not added here"};
+      return failure{errc::io_failed, address_text(address) + " is already configured on " +
+                                          options_.interface + " by another program"};
   }
   return done{};
 }
@@ -239,7 +246,8 @@ status vip_worker::remove_all() {
     auto removed = netlink_->remove(interface_.index, address);
     if (!removed && removed.error().code != errc::not_found) outcome = removed.error();
   }
-  // The kernel has told the monitor by now: what is read here was our own doing.
+  // Consume the kernel's notifications about these removals now, so that the removals are not
+  // attributed to another program later.
   (void)monitor_->read();
   return outcome;
 }
@@ -264,7 +272,7 @@ void vip_worker::on_claim(const neighbour::claim& claim) {
   if (!added && monotonic_now() - it->second < duplicate_report_interval) return;
   it->second = monotonic_now();
   notify(vip_event_kind::duplicate,
-         to_string(claim.mac) + " says that it has " + address_text(*address), claim.mac);
+         to_string(claim.mac) + " claims the address " + address_text(*address), claim.mac);
   if (reported_duplicates_.size() > reported_duplicates_max) reported_duplicates_.clear();
 }
 
@@ -284,12 +292,12 @@ void vip_worker::on_link(const interface_state& current) {
     (void)open_packet_sockets(current.index);
   if (previous.up && (replaced || !current.up))
     notify(vip_event_kind::link_down,
-           options_.interface + (current.index == 0 ? " is gone" : " is down"));
+           options_.interface + (current.index == 0 ? " no longer exists" : " is down"));
   if (current.up && (replaced || !previous.up))
     notify(vip_event_kind::link_up, options_.interface + " is up");
   if (current.up && current.hardware != previous.hardware)
     notify(vip_event_kind::mac_changed,
-           options_.interface + " is " + to_string(current.hardware) + " now");
+           options_.interface + " now has the MAC address " + to_string(current.hardware));
 }
 
 void vip_worker::notify(vip_event_kind kind, std::string reason,

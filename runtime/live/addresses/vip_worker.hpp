@@ -1,13 +1,15 @@
 #pragma once
-/// The thread behind live_address_owner: does what it is told and, untold, lets go of the addresses
-/// when their time is over.
+/// The thread that implements live_vip_manager. The worker executes commands to acquire and release
+/// virtual IP addresses, and releases the addresses on its own when the hold deadline passes.
 ///
-/// Owns netlink and packet sockets. One poll loop: commands, kernel's news, neighbours' claims, and
-/// the nearest of: end of the hold, renewal of the addresses, end of a probe. After a pause of the
-/// whole process (SIGSTOP) the loop finds the hold's end passed and releases before anything else.
-/// The interface is known by its name: it may go and come back as another, get another hardware
-/// address, be renamed. Each is an event, and looked for each second too, since the kernel may drop
-/// its message.
+/// The worker owns the netlink and packet sockets. One poll loop handles commands, kernel
+/// notifications, address claims from other hosts, and three kinds of deadlines: the hold deadline,
+/// address renewal and the end of a probe. After a process pause (SIGSTOP), the loop checks the
+/// hold deadline before any other work.
+///
+/// The interface is identified by name. The interface may be deleted and recreated, renamed, or
+/// given another MAC address, and each change produces a vip_event. The worker also polls the
+/// interface once per second, because the kernel may drop notifications.
 
 #include "runtime/live/addresses/netlink.hpp"
 #include "runtime/live/addresses/packet_socket.hpp"
@@ -27,8 +29,8 @@ namespace understudy {
 struct vip_options {
   std::string interface;
   std::vector<ip_prefix> addresses;
-  /// The kernel removes the addresses by itself when this process does not renew them for so long,
-  /// though it be killed or stopped. 0: never.
+  /// The lifetime of the addresses in seconds, or 0 for unlimited. The kernel removes addresses
+  /// that are not renewed within the lifetime, even if this process has been killed or stopped.
   unsigned lifetime_s = 0;
 };
 
@@ -38,16 +40,18 @@ class vip_worker {
   using event_callback = std::function<void(const vip_event&)>;
   using probe_callback = std::function<void(std::vector<hardware_address>)>;
 
-  /// Removes what a former process left, then starts the thread. `left` gets what that was.
+  /// Removes the addresses that a previous process left on the interface, appends these addresses
+  /// to `stale_addresses`, and starts the thread.
   static result<std::unique_ptr<vip_worker>> open(vip_options settings,
                                                   std::vector<ip_prefix>& stale_addresses);
-  /// Releases and ends the thread.
+  /// Releases the addresses and joins the thread.
   ~vip_worker();
 
   const vip_options& options() const { return options_; }
   interface_state interface() const;
 
-  // Thread-safe. Functions given are called on the worker's thread.
+  // The following functions are thread-safe and behave as described in vip_manager. Callbacks run
+  // on the worker thread.
   void watch(event_callback f);
   void acquire(time_point until, status_callback on_done);
   void hold_until(time_point until) { hold_deadline_.store(until.time_since_epoch().count()); }
@@ -81,7 +85,7 @@ class vip_worker {
   void check_link();
   void notify(vip_event_kind kind, std::string reason, const hardware_address& claimed_by = {});
   time_point hold_deadline() const { return time_point{duration{hold_deadline_.load()}}; }
-  /// The one of ours that has the same address, whatever the length; null: none.
+  /// Returns the managed address that equals `address`, ignoring the prefix length, or null.
   const ip_prefix* find_managed(const ip_prefix& address) const;
 
   vip_options options_;
@@ -92,18 +96,18 @@ class vip_worker {
   std::atomic<duration::rep> hold_deadline_{0};
 
   mutable std::mutex mutex_;
-  interface_state interface_;  ///< changed by the thread only
+  interface_state interface_;  ///< Modified only by the worker thread.
   std::deque<std::function<void()>> commands_;
   bool stopping_ = false;
 
-  // of the thread
+  // The following fields are used only by the worker thread.
   event_callback watcher_;
   bool held_ = false;
   time_point renew_at_{};
   time_point link_checked_at_{};
   std::vector<running_probe> probes_;
-  std::map<hardware_address, time_point>
-      reported_duplicates_;  ///< duplicates, so that each is told once a while
+  /// The time of the last duplicate-address event per MAC address, used to rate-limit the events.
+  std::map<hardware_address, time_point> reported_duplicates_;
   std::thread thread_;
 };
 

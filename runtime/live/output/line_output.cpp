@@ -28,18 +28,22 @@ constexpr std::chrono::milliseconds flush_timeout{1000};
 struct queued_line {
   std::uint64_t sequence;
   std::string text;
-  std::uint64_t line_count = 1;  ///< lines: more for one that tells of dropped ones
+  /// The number of log lines that this entry represents. A drop notice represents all dropped
+  /// lines.
+  std::uint64_t line_count = 1;
 };
 
 struct line_queue {
   int descriptor;
   std::deque<queued_line> lines = {};
   std::size_t size = 0;
-  std::size_t written = 0;  ///< of the first line
+  std::size_t written = 0;  ///< The bytes of the first line that are already written.
   std::uint64_t dropped = 0;
-  bool write_failed = false;  ///< the last write failed: it is tried again with the next line
+  /// True if the last write failed. Writing resumes when the next line is queued.
+  bool write_failed = false;
 
-  // After a drop there must be much room, else every other line would tell one.
+  // After a drop, the queue must drain to half its capacity before accepting lines again. Otherwise
+  // every second line would be a drop notice.
   bool has_room(std::size_t bytes) const {
     return size + bytes <= (dropped > 0 ? queued_max / 2 : queued_max);
   }
@@ -56,8 +60,9 @@ struct line_queue {
 
 }  // namespace
 
-// Shared with the thread, which is left behind if somebody else fills the pipe just before it
-// writes: then only the reader could end its wait.
+// The state that line_output shares with the writer thread. The thread is detached and may outlive
+// the line_output: if another writer fills the pipe between poll() and write(), the thread blocks
+// until the reader consumes data.
 struct line_output::state {
   drop_notice_function make_drop_notice;
   owned_socket wakeup{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
@@ -69,9 +74,11 @@ struct line_output::state {
 
   void run();
   bool empty() const { return queues[0].lines.empty() && queues[1].lines.empty(); }
-  /// Between two lines. False: it is over.
+  /// Queues pending drop notices and wakes callers of flush(). Returns false if the thread must
+  /// exit.
   bool prepare_next_write();
-  /// Of those that can be written; null: none can.
+  /// Returns the queue with the oldest line among the writable streams, or null if neither stream
+  /// is writable.
   line_queue* oldest_writable(bool out, bool err);
   void write_first(line_queue& from);
   void push_drop_notice(line_queue& queue) {
@@ -135,7 +142,7 @@ bool line_output::state::prepare_next_write() {
 }
 
 void line_output::state::run() {
-  // Where nobody reads any more, write() shall fail instead of ending the process.
+  // Block all signals, so that a write to a closed pipe fails instead of raising SIGPIPE.
   sigset_t all;
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
@@ -161,8 +168,9 @@ line_queue* line_output::state::oldest_writable(bool out, bool err) {
   return &queues[err ? 1 : 0];
 }
 
-// The first line stays where it is while others are added. A pipe that poll() calls writable takes
-// PIPE_BUF bytes at once.
+// Writes the next part of the first queued line. The mutex can be released during the write,
+// because appending to a deque does not move existing elements. A pipe that poll() reports as
+// writable accepts PIPE_BUF bytes without blocking.
 void line_output::state::write_first(line_queue& from) {
   std::unique_lock lock{mutex};
   const std::string_view line = from.lines.front().text;
@@ -174,7 +182,7 @@ void line_output::state::write_first(line_queue& from) {
   if (count > 0) from.written += static_cast<std::size_t>(count);
   if (from.written == line.size()) from.pop();
   if (error == 0 || error == EAGAIN || error == EINTR) return;
-  from.write_failed = true;  // nobody reads, or the disk is full
+  from.write_failed = true;  // The reader has closed the pipe, or the disk is full.
   for (; !from.lines.empty(); from.pop()) from.dropped += from.lines.front().line_count;
 }
 

@@ -1,12 +1,12 @@
 #pragma once
-/// Writes lines to this process's stdout and stderr without blocking the caller. Lines wait in a
-/// queue, and a thread writes them as fast as the reader (a terminal, a log collector, a pipe)
-/// takes them.
+/// Writes log lines to stdout and stderr without blocking the caller. Lines are queued, and a
+/// background thread writes the lines as fast as the reader (a terminal, log collector or pipe)
+/// consumes the output.
 ///
-/// Bounds: 1 MiB waits for each of the two. Beyond it lines are dropped and counted, and a line in
-/// their place tells the count. While nobody reads at all (a pipe whose reader has ended) they are
-/// dropped too. Lines of both come out in the order in which they were given, as long as both are
-/// taken.
+/// Each stream queues at most 1 MiB. Further lines are dropped and later replaced by one line that
+/// reports the number of dropped lines. Lines are also dropped while the stream has no reader, as
+/// with a closed pipe. Lines keep their order across both streams as long as both streams are
+/// writable.
 
 #include <cstdint>
 #include <functional>
@@ -18,23 +18,24 @@ namespace understudy {
 class line_output {
  public:
   enum class stream : unsigned char { out, err };
-  /// Makes the line that tells how many were dropped.
+  /// Formats the line that reports `count` dropped lines.
   using drop_notice_function = std::function<std::string(std::uint64_t count)>;
 
-  /// The one of this process, for all that log. It lives as long as one of them holds it; `tell` is
-  /// that of the first.
+  /// Returns the process-wide instance that all loggers share. The instance lives as long as any
+  /// caller holds a reference, and uses the `make_drop_notice` of the call that created the
+  /// instance.
   static std::shared_ptr<line_output> shared(const drop_notice_function& make_drop_notice);
 
   explicit line_output(drop_notice_function make_drop_notice);
-  /// After flush().
+  /// Calls flush() and stops the writer thread.
   ~line_output();
   line_output(const line_output&) = delete;
   line_output& operator=(const line_output&) = delete;
 
-  /// Never blocks. `line` ends with a line end.
+  /// Queues `line`, which must end with a newline. Never blocks.
   void write(stream to, std::string line);
-  /// Waits until all is written, but no longer than a second. At the end of the process it is
-  /// called for the shared one.
+  /// Waits up to one second until all queued lines are written. The shared instance is flushed
+  /// automatically at process exit.
   void flush();
 
  private:
@@ -42,8 +43,8 @@ class line_output {
   std::shared_ptr<state> state_;
 };
 
-/// Whether stderr takes a few lines now. A child process that writes there would wait otherwise, or
-/// be ended by SIGPIPE.
+/// Returns true if stderr can accept a few lines without blocking. Otherwise, a child process that
+/// writes to stderr would block or be terminated by SIGPIPE.
 bool is_stderr_writable();
 
 }  // namespace understudy

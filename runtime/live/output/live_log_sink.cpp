@@ -11,8 +11,8 @@ namespace understudy {
 
 namespace {
 
-// A JSON string. Control characters and bytes above ASCII are escaped: what a peer sent
-// may be in a field, and it shall neither forge a line nor break the encoding.
+// Returns `text` as a quoted JSON string. Control characters and non-ASCII bytes are escaped, so
+// that data from a peer can neither forge a log line nor produce invalid UTF-8.
 std::string json_string(std::string_view text) {
   std::string out = "\"";
   for (char c : text) {
@@ -52,7 +52,7 @@ std::string text_line(std::string_view summary, std::initializer_list<log_field>
 std::string json_line(const log_style& style, severity level, std::string_view summary,
                       std::initializer_list<log_field> fields) {
   auto line = "\"level\":" + json_string(name_of(level)) + ",\"node\":" + json_string(style.node) +
-              ",\"what\":" + json_string(summary);
+              ",\"message\":" + json_string(summary);
   for (const auto& field : fields)
     line += "," + json_string(field.name) + ":" + json_string(field.value);
   return line;

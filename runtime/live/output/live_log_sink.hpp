@@ -1,7 +1,7 @@
 #pragma once
-/// The live log port: lines of text for a terminal, or one JSON object a line for a collector, to
-/// stderr. Events are plain sentences on stdout; with JSON they are also among the other lines.
-/// Thread-safe, and never waits for who reads them (line_output).
+/// Implements the log port. Log records go to stderr, either as text lines or as one JSON object
+/// per line. Events (human-readable sentences) go to stdout, and in JSON mode also to stderr. The
+/// sink is thread-safe and never blocks on a slow reader (see line_output).
 
 #include "runtime/ports/log_sink.hpp"
 
@@ -13,8 +13,8 @@ class line_output;
 
 struct log_style {
   bool json = false;
-  severity min_severity = severity::info;  ///< below it nothing is written
-  std::string node;                        ///< named in every line
+  severity min_severity = severity::info;  ///< Records with a lower severity are discarded.
+  std::string node;                        ///< The node name that appears in every log record.
 };
 
 class live_log_sink final : public log_sink {
@@ -29,7 +29,8 @@ class live_log_sink final : public log_sink {
   std::shared_ptr<line_output> output_;
 };
 
-/// One line, for tests: the fields after `what`, as text ("name=value") or JSON members.
+/// Formats `summary` and `fields` as text ("name=value") or as JSON members, without the timestamp.
+/// Exposed for tests.
 std::string format_log_line(const log_style& style, severity level, std::string_view summary,
                             std::initializer_list<log_field> fields);
 

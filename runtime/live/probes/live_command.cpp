@@ -62,7 +62,7 @@ started_command start(const std::vector<std::string>& argv, std::vector<std::str
 }  // namespace
 
 command_result run_command(const command_line& line) {
-  // If nobody takes a hook's output, the hook still has to run.
+  // If stderr is blocked or closed, discard the program's output so that the program can still run.
   const auto program = start(line.arguments, line.environment, !is_stderr_writable());
   if (!program.error.empty()) return {false, program.error};
   pollfd watched{program.pidfd.get(), POLLIN, 0};

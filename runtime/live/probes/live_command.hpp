@@ -1,6 +1,6 @@
 #pragma once
-/// Runs programs: hooks, fences and checks. Each gets a process group of its own, no blocked
-/// signals, the environment of this process, and nothing on stdin.
+/// Runs external programs for hooks, fencing and health checks. Each program gets its own process
+/// group, an empty signal mask, the environment of this process, and /dev/null as stdin.
 
 #include "runtime/net/socket.hpp"
 
@@ -12,28 +12,31 @@
 namespace understudy {
 
 struct command_line {
-  std::vector<std::string> arguments;    ///< the program, looked up in PATH, and its arguments
-  std::vector<std::string> environment;  ///< NAME=value
+  /// The program, which is looked up in PATH, followed by the arguments.
+  std::vector<std::string> arguments;
+  std::vector<std::string> environment;  ///< Additional variables in the form NAME=value.
   std::chrono::milliseconds timeout{5000};
 };
 
 struct command_result {
   bool succeeded = false;
-  std::string reason;  ///< "exit code 1", "signal 15", "killed after 5000 ms"
+  /// The cause of a failure, such as "exit code 1", "signal 15" or "killed after 5000 ms".
+  std::string reason;
 };
 
-/// Returns once it has ended. After its timeout it, and what it started in its process group, is
-/// killed. Its output goes to this process's stderr.
+/// Runs a program and blocks until the program exits. Kills the program's whole process group after
+/// the timeout. The program's output goes to the stderr of this process.
 command_result run_command(const command_line& line);
 
 struct started_command {
-  pid_t pid = -1;      ///< and its group's
-  owned_socket pidfd;  ///< readable once it has ended: then call waitpid()
-  std::string error;   ///< it was not started; else empty
+  pid_t pid = -1;  ///< The process id, which is also the process group id.
+  /// Becomes readable when the process exits. The owner must then call waitpid().
+  owned_socket pidfd;
+  std::string error;  ///< The reason why the program could not be started. Empty on success.
 };
-/// Does not wait for it. Its output is dropped.
+/// Starts a program in the background and discards the program's output.
 started_command start_without_output(const std::vector<std::string>& argv);
-/// How a program has ended, by waitpid()'s status.
+/// Converts a waitpid() status to a command_result.
 command_result result_of(int status);
 
 }  // namespace understudy

@@ -48,7 +48,7 @@ struct live_prober::impl {
   bool stopping = false;
   owned_socket wakeup{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
 
-  std::list<active_probe> running;  ///< of the thread alone
+  std::list<active_probe> running;  ///< Used only by the prober thread.
   std::vector<pollfd> poll_set;
 
   void wake() const {
@@ -56,7 +56,7 @@ struct live_prober::impl {
     [[maybe_unused]] auto written = ::write(wakeup.get(), &one, sizeof one);
   }
 
-  // False: it ends.
+  // Starts the queued probes. Returns false if the prober is stopping.
   bool start_pending() {
     std::uint64_t wakeups = 0;
     [[maybe_unused]] auto count = ::read(wakeup.get(), &wakeups, sizeof wakeups);
@@ -105,7 +105,7 @@ struct live_prober::impl {
         }
       if (it->finished || !it->pending.receiver || now < it->pending.deadline) continue;
       it->pending.complete(
-          {false, "no answer in " + std::to_string(it->pending.timeout.count()) + " ms"});
+          {false, "no response within " + std::to_string(it->pending.timeout.count()) + " ms"});
       it->finished = it->job->cancel();
     }
     running.remove_if([](const active_probe& each) { return each.finished; });

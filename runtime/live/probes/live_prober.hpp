@@ -1,8 +1,9 @@
 #pragma once
-/// The prober on a real machine: sockets and processes, all watched by one thread.
+/// Implements the prober port with real sockets and child processes, all polled by one thread.
 ///
-/// Bounds: each probe ends at its timeout; a command that does not is killed with its whole
-/// process group, and waited for. Nothing is reported after the destructor.
+/// Every probe ends by its timeout. A command that is still running at the timeout is killed
+/// together with its process group and then reaped. No results are delivered after the prober is
+/// destroyed.
 
 #include "runtime/net/socket.hpp"
 #include "runtime/ports/prober.hpp"

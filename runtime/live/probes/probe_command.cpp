@@ -1,4 +1,4 @@
-// A command as a probe.
+// Implements health check probes that run an external command.
 #include "runtime/live/posix_error.hpp"
 #include "runtime/live/probes/live_command.hpp"
 #include "runtime/live/probes/probe_job.hpp"
@@ -26,7 +26,9 @@ class command_job final : public probe_job {
 
   std::optional<probe_result> on_ready() override {
     int status = 0;
-    kill_group();  // what it left behind; its own number is not given away before it is waited for
+    // Kill any processes that the command left behind. The process group id cannot be reused before
+    // waitpid() reaps the command.
+    kill_group();
     if (::waitpid(running_.pid, &status, WNOHANG) != running_.pid) return std::nullopt;
     running_.pid = -1;
     const auto outcome = result_of(status);
@@ -47,11 +49,12 @@ class command_job final : public probe_job {
 }  // namespace
 
 started_probe start_command(const std::vector<std::string>& command) {
-  if (command.empty()) return {nullptr, {false, "there is no command"}};
+  if (command.empty()) return {nullptr, {false, "the health check command is empty"}};
   auto running = start_without_output(command);
   if (!running.error.empty()) return {nullptr, {false, running.error}};
   auto job = std::make_unique<command_job>(std::move(running));
-  if (job->descriptor() < 0) return {nullptr, {false, "commands cannot be watched"}};
+  if (job->descriptor() < 0)
+    return {nullptr, {false, "cannot monitor the command: pidfd_open failed"}};
   return {std::move(job), {}};
 }
 

@@ -25,7 +25,8 @@ probe_result unhealthy(std::string reason) {
   return {false, std::move(reason)};
 }
 
-/// Connects; then, for http, asks and reads the status line.
+/// A TCP or HTTP probe. The job connects, and for HTTP also sends a GET request and reads the
+/// status line.
 class socket_job final : public probe_job {
  public:
   socket_job(owned_socket s, const probe_request& probe) : socket_(std::move(s)), probe_(probe) {
@@ -66,15 +67,15 @@ class socket_job final : public probe_job {
     const auto count = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
     if (count < 0 && (errno == EAGAIN || errno == EINTR)) return std::nullopt;
     if (count < 0) return unhealthy(error_text(errno));
-    if (count == 0) return unhealthy("closed without a status");
+    if (count == 0) return unhealthy("connection closed before the HTTP status line");
     response_.append(buffer.data(), static_cast<std::size_t>(count));
-    // "HTTP/1.1 200"
+    // The status line starts like "HTTP/1.1 200".
     constexpr std::size_t status_offset = 9;
     if (response_.size() < status_offset + 3) return std::nullopt;
     const auto digits = response_.substr(status_offset, 3);
     if (!response_.starts_with("HTTP/1.") ||
         !std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '9'; }))
-      return unhealthy("no HTTP answer");
+      return unhealthy("invalid HTTP response");
     const auto status = std::stoi(digits);
     const bool healthy = status >= probe_.status_min && status <= probe_.status_max;
     return probe_result{healthy, healthy ? "" : "status " + digits};
@@ -90,15 +91,16 @@ class socket_job final : public probe_job {
 started_probe start_connection(const probe_request& probe) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;  // never blocks
+  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;  // Numeric lookups never block.
   addrinfo* found = nullptr;
   const auto error = ::getaddrinfo(probe.address.host.c_str(),
                                    std::to_string(probe.address.port).c_str(), &hints, &found);
-  if (error != 0) return {nullptr, unhealthy(probe.address.host + " is no IP address")};
+  if (error != 0) return {nullptr, unhealthy(probe.address.host + " is not an IP address")};
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> address{found, ::freeaddrinfo};
   owned_socket s{::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (!s) return {nullptr, unhealthy(error_text(errno))};
-  // Closed without waiting: thousands of checks must not fill the table of connections.
+  // Close with a reset to skip TIME_WAIT. Otherwise thousands of probes would fill the kernel's
+  // connection table.
   const linger no_linger{1, 0};
   (void)::setsockopt(s.get(), SOL_SOCKET, SO_LINGER, &no_linger, sizeof no_linger);
   if (::connect(s.get(), found->ai_addr, found->ai_addrlen) != 0 && errno != EINPROGRESS)

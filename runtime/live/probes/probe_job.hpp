@@ -1,6 +1,6 @@
 #pragma once
-/// One probe under way: a socket or a process, driven by whoever polls its descriptor. Used only by
-/// the live prober. Never blocks.
+/// One running health check probe, backed by a socket or a child process. The live prober polls the
+/// job's descriptor and calls on_ready(). No function blocks.
 
 #include "runtime/net/socket.hpp"
 #include "runtime/ports/prober.hpp"
@@ -14,22 +14,24 @@ class probe_job {
  public:
   virtual ~probe_job() = default;
   virtual int descriptor() const = 0;
-  virtual short events() const = 0;  ///< for poll()
-  /// The descriptor is ready. A result ends the probe.
+  virtual short events() const = 0;  ///< Returns the event mask for poll().
+  /// Advances the probe when the descriptor is ready. Returns the result if the probe has finished,
+  /// and nullopt otherwise.
   virtual std::optional<probe_result> on_ready() = 0;
-  /// Stops it: the time is over. True: it may be destroyed at once; false: only after
-  /// ready() has given a result, which nobody waits for.
+  /// Aborts the probe after a timeout. Returns true if the job may be destroyed immediately.
+  /// Returns false if the caller must keep polling until on_ready() returns a result, which the
+  /// caller discards.
   virtual bool cancel() { return true; }
 };
 
-/// Starts a probe, or says at once how it ended.
+/// The outcome of starting a probe: either a running job or an immediate result.
 struct started_probe {
   std::unique_ptr<probe_job> job;
-  probe_result result;  ///< when there is no job
+  probe_result result;  ///< Valid only if `job` is null.
 };
 started_probe start_probe(const probe_request& probe);
 
-/// Defined beside the others in probe_command.cpp.
+/// Starts a probe that runs `command`. Defined in probe_command.cpp.
 started_probe start_command(const std::vector<std::string>& command);
 
 }  // namespace understudy

@@ -25,7 +25,8 @@ namespace understudy {
 
 namespace {
 
-/// One turn takes at most so many datagrams of a path, so that others have theirs.
+/// The maximum number of datagrams that one poll iteration reads from a path, so that one path
+/// cannot starve the other paths.
 constexpr int datagrams_per_poll_max = 64;
 constexpr std::chrono::seconds hello_interval{1};
 
@@ -71,7 +72,7 @@ result<std::shared_ptr<datagram_network>> datagram_network::open(
   for (const auto& each : paths)
     if (auto added = created->add(each); !added) return added.error();
   created->wakeup_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-  if (!created->wakeup_) return posix_failure("cannot make", "an eventfd", errno);
+  if (!created->wakeup_) return posix_failure("create", "an eventfd", errno);
   return created;
 }
 
@@ -89,9 +90,9 @@ status datagram_network::add(const datagram_path& from) {
                    v6 ? IPV6_RECVERR : IP_RECVERR, &on, sizeof on) != 0 ||
       ::bind(new_path.socket.get(), reinterpret_cast<const sockaddr*>(&(*local).socket_address),
              (*local).size) != 0)
-    return failure{errc::io_failed, "cannot take heartbeats on " + to_string(from.local) +
+    return failure{errc::io_failed, "cannot receive heartbeats on " + to_string(from.local) +
                                         "/udp: " + std::string{std::strerror(errno)} +
-                                        "; name an address of this machine and a free port"};
+                                        "; configure an address of this machine and a free port"};
   for (const auto& [node, address] : from.peers) {
     auto found = resolve(address);
     if (!found) return found.error();
@@ -153,7 +154,8 @@ bool datagram_network::send_over(const path& route, const target& destination, c
   message.msg_namelen = destination.size;
   message.msg_iov = parts.data();
   message.msg_iovlen = parts.size();
-  // The first call may only bring the error of an earlier datagram; the receiving thread reads it.
+  // Try twice, because the first sendmsg() may only report the pending ICMP error of an earlier
+  // datagram. The receiver thread handles that error.
   for (int attempt = 0; attempt < 2; ++attempt)
     if (::sendmsg(route.socket.get(), &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0) return true;
   return false;
@@ -205,21 +207,22 @@ void datagram_network::deliver(path& from, std::span<const std::byte> datagram,
   if (f.head().from.node != sender) return drop("wrong_sender");
   auto& origin = from.peers.at(sender);
   if (is_hello) return on_hello(f, sender, origin);
-  if (origin.is_foreign) return drop("stranger");
+  if (origin.is_foreign) return drop("foreign_node");
   if (!node_->registry->deliver(f)) report_dropped(*node_, f, "no_actor");
 }
 
 void datagram_network::on_hello(const frame& hello, node_id source, target& from) {
   auto handshake = read_hello(hello);
   if (!handshake) return;
-  handshake->address.clear();  // it is where it should be: the datagram came from there
+  handshake->address.clear();  // The datagram's source address has already been verified.
   const auto rejection = check_hello(*node_, *handshake, "", &from.address);
   const bool already_logged = std::exchange(from.is_foreign, !rejection.reason.empty());
   if (from.is_foreign)
     report_foreign_node(source, to_string(from.address), rejection.reason, !already_logged);
 }
 
-/// A test system whose configuration file has this node's address, or a node that has moved.
+/// Reports a Hello from an unconfigured address. The sender is either a node of another cluster
+/// whose configuration contains this node's address, or a peer that has moved.
 void datagram_network::on_hello_from_unknown_address(const frame& hello, path& route,
                                                      const sockaddr_storage& source) {
   const auto handshake = read_hello(hello);
@@ -227,8 +230,8 @@ void datagram_network::on_hello_from_unknown_address(const frame& hello, path& r
   if (!handshake || it == route.peers.end()) return;
   const bool already_logged = std::exchange(it->second.wrong_address_logged, true);
   report_foreign_node(it->first, address_text(source),
-                      "it says that it is node '" + handshake->node + "', which is at " +
-                          to_string(it->second.address) + " by the configuration file",
+                      "the sender claims to be node '" + handshake->node + "', whose address is " +
+                          to_string(it->second.address) + " in the configuration file",
                       !already_logged);
 }
 
@@ -237,7 +240,7 @@ void datagram_network::report_foreign_node(node_id node, const std::string& from
   node_->identity->record_foreign_node(node, reason, node_->ports.clock->now());
   if (should_log)
     node_->ports.log->write(severity::event,
-                            node_->name + " does not listen to " + from + ": " + reason);
+                            node_->name + " ignores datagrams from " + from + ": " + reason);
 }
 
 node_id datagram_network::sender_of(const path& from, const sockaddr_storage& source) {
@@ -265,8 +268,8 @@ void datagram_network::read_errors(const path& from) {
       if (!error) continue;
       sock_extended_err extended_error{};
       std::memcpy(&extended_error, CMSG_DATA(control_message), sizeof extended_error);
-      // Only "port unreachable" counts, which the other machine itself sends. Without a route to
-      // it, its silence tells enough.
+      // Report only "port unreachable" errors, which come from the peer's machine. An unroutable
+      // peer is detected by the heartbeat timeout instead.
       if (extended_error.ee_errno != ECONNREFUSED || extended_error.ee_origin == SO_EE_ORIGIN_LOCAL)
         continue;
       const auto node = sender_of(from, to);

@@ -1,14 +1,18 @@
 #pragma once
-/// The network port over UDP, for what is small, repeated anyway and must not wait: heartbeats. One
-/// or more paths: every frame goes over each, so that one cable or switch may fail; what
-/// arrives twice must be harmless to its receivers.
+/// Implements the network port over UDP, for small, periodic, latency-sensitive messages such as
+/// heartbeats. Thread-safe.
 ///
-/// One socket per path; a thread receives and delivers to the node's directory. A datagram counts
-/// only when it comes from the configured address of the node that it names, with the wire's
-/// checksum, and is one whole frame. The kernel's "port unreachable" is passed on: that machine
-/// lives, and no process listens there. Each second a greeting goes ahead: from a node that belongs
-/// to another cluster, by name or id, nothing is delivered. Errors: open() says which address
-/// cannot be used. Thread-safe.
+/// Each frame is sent on every configured path, so that communication survives the failure of one
+/// cable or switch. Receivers must therefore tolerate duplicates. The network owns one socket per
+/// path, and a thread that delivers received frames through the node's actor registry.
+///
+/// A datagram is accepted only if the datagram comes from the configured address of the claimed
+/// sender, has a valid checksum and contains exactly one frame. Once per second, a Hello precedes
+/// the frames to each peer. Frames from a peer whose Hello has another cluster name or id are
+/// dropped.
+///
+/// ICMP "port unreachable" errors are reported to a callback, because they show that the peer's
+/// machine is up but the peer's process is not running.
 
 #include <understudy/config.hpp>
 
@@ -28,7 +32,8 @@
 
 namespace understudy {
 
-/// A network that joins the nodes; those that have no address on it are reached over others.
+/// One physical network between the nodes. Nodes without an address on this path are reached
+/// through other paths.
 struct datagram_path {
   endpoint local;
   std::map<node_id, endpoint> peers;
@@ -39,12 +44,14 @@ class datagram_network final : public network {
   static constexpr std::size_t datagram_max = 1400;
   using refused_callback = std::function<void(node_id)>;
 
+  /// Binds one socket per path. On failure, the error names the address that cannot be used.
   static result<std::shared_ptr<datagram_network>> open(const std::vector<datagram_path>& paths);
   ~datagram_network() override;
 
-  /// Begins to deliver, to actors of this node. `refused` is called on the receiving thread.
+  /// Starts delivering received frames to the actors of `node`. `on_refused` runs on the receiver
+  /// thread when a peer's machine reports "port unreachable".
   void start(const node_ptr& node, refused_callback on_refused);
-  /// Ends delivering: what this holds of the node is let go.
+  /// Stops the receiver thread and releases the reference to the node.
   void stop();
 
   errc send(node_id to, const frame& f) override;
@@ -54,8 +61,8 @@ class datagram_network final : public network {
     sockaddr_storage socket_address{};
     socklen_t size = 0;
     endpoint address;
-    std::optional<time_point> hello_sent_at = {};  ///< guarded by greeting_
-    // for the receiving thread
+    std::optional<time_point> hello_sent_at = {};  ///< Guarded by `hello_mutex_`.
+    // The following fields are used only by the receiver thread.
     bool is_foreign = false;
     bool wrong_address_logged = false;
   };

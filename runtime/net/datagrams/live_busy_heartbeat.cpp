@@ -21,15 +21,17 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
-/// Datagrams that a node without long work sends, each so many heartbeats: they tell where it is.
+/// An idle node sends one keepalive datagram per this many heartbeat intervals, so that the peers
+/// know the node's address.
 constexpr int keepalive_heartbeats = 12;
 constexpr milliseconds interval_max = 50ms;
 constexpr duration silence_warning_delay = 15s;
 constexpr std::size_t datagram_max = 512;
-/// What a link that is slow for it takes a while to carry.
+/// A link with at least this many queued bytes counts as congested, because a slow link needs
+/// noticeable time to send the backlog.
 constexpr std::size_t congested_bytes = 128u << 10;
 
-/// An IPv4 address as an IPv6 socket wants it.
+/// Converts an IPv4 address to the IPv4-mapped form that an IPv6 socket requires.
 void map_to_v6(sockaddr_storage& address, socklen_t& size) {
   if (address.ss_family != AF_INET) return;
   const auto v4 = reinterpret_cast<const sockaddr_in&>(address);
@@ -53,7 +55,7 @@ status live_busy_heartbeat::start(node_ptr node, const endpoint& local, sources 
   if (!socket) return socket.error();
   socket_ = std::move(*socket);
   stop_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-  if (!stop_) return posix_failure("cannot make", "an eventfd", errno);
+  if (!stop_) return posix_failure("create", "an eventfd", errno);
   node_ = std::move(node);
   sources_ = std::move(inputs);
   thread_ = std::thread{[this] { run(); }};
@@ -130,7 +132,8 @@ void live_busy_heartbeat::receive() {
   }
 }
 
-/// Strangers do not know the incarnation, which the node itself has told over its link.
+/// Handles a received BusyHeartbeat. The incarnation check filters out foreign nodes, because a
+/// peer discloses its incarnation over the established link.
 void live_busy_heartbeat::on_datagram(const frame& f, const sockaddr_storage& source,
                                       socklen_t size) {
   if (f.type() != capnp::typeId<message::BusyHeartbeat>()) return;
@@ -186,11 +189,11 @@ void live_busy_heartbeat::send_heartbeats() {
   const auto unreachable = newly_unreachable(now);
   lock.unlock();
   for (const auto node : unreachable)
-    node_->ports.log->write(severity::warning, "pulse_not_heard",
+    node_->ports.log->write(severity::warning, "busy_heartbeat_missing",
                             {{"peer", node_->name_of(node)},
                              {"hint",
-                              "its UDP datagrams do not arrive: long "
-                              "work there will look like its failure"}});
+                              "no UDP datagrams arrive from the peer, so a slow handler on the "
+                              "peer will look like a node failure; open the port for UDP"}});
 }
 
 std::vector<node_id> live_busy_heartbeat::newly_unreachable(time_point now) {

@@ -1,14 +1,20 @@
 #pragma once
-/// The pulse port over UDP, on the node's own address: as long as this node's loop is at one piece
-/// of work, it tells the others so every timing.heartbeat (50 ms at most), and hears the same of
-/// them. It tells one of them the same while its link there is full of something large, which its
-/// heartbeats wait behind; that one answers, since its answers to them wait too.
+/// Implements the busy heartbeat port with UDP datagrams on the node's own address.
 ///
-/// Owns a socket and a thread, which waits for nothing that the loop does, nor for what its links
-/// carry. Of each pair the node that made the link knows where the other one is; that one answers
-/// to where the datagrams come from. So a few go out also while there is no work to tell of. A loop
-/// that waits for the disk is not at work: then another node takes over as after any failure.
-/// Errors: where datagrams do not pass, long work looks like a failure; that is logged once.
+/// While the event loop is stalled in one long operation, a separate thread sends BusyHeartbeat to
+/// all peers every timing.heartbeat, but at least every 50 ms. The thread also sends BusyHeartbeat
+/// to a peer whose TCP link is congested, because regular heartbeats are queued behind the large
+/// data. The peer replies to each such datagram, because the peer's replies to regular heartbeats
+/// are delayed as well.
+///
+/// The class owns the socket and the thread, which never waits for the event loop or the TCP links.
+/// In each pair of nodes, the dialing node takes the peer's address from the TCP link, and the
+/// other node uses the source address of received datagrams. An idle node therefore also sends
+/// occasional keepalive datagrams.
+///
+/// An event loop that is blocked on the disk does not count as busy, so another node takes over as
+/// after any failure. If UDP is blocked between two nodes, a long operation looks like a node
+/// failure, and a warning is logged once.
 
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/stall_detector.hpp"
@@ -29,15 +35,19 @@ class live_busy_heartbeat final : public busy_heartbeat {
  public:
   ~live_busy_heartbeat() override;
 
+  /// Callbacks that report the state of the node to the heartbeat thread.
   struct sources {
-    std::function<bool()> is_blocked_on_disk;  ///< the loop waits for the disk at this moment
-    std::function<std::size_t(node_id)> queued_bytes;  ///< bytes that its link has not taken yet
+    /// Returns true while the event loop is waiting for the disk.
+    std::function<bool()> is_blocked_on_disk;
+    /// Returns the bytes that are queued for a peer but not yet written to the link's socket.
+    std::function<std::size_t(node_id)> queued_bytes;
   };
-  /// Begins. `from` is asked on the pulse's thread.
+  /// Binds the UDP socket to `local` and starts the heartbeat thread, which calls `inputs`.
   status start(node_ptr node, const endpoint& local, sources inputs);
-  /// Ends, and lets go of the node.
+  /// Stops the heartbeat thread and releases the reference to the node.
   void stop();
-  /// A link to `node` stands that this node has made, on that socket.
+  /// Records the address of `node` from `descriptor`, the socket of a link that this node has
+  /// dialed.
   void on_link_up(node_id node, int descriptor);
 
   void on_loop_iteration() override { stall_detector_.on_loop_iteration(monotonic_now()); }
@@ -50,11 +60,11 @@ class live_busy_heartbeat final : public busy_heartbeat {
  private:
   struct peer_state {
     sockaddr_storage address{};
-    socklen_t size = 0;             ///< 0: not known yet
-    std::uint64_t incarnation = 0;  ///< that is believed
-    time_point incarnation_since;   ///< since then
+    socklen_t size = 0;             ///< The length of `address`, or 0 while the address is unknown.
+    std::uint64_t incarnation = 0;  ///< Only datagrams with this incarnation are accepted.
+    time_point incarnation_since;   ///< The time at which `incarnation` was set.
     bool has_contact = false;
-    bool silence_logged = false;  ///< that it is not heard
+    bool silence_logged = false;  ///< True once the warning about missing datagrams is logged.
     time_point last_busy_at;
     time_point sent_at;
   };
@@ -65,15 +75,18 @@ class live_busy_heartbeat final : public busy_heartbeat {
   void send_heartbeats();
   bool is_congested(node_id to) const;
   void send(const peer_state& to, std::chrono::milliseconds busy) const;
-  /// Those that live, and of which nothing has come for long.
+  /// Returns the live peers that have sent no datagram within 15 s after set_incarnation(). Each
+  /// incarnation of a peer is returned only once.
   std::vector<node_id> newly_unreachable(time_point now);
 
   node_ptr node_;
   sources sources_;
   owned_socket socket_;
-  owned_socket stop_;  ///< an eventfd, readable when it is time to end
+  owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
   stall_detector stall_detector_;
-  bool stalled_ = false;  ///< the loop may never turn again: nothing is told
+  /// True if the event loop has exceeded timing.stall_timeout or is blocked on the disk. No
+  /// datagrams are sent in this state.
+  bool stalled_ = false;
   mutable std::mutex mutex_;
   std::unordered_map<node_id, peer_state> peers_;
   std::thread thread_;

@@ -22,16 +22,19 @@ std::string name_of(std::size_t code) {
 }  // namespace
 
 dns_counters::dns_counters(metrics& registry, const std::string& transport) {
-  queries_total_ = registry.make_counter("understudy_dns_queries_total", "Packets from DNS clients",
-                                         {{"transport", transport}});
-  truncated_total_ = registry.make_counter("understudy_dns_truncated_total",
-                                           "Answers that did not fit", {{"transport", transport}});
-  limited_total_ = registry.make_counter("understudy_dns_limited_total",
-                                         "Queries beyond the rate limit of their source");
+  queries_total_ =
+      registry.make_counter("understudy_dns_queries_total", "Packets received from DNS clients",
+                            {{"transport", transport}});
+  truncated_total_ =
+      registry.make_counter("understudy_dns_truncated_total", "DNS responses that were truncated",
+                            {{"transport", transport}});
+  limited_total_ =
+      registry.make_counter("understudy_dns_limited_total",
+                            "DNS queries that exceeded the rate limit of the source network");
   for (std::size_t i = 0; i < code_count; ++i)
     if (auto name = name_of(i); !name.empty())
       codes_total_[i] =
-          registry.make_counter("understudy_dns_responses_total", "Responses by their code",
+          registry.make_counter("understudy_dns_responses_total", "DNS responses by response code",
                                 {{"transport", transport}, {"code", name}});
 }
 

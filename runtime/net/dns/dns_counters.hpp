@@ -1,6 +1,7 @@
 #pragma once
-/// What a responder counts, gathered per batch so that a query costs no shared write.
-/// Not thread-safe: one per thread; the metrics behind it are.
+/// Accumulates the statistics of a DNS responder thread and adds the statistics to the shared
+/// metrics once per batch, so that a query causes no write to shared memory. Not thread-safe; use
+/// one instance per thread.
 
 #include "runtime/dns/respond.hpp"
 #include "runtime/metrics.hpp"
@@ -21,7 +22,7 @@ class dns_counters {
     if (r.truncated) ++truncated_;
   }
   void count_rate_limited() { ++limited_; }
-  /// Adds what was gathered to the metrics.
+  /// Adds the accumulated counts to the metrics and resets the counts.
   void flush();
 
  private:

@@ -22,7 +22,7 @@ using steady_time = std::chrono::steady_clock::time_point;
 constexpr std::size_t tcp_query_max = 4096;
 constexpr std::size_t output_bytes_max = 64u << 10;
 constexpr std::size_t length_prefix_bytes = 2;
-constexpr int poll_timeout_ms = 250;  ///< for what has been idle too long
+constexpr int poll_timeout_ms = 250;  ///< Bounds the delay in closing idle connections.
 
 struct connection {
   owned_socket socket;
@@ -159,7 +159,7 @@ result<std::unique_ptr<dns_tcp>> dns_tcp::open(
 
 dns_tcp::~dns_tcp() {
   stopping_ = true;
-  ::shutdown(listener_.get(), SHUT_RDWR);  // wakes the thread
+  ::shutdown(listener_.get(), SHUT_RDWR);  // Wakes the responder thread.
   if (thread_.joinable()) thread_.join();
 }
 

@@ -1,10 +1,13 @@
 #pragma once
-/// DNS over TCP (RFC 7766): a thread for all connections. Several queries on one connection are
-/// answered in their order.
+/// A DNS server over TCP (RFC 7766). One thread serves all connections, and answers the queries of
+/// each connection in order.
 ///
-/// Bounds: connections_max (beyond it the one that has been silent longest is closed for the new
-/// one), queries of at most 4 KiB, 64 KiB of answers that wait for a slow reader, idle: what brings
-/// no whole query and takes no answer for that long is closed.
+/// Limits:
+/// - At `connections_max`, the least recently active connection is closed to admit a new
+///   connection.
+/// - A query may have at most 4 KiB.
+/// - The server stops reading from a client that has 64 KiB of unsent responses.
+/// - A connection is closed after `idle_timeout` without a complete query or a successful write.
 
 #include <understudy/config.hpp>
 

@@ -16,9 +16,10 @@ namespace understudy {
 namespace {
 
 constexpr unsigned batch_max = 64;
-constexpr std::size_t query_max = 4096;  ///< more than any query needs; the rest is cut off
+/// Larger than any valid query. Longer datagrams are truncated.
+constexpr std::size_t query_max = 4096;
 constexpr int receive_buffer = 4 << 20;
-// Only how late an end is seen when the kernel does not tell.
+// Bounds the shutdown delay in case shutdown() does not wake the responder thread.
 constexpr timeval receive_timeout{0, 250'000};
 
 std::span<const std::uint8_t> bytes_of(const sockaddr_storage& from) {
@@ -34,7 +35,7 @@ bool is_loopback(const sockaddr_storage& from) {
   return bytes_of(from)[0] == 127;
 }
 
-/// Memory of one batch, and the calls that fill and empty it.
+/// Holds the buffers for one batch of queries and responses, and wraps recvmmsg() and sendmmsg().
 class datagram_batch {
  public:
   datagram_batch() {
@@ -46,7 +47,7 @@ class datagram_batch {
   datagram_batch(const datagram_batch&) = delete;
   datagram_batch& operator=(const datagram_batch&) = delete;
 
-  /// The number of queries; 0: none came.
+  /// Waits for a batch of queries. Returns the number of queries, or 0 after a timeout or error.
   unsigned receive(int socket) {
     for (unsigned i = 0; i < batch_max; ++i) {
       auto& head = received_[i].msg_hdr;
@@ -67,7 +68,8 @@ class datagram_batch {
   const sockaddr_storage& from(unsigned i) const { return from_[i]; }
   std::span<std::uint8_t> response_buffer(unsigned i) { return responses_[i]; }
 
-  /// The response to query i is ready. It leaves from the address that the query came to.
+  /// Queues the response to query `i`. The response's source address is the query's destination
+  /// address.
   void respond(unsigned i, std::size_t size) {
     out_[i].iov_len = size;
     auto& head = sent_[response_count_++].msg_hdr;
@@ -81,7 +83,8 @@ class datagram_batch {
     head.msg_controllen = received_[i].msg_hdr.msg_controllen;
   }
 
-  // What the kernel does not take is lost, as datagrams are: the client asks again.
+  // Sends the queued responses. A response that the kernel rejects is dropped, and the client
+  // retries.
   void send(int socket) {
     for (unsigned index = 0; index < response_count_;) {
       const auto count = ::sendmmsg(socket, &sent_[index], response_count_ - index, 0);
@@ -94,14 +97,14 @@ class datagram_batch {
   template <class T>
   using per_datagram = std::array<T, batch_max>;
 
-  each<std::array<std::uint8_t, query_max>> queries_;
-  each<std::array<std::uint8_t, dns::datagram_max>> responses_;
-  each<std::array<std::uint8_t, 64>> control_;
-  each<sockaddr_storage> from_;
-  each<iovec> in_;
-  each<iovec> out_;
-  each<mmsghdr> received_;
-  each<mmsghdr> sent_;
+  per_datagram<std::array<std::uint8_t, query_max>> queries_;
+  per_datagram<std::array<std::uint8_t, dns::datagram_max>> responses_;
+  per_datagram<std::array<std::uint8_t, 64>> control_;
+  per_datagram<sockaddr_storage> from_;
+  per_datagram<iovec> in_;
+  per_datagram<iovec> out_;
+  per_datagram<mmsghdr> received_;
+  per_datagram<mmsghdr> sent_;
   unsigned response_count_ = 0;
 };
 
@@ -156,8 +159,8 @@ struct udp_responder {
   }
 };
 
-// A socket at the wildcard address says to which address a query came, so that the response
-// leaves from there.
+// Sets the socket options. On a wildcard address, the PKTINFO option reports the destination
+// address of each query, so that the response can be sent from the same address.
 status configure(int socket, const endpoint& address) {
   int on = 1;
   (void)::setsockopt(socket, SOL_SOCKET, SO_RCVBUF, &receive_buffer, sizeof receive_buffer);
@@ -188,7 +191,7 @@ result<std::unique_ptr<dns_udp>> dns_udp::open(
 
 dns_udp::~dns_udp() {
   stopping_ = true;
-  ::shutdown(socket_.get(), SHUT_RDWR);  // wakes the thread
+  ::shutdown(socket_.get(), SHUT_RDWR);  // Wakes the responder thread.
   if (thread_.joinable()) thread_.join();
 }
 

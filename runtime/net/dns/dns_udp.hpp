@@ -1,9 +1,10 @@
 #pragma once
-/// DNS over UDP: a socket and a thread that takes queries and sends responses in batches.
+/// A DNS server over UDP. One thread receives queries and sends responses in batches.
 ///
-/// The thread touches no actor: it reads the current table of answers, once per batch.
-/// Bounds: one response per query, at most datagram_max bytes; the rate limit per source.
-/// Sources on loopback cannot be forged from outside and are not limited unless told so.
+/// The thread does not interact with actors, and loads the current answer table once per batch.
+/// Each query gets at most one response of at most dns::datagram_max bytes. Responses are
+/// rate-limited per source prefix. Loopback sources are exempt, because remote hosts cannot spoof
+/// loopback addresses.
 
 #include <understudy/config.hpp>
 
@@ -18,13 +19,15 @@
 namespace understudy {
 
 struct dns_udp_options {
-  std::uint32_t responses_per_second = 0;  ///< per source network; 0: no limit
+  /// The rate limit per source prefix. 0 disables the limit.
+  std::uint32_t responses_per_second = 0;
   std::uint64_t seed = 0;
 };
 
 class dns_udp {
  public:
-  /// Takes the port and starts answering. Errors are one line for a person.
+  /// Binds the UDP port and starts the responder thread. Errors have a one-line message for the
+  /// operator.
   static result<std::unique_ptr<dns_udp>> open(
       const endpoint& address, const dns_udp_options& options,
       std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry);

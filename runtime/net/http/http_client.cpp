@@ -84,7 +84,7 @@ result<http_response> http_call(const endpoint& address, const http_request& req
   send_within(s, serialize_http(request, to_string(address)), started_at + timeout);
   auto response = read_response(receive_within(s, started_at + timeout));
   if (!response)
-    return failure{errc::io_failed, "no answer from " + to_string(address) + " in time"};
+    return failure{errc::io_failed, "timed out waiting for a response from " + to_string(address)};
   return std::move(*response);
 }
 

@@ -140,7 +140,7 @@ class http_loop {
       return c.respond(http_error(403, reason));
     if (!may_wait(request))
       return c.respond({503, R"({"outcome":"rejected","reason":"overloaded",)"
-                             R"("text":"too many requests wait at this node"})"});
+                             R"("text":"too many requests are pending at this node"})"});
     c.body_size = request.body.size();
     c.state = phase::waiting;
     c.deadline = steady_clock::time_point::max();
@@ -184,7 +184,7 @@ class http_loop {
     if (c.state == phase::waiting)
       c.respond(c.fallback);
     else if (c.state == phase::reading && c.reader.has_started())
-      c.respond(http_error(408, "the request did not come in time"));
+      c.respond(http_error(408, "timed out waiting for the request"));
     else
       c.state = phase::closed;
   }

@@ -37,8 +37,8 @@ struct http_mailbox;
 class http_reply {
  public:
   void send(http_response response) const;
-  /// What is answered when nobody has given an answer within `patience`, or when the last copy of
-  /// this is gone. The newest counts; without one it is status 500.
+  /// Sets the response that is sent if send() is not called within `timeout`, or if the last copy
+  /// of this reply is destroyed. The latest fallback applies. The default is status 500.
   void set_fallback(std::chrono::milliseconds timeout, http_response fallback) const;
   /// Has the server's working thread run `job`, after those that came before. What it throws
   /// becomes status 500.

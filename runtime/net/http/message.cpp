@@ -27,7 +27,7 @@ bool is_token(std::string_view text) {
 }
 
 std::string_view reason_of(int status) {
-  constexpr std::array<std::pair<int, std::string_view>, 18> reasons{
+  constexpr std::array<std::pair<int, std::string_view>, 19> reasons{
       {{200, "OK"},
        {202, "Accepted"},
        {400, "Bad Request"},
@@ -36,6 +36,7 @@ std::string_view reason_of(int status) {
        {405, "Method Not Allowed"},
        {408, "Request Timeout"},
        {409, "Conflict"},
+       {412, "Precondition Failed"},
        {413, "Content Too Large"},
        {415, "Unsupported Media Type"},
        {421, "Misdirected Request"},

@@ -35,15 +35,16 @@ std::string check_origin(const http_headers& headers, const std::vector<std::str
   if (const auto origin = headers.find("Origin"); origin != headers.end()) {
     const auto scheme = origin->second.find("://");
     if (scheme == std::string::npos || !same_host(origin->second.substr(scheme + 3), asked))
-      return "requests from pages of other sites are refused";
+      return "cross-origin requests are rejected";
   }
   const auto host = host_without_port(asked);
   // Names without a dot, as localhost, are not in the public DNS. Without a Host it is no browser.
   if (host.find('.') == host.npos || is_ip_address(host) ||
       std::ranges::any_of(names, [&](const std::string& name) { return same_host(name, host); }))
     return {};
-  return "this node is not called by the name in Host: use its IP address, or the name that its "
-         "configuration has";
+  return "the Host header does not name this node: use the node's IP address or the host name in "
+         "the "
+         "configuration file";
 }
 
 }  // namespace understudy

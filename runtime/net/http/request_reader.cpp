@@ -78,11 +78,11 @@ void request_reader::reject(int status, std::string_view text) {
 std::optional<std::string> request_reader::line() {
   const auto end = bytes_.find('\n', at_);
   const auto size = std::min(end, bytes_.size()) - at_;
-  if (lines_size_ + size > head_max) reject(431, "the first line and the headers exceed 16 KiB");
+  if (lines_size_ + size > head_max) reject(431, "the request line and the headers exceed 16 KiB");
   // A TLS client waits for an answer, and sends no line.
   if (part_ == part::request_line && size > 0 && static_cast<unsigned char>(bytes_[at_]) < 0x20 &&
       bytes_[at_] != '\r')
-    reject(400, "the first line is no request of HTTP/1.1");
+    reject(400, "the request line is not valid HTTP/1.1");
   if (rejected_ || end == bytes_.npos) return std::nullopt;
   auto text = bytes_.substr(at_, size);
   at_ = end + 1;
@@ -110,7 +110,7 @@ bool request_reader::step() {
     case part::chunk_end:
       part_ = part::chunk_size;
       lines_size_ = 0;
-      if (!text->empty()) reject(400, "a chunk is longer than it says");
+      if (!text->empty()) reject(400, "a chunk is longer than its declared size");
       break;
     case part::trailers:
       if (text->empty()) part_ = part::end;
@@ -126,17 +126,16 @@ void request_reader::read_request_line(std::string_view text) {
   const auto method_end = text.find(' ');
   const auto target_end = text.rfind(' ');
   if (method_end == text.npos || target_end == method_end)
-    return reject(400, "the first line is no request of HTTP/1.1");
+    return reject(400, "the request line is not valid HTTP/1.1");
   const auto method = text.substr(0, method_end);
   const auto protocol = text.substr(target_end + 1);
-  if (!protocol.starts_with("HTTP/"))
-    return reject(400, "the first line is no request of HTTP/1.1");
-  if (!protocol.starts_with("HTTP/1.")) return reject(505, "only HTTP/1.1 is spoken here");
+  if (!protocol.starts_with("HTTP/")) return reject(400, "the request line is not valid HTTP/1.1");
+  if (!protocol.starts_with("HTTP/1.")) return reject(505, "only HTTP/1.1 is supported");
   old_ = protocol == "HTTP/1.0";
   head_only_ = method == "HEAD";
   request_.method = head_only_ ? "GET" : method;
   if (request_.method != "GET" && method != "POST") {
-    reject(405, "only GET, HEAD and POST are answered");
+    reject(405, "only GET, HEAD and POST are supported");
     rejection_.headers.emplace("Allow", "GET, HEAD, POST");
     return;
   }
@@ -169,16 +168,16 @@ void request_reader::end_headers() {
   const auto transfer = headers.find("Transfer-Encoding");
   const auto encoding = headers.find("Content-Encoding");
   if (encoding != headers.end() && !same_word(encoding->second, "identity"))
-    return reject(415, "compressed bodies are not taken");
+    return reject(415, "compressed bodies are not supported");
   if (transfer != headers.end()) {
     if (length != headers.end() || old_) return reject(400, "the body's length is ambiguous");
     if (!same_word(transfer->second, "chunked"))
-      return reject(501, "of transfer encodings only chunked is known");
+      return reject(501, "only the chunked transfer encoding is supported");
     part_ = part::chunk_size;
   } else if (length != headers.end()) {
     const auto size = whole_number<std::size_t>(length->second, 10);
-    if (!size) return reject(400, "Content-Length is no number");
-    if (*size > http_body_max) return reject(413, "bodies of more than 1 MiB are not taken");
+    if (!size) return reject(400, "Content-Length is not a number");
+    if (*size > http_body_max) return reject(413, "the body exceeds the limit of 1 MiB");
     missing_ = *size;
     part_ = part::body;
   } else {
@@ -193,9 +192,9 @@ void request_reader::end_headers() {
 void request_reader::read_chunk_size(std::string_view text) {
   const auto digits = text.substr(0, text.find_first_of("; \t"));  // extensions may follow
   const auto size = whole_number<std::size_t>(digits, 16);
-  if (!size) return reject(400, "a chunk has no length");
+  if (!size) return reject(400, "a chunk has no valid size");
   if (*size > http_body_max - body_size())
-    return reject(413, "bodies of more than 1 MiB are not taken");
+    return reject(413, "the body exceeds the limit of 1 MiB");
   missing_ = *size;
   part_ = *size == 0 ? part::trailers : part::chunk;
 }

@@ -21,8 +21,9 @@ struct connect_result {
   int error = 0;
 };
 
-// Waits until the connection stands or failed, or `stop` is readable. A signal starts the
-// wait anew: attempts are bounded well enough.
+// Waits until the connect succeeds, fails or times out, or until `stop` is readable. Returns 0 or
+// an errno value. A signal restarts the timeout, which is acceptable because the limit need not be
+// exact.
 int await_connected(int descriptor, int stop) {
   pollfd poll_set[2] = {{descriptor, POLLOUT, 0}, {stop, POLLIN, 0}};
   auto ready = retry_interrupted([&] { return ::poll(poll_set, 2, attempt_ms_max); });
@@ -39,7 +40,7 @@ connect_result connect_to(const addrinfo& candidate, int stop) {
   owned_socket s{::socket(candidate.ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (!s) return {owned_socket{}, errno};
   if (::connect(s.get(), candidate.ai_addr, candidate.ai_addrlen) == 0) return {std::move(s), 0};
-  // An interrupted connect goes on by itself, as one that is in progress does.
+  // After EINTR, the connect continues asynchronously, as after EINPROGRESS.
   if (errno != EINPROGRESS && errno != EINTR) return {owned_socket{}, errno};
   auto error = await_connected(s.get(), stop);
   if (error != 0) return {owned_socket{}, error};

@@ -1,8 +1,9 @@
 #pragma once
-/// Connects to one endpoint off the loop: resolving a name blocks, and so would connecting.
+/// Opens TCP connections to one endpoint on a background thread, because name resolution and
+/// connecting would block the event loop.
 ///
-/// Owns one thread, asleep between attempts. Destruction interrupts an attempt, but for the
-/// resolver, whose own timeout it then waits for.
+/// The thread sleeps between attempts. The destructor interrupts a running connect, but has to wait
+/// for a running name resolution to finish or time out.
 
 #include "runtime/net/socket.hpp"
 
@@ -14,9 +15,9 @@
 namespace understudy {
 
 struct dial_outcome {
-  owned_socket socket;   ///< connected and non-blocking, or none
-  bool refused = false;  ///< the machine answers, but nothing listens there
-  std::string error;     ///< why there is none
+  owned_socket socket;   ///< A connected, non-blocking socket. Invalid if the attempt failed.
+  bool refused = false;  ///< True if the host is reachable but no process listens on the port.
+  std::string error;     ///< The reason for a failed attempt.
 };
 
 class dialer {
@@ -26,8 +27,9 @@ class dialer {
   dialer(const dialer&) = delete;
   dialer& operator=(const dialer&) = delete;
 
-  /// One attempt, of a second at most per address; not while another one is under way. `done` is
-  /// called on the dialer's thread, even when it is being destroyed (the attempt then failed).
+  /// Starts one connection attempt, with a timeout of one second per resolved address. Must not be
+  /// called while another attempt is running. `on_done` runs on the dialer's thread, also if the
+  /// destructor interrupts the attempt, which then fails.
   void dial(std::function<void(dial_outcome)> on_done);
 
  private:
@@ -35,10 +37,11 @@ class dialer {
   dial_outcome attempt();
 
   endpoint address_;
-  owned_socket stop_;  ///< an eventfd, readable when it is time to end
+  owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::function<void(dial_outcome)> pending_callback_;  ///< whom to tell of the attempt to be made
+  /// The callback of the requested attempt that has not started yet.
+  std::function<void(dial_outcome)> pending_callback_;
   bool stopping_ = false;
   std::jthread thread_;
 };

@@ -31,7 +31,8 @@ void frame_stager::fill(std::vector<char>& out, std::size_t bytes_max) {
     small_.pop_front();
   }
   if (large_.empty()) return;
-  // A large one that overtook what was sent to the same actor before it would be refused there.
+  // A large frame must not overtake earlier frames. The receiving actor would reject a frame that
+  // arrives out of order.
   const bool older_first = !small_.empty() && small_.front().sequence < large_.front().sequence;
   if (sent_bytes_ == 0 && older_first) return;
   do append_large(out);

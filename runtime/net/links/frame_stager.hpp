@@ -1,11 +1,14 @@
 #pragma once
-/// Queued frames as a stream of bytes: what goes out in one write.
+/// Serializes the frames that are queued for one link into the byte stream that is written to the
+/// socket.
 ///
-/// A large frame goes out in pieces (messages/wire.hpp), and all that is small goes between them: a
-/// value of megabytes costs its own client the time that the link takes for it, and nobody else.
-/// Frames to one actor keep their order, unless the later one may overtake.
-/// Copies (a memcpy costs less than a vector of many small pieces for the kernel), so that a frame
-/// of any size takes a bounded buffer.
+/// To avoid head-of-line blocking, a large frame is split into fragments (see messages/wire.hpp),
+/// and small frames are interleaved with the fragments. A value of several megabytes thus delays
+/// only the client that transfers the value. Frames to the same actor keep their order, unless the
+/// later frame has `may_overtake` set.
+///
+/// The stager copies the frames, because memcpy is cheaper than a vectored write of many small
+/// buffers. The output buffer stays bounded for any frame size.
 
 #include "messages/wire.hpp"
 
@@ -16,31 +19,32 @@ namespace understudy {
 
 class frame_stager {
  public:
-  /// A longer frame is large.
+  /// Frames above this size in bytes count as large and are fragmented.
   static constexpr std::size_t fragment_bytes = 64u << 10;
 
   void add(frame next);
-  /// In front of all that has not begun.
+  /// Queues `next` ahead of all frames whose transmission has not started.
   void add_urgent(frame next);
   bool empty() const { return small_.empty() && large_.empty(); }
   void clear();
 
-  /// Appends bytes to `into` until it holds about `bytes_max` or nothing is left. A large frame
-  /// begins once all that was there before it is out; then there is some of it in each, however
-  /// much that is small there is.
+  /// Appends queued frames to `out` until `out` holds about `bytes_max` bytes or the queue is
+  /// empty. A large frame starts only after all earlier frames are sent. From then on, each call
+  /// appends at least one fragment, so that small frames cannot starve the large frame.
   void fill(std::vector<char>& out, std::size_t bytes_max);
 
  private:
   struct staged_frame {
     frame content;
-    std::uint64_t sequence;  ///< grows from one that was added to the next
+    std::uint64_t sequence;  ///< Increases in the order in which frames are added.
   };
   void append_large(std::vector<char>& out);
 
   std::deque<staged_frame> small_;
-  std::deque<staged_frame> large_;  ///< and what may not overtake them
+  /// Large frames, and small frames that must not overtake a large frame.
+  std::deque<staged_frame> large_;
   std::uint64_t last_sequence_ = 0;
-  std::size_t sent_bytes_ = 0;  ///< bytes of the first large one that are out
+  std::size_t sent_bytes_ = 0;  ///< The bytes of the first large frame that are already sent.
 };
 
 }  // namespace understudy

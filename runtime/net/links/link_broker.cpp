@@ -61,9 +61,9 @@ caf::behavior link_broker::make_behavior() {
   const local_handlers local{[this](link_flush) { flush_all(); },
                              [this](const dial_finished& m) {
                                if (auto* other = find_peer(m.peer))
-                                 on_dial_ended(*other, *m.outcome);
+                                 on_dial_finished(*other, *m.outcome);
                              },
-                             [this](const node_discovered& m) { on_node_learnt(m); },
+                             [this](const node_discovered& m) { on_node_discovered(m); },
                              [this](cluster_id_known) { disconnect_foreign_peers(); }};
   return {[this](const caf::io::new_data_msg& m) { on_data(m); },
           local,
@@ -158,14 +158,14 @@ void link_broker::on_frame_error(const link_connection_ptr& connection, frame_er
   if (connection->closed) return;
   const auto* sender = connection->peer;
   node_->metrics
-      ->make_counter("understudy_frames_refused_total", "Bytes that are no frame of ours",
+      ->make_counter("understudy_frames_rejected_total", "Invalid frames received on links",
                      {{"reason", to_string(error)}})
       .add();
   if (sender != nullptr && error == frame_error::malformed)
     return admission_->report_malformed_frame(sender->name());
   admission_->report_rejection(sender != nullptr ? sender->name() : connection->remote_address,
                                dialed_name(*connection),
-                               {"it sends bytes that are no frame (" + to_string(error) + ")"});
+                               {"received an invalid frame (" + to_string(error) + ")"});
   disconnect(connection);
 }
 
@@ -213,15 +213,16 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   auto* dialed = connection->dialed;
   if (const auto rejection = read_rejection(received); rejection && dialed != nullptr) {
     const auto foreign_node = rejection->foreign_node.is_none() ? node_id{} : dialed->id();
-    admission_->report_rejection(dialed->name(), dialed->name(),
-                                 {"it says: " + rejection->reason, foreign_node});
+    admission_->report_rejection(
+        dialed->name(), dialed->name(),
+        {"the peer rejected the handshake: " + rejection->reason, foreign_node});
     dialed->reconnect().maximize_backoff();
     return disconnect(connection);
   }
   const auto& remote = connection->remote_address;
   const auto handshake = read_hello(received);
   const auto reason = handshake ? admission_->check(*handshake, remote, dialed_name(*connection))
-                                : link_rejection{"its first frame is no hello"};
+                                : link_rejection{"the first frame is not a valid Hello"};
   if (reason.reason.empty()) return on_valid_hello(connection, *handshake);
   admission_->report_rejection(remote + (handshake ? " (node '" + handshake->node + "')" : ""),
                                dialed_name(*connection), reason);
@@ -294,7 +295,7 @@ link_peer& link_broker::add_peer(const peer& identity) {
 
 /// Adds a peer or changes the address of a peer. The sender has validated the address, so a parse
 /// error is only logged.
-void link_broker::on_node_learnt(const node_discovered& message) {
+void link_broker::on_node_discovered(const node_discovered& message) {
   if (message.node == node_->id) return;
   if (std::exchange(announced_addresses_[message.node], message.address) == message.address) return;
   const auto address = parse_endpoint(message.address);
@@ -351,7 +352,7 @@ void link_broker::dial_after_backoff(link_peer& other) {
   });
 }
 
-void link_broker::on_dial_ended(link_peer& other, dial_outcome& outcome) {
+void link_broker::on_dial_finished(link_peer& other, dial_outcome& outcome) {
   other.reconnect().end_connect();
   if (!outcome.socket) {
     if (outcome.refused && other.reconnect().on_connection_refused())

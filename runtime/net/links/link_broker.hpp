@@ -9,8 +9,9 @@
 /// dials immediately. A restarted node therefore does not wait for the backoff of its peers, and
 /// both nodes notice when no process listens at the other's address.
 ///
-/// Receives: frames from peers (delivered through the node's directory), link_flush, dial_ended,
-/// node_learnt, cluster_id_known and timers. Sends: link_up and link_down to the heartbeat monitor.
+/// Receives: frames from peers (delivered through the node's actor registry), link_flush,
+/// dial_finished, node_discovered, cluster_id_known and timers.
+/// Sends: link_up and link_down to the heartbeat monitor.
 ///
 /// Bounds: unauthenticated connections (without a valid Hello) are limited in number, bytes and
 /// time. Invalid input from a peer is counted and logged, and at worst closes the connection.
@@ -45,12 +46,12 @@ struct link_setup {
   link_config limits;
   std::shared_ptr<link_network> network;
   std::shared_ptr<live_busy_heartbeat>
-      heartbeat;  ///< Learns the addresses of the peers from the broker.
+      heartbeat;  ///< Receives the addresses of the peers from the broker.
   owned_socket listener;
   endpoint address;  ///< The address of this node.
   std::map<node_id, endpoint> peer_addresses =
       {};  ///< The configured addresses of the other nodes.
-  /// Starts a TCP connect, which ends with a dial_ended message to `broker`. The broker runs at
+  /// Starts a TCP connect, which ends with a dial_finished message to `broker`. The broker runs at
   /// most one connect per node at a time.
   std::function<void(node_id, const caf::actor& broker)> dial;
   /// Changes the address that later calls of `dial` use for a node.
@@ -89,12 +90,12 @@ class link_broker final : public caf::io::broker {
   // Peers.
   link_peer* find_peer(node_id node);
   link_peer& add_peer(const peer& identity);
-  void on_node_learnt(const node_discovered& message);
+  void on_node_discovered(const node_discovered& message);
   void on_link_lost(link_peer& other);
   void poll_busy_peers();
   void dial(link_peer& other);
   void dial_after_backoff(link_peer& other);
-  void on_dial_ended(link_peer& other, dial_outcome& outcome);
+  void on_dial_finished(link_peer& other, dial_outcome& outcome);
 
   // Writing.
   void flush_all();
@@ -113,7 +114,7 @@ class link_broker final : public caf::io::broker {
   std::optional<peer_admission> admission_;  ///< Empty after on_exit().
   frame_limits limits_;
   std::vector<std::unique_ptr<link_peer>> peers_;
-  std::map<node_id, std::string> announced_addresses_;                 ///< From node_learnt.
+  std::map<node_id, std::string> announced_addresses_;  ///< From node_discovered messages.
   std::unordered_map<std::int64_t, link_connection_ptr> connections_;  ///< By handle id.
   std::size_t unauthenticated_count_ = 0;  ///< Inbound connections without a valid Hello.
   std::uint64_t last_serial_ = 0;

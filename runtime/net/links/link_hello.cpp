@@ -6,7 +6,7 @@ namespace understudy {
 
 namespace {
 
-// What comes from outside goes into logs and answers: no more of it than helps.
+// Strings from a remote node appear in logs and replies, so their length is limited.
 constexpr std::size_t name_length_max = 128;
 constexpr std::size_t reason_length_max = 512;
 
@@ -68,22 +68,24 @@ std::optional<link_rejection> read_rejection(const frame& f) {
 }
 
 link_rejection check_hello(const node_context& self, const hello& handshake,
-                           std::string_view dialled, const endpoint* expected_address) {
+                           std::string_view dialed, const endpoint* expected_address) {
   if (handshake.version < link_version)
     return {"protocol version " + std::to_string(handshake.version) + " is too old"};
   if (handshake.cluster != self.cluster)
     return {"this is cluster '" + self.cluster + "', not '" + handshake.cluster + "'"};
   if (handshake.node == self.name) return {"both nodes are named '" + self.name + "'"};
-  if (!dialled.empty() && handshake.node != dialled)
-    return {"node '" + handshake.node + "' answers where '" + std::string{dialled} + "' should be"};
-  if (dialled.empty() && handshake.expected_node != self.name)
+  if (!dialed.empty() && handshake.node != dialed)
+    return {"node '" + handshake.node + "' replied at the address of node '" + std::string{dialed} +
+            "'"};
+  if (dialed.empty() && handshake.expected_node != self.name)
     return {"this is node '" + self.name + "', not '" + handshake.expected_node + "'"};
   if (expected_address == nullptr)
-    return {"node '" + handshake.node + "' is no member of cluster '" + self.cluster + "'"};
-  // Whoever was dialled is where this node has it.
+    return {"node '" + handshake.node + "' is not a node of cluster '" + self.cluster + "'"};
+  // The address of a dialed node needs no check, because this node connected to the expected
+  // address.
   auto reason = rules::check_same_cluster(
       self.cluster, {self.name, self.identity->id(), {}},
-      {handshake.node, handshake.id, dialled.empty() ? handshake.address : std::string{}},
+      {handshake.node, handshake.id, dialed.empty() ? handshake.address : std::string{}},
       *expected_address);
   if (reason.empty()) return {};
   return {std::move(reason), node_id_of(handshake.node)};

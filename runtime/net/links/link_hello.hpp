@@ -1,8 +1,9 @@
 #pragma once
-/// The rules of the first frame on a connection: who may speak to whom. Pure.
+/// The handshake of the links between nodes: builds, parses and validates the first frame of a
+/// connection. The module performs no I/O.
 ///
-/// The dialling side sends Hello and waits; the accepting side answers Hello, or Refused and
-/// closes. Before a valid Hello nothing else is accepted.
+/// The dialing node sends Hello and waits. The accepting node either replies with Hello, or sends
+/// HelloRejected and closes the connection. No other frame is accepted before a valid Hello.
 
 #include <understudy/config.hpp>
 
@@ -18,9 +19,10 @@ namespace understudy {
 /// The version of the link protocol. A node rejects a peer that has a lower version.
 constexpr std::uint32_t link_version = 1;
 
-/// A Hello or Refused is never larger.
+/// The maximum size in bytes of a Hello or HelloRejected frame.
 constexpr std::size_t hello_bytes_max = 4096;
 
+/// The parsed contents of a Hello frame.
 struct hello {
   std::uint32_t version = 0;
   std::string cluster;
@@ -29,33 +31,37 @@ struct hello {
   std::uint64_t incarnation = 0;
   cluster_id id;
   /// The sender's address in the sender's configuration file. A caller that has verified the
-  /// sender's location by other means clears the address before it calls refusal().
+  /// sender's location by other means clears the address before calling check_hello().
   std::string address;
 };
 
-/// Why a connection does not become a link; no text: it does.
+/// The result of validating a handshake. An empty `reason` means that the handshake is accepted.
 struct link_rejection {
   std::string reason;
   node_id foreign_node =
-      {};  ///< not none: this one seems to belong to another cluster of the same name
+      {};  ///< Set if the rejected node appears to belong to another cluster with the same name.
 };
 
-/// `address`: this node's own.
+/// Builds this node's Hello. `address` is this node's own address, and `expected_node` is the name
+/// of the dialed node.
 frame make_hello(const node_context& self, const endpoint& address, std::string_view expected_node);
 frame make_rejection(const node_context& self, const link_rejection& rejection);
 
 /// Returns nullopt if the frame is not a Hello, is malformed or lacks the sender's address.
 std::optional<hello> read_hello(const frame& f);
-/// The reason, when the frame is Refused.
+/// Returns the contents of a HelloRejected frame, or nullopt for any other or malformed frame.
 std::optional<link_rejection> read_rejection(const frame& f);
 
-/// Why this node does not talk to who says `h`. `dialled`: the node that this side wanted to reach,
-/// empty on the accepting side. `known_at`: where this node reaches one of that name; null: the
-/// cluster has none.
+/// Validates a received Hello. `dialed` is the name of the node that this node dialed, and is
+/// empty for an inbound connection. `expected_address` is the known address of the node that the
+/// Hello names, and is null if the cluster has no such node.
+/// @returns the rejection, whose reason is empty if the Hello is valid.
 link_rejection check_hello(const node_context& self, const hello& handshake,
-                           std::string_view dialled, const endpoint* expected_address);
+                           std::string_view dialed, const endpoint* expected_address);
 
-/// Of each pair one node dials, so that there is one connection. The other one only knocks.
+/// Returns true if node `self` opens the link to node `other`. Only the node with the smaller name
+/// opens the link, so that each pair has one connection. The other node only sends reconnect
+/// requests.
 inline bool should_dial(std::string_view self, std::string_view other) {
   return self < other;
 }

@@ -27,7 +27,8 @@ outbox* link_network::add(node_id node) {
 errc link_network::send(node_id to, const frame& f) {
   auto* out = find(to);
   if (out == nullptr) return errc::unreachable;
-  // The peer would end the connection over it, and take the other frames with it.
+  // The peer would close the connection on an oversized frame, which would also lose the other
+  // queued frames.
   if (f.size() > frame_max_) return errc::overloaded;
   if (auto error = out->push(f); error != errc::none) return error;
   if (!flush_pending_.exchange(true)) post(broker_, link_flush{});

@@ -1,6 +1,6 @@
 #pragma once
-/// The network port over links: queues a frame in its peer's outbox and wakes the broker once
-/// per batch. Thread-safe.
+/// Implements the network port over the TCP links. send() queues a frame in the peer's outbox, and
+/// wakes the link broker once per batch of frames. Thread-safe.
 
 #include <understudy/config.hpp>
 
@@ -18,7 +18,7 @@
 
 namespace understudy {
 
-/// To the broker: outboxes have frames.
+/// Notifies the link broker that at least one outbox contains frames.
 struct link_flush {};
 
 class link_network final : public network {
@@ -27,21 +27,25 @@ class link_network final : public network {
 
   errc send(node_id to, const frame& f) override;
 
-  /// Null when it is unknown, or this node itself.
+  /// Returns the outbox for `node`, or null if `node` is unknown or is the local node.
   outbox* find(node_id node) const;
-  /// Of a node that was learnt of; the one that is there, if one is.
+  /// Returns the outbox for `node`, and creates the outbox if the node was discovered at run time.
   outbox* add(node_id node);
 
-  // -- the broker's side
-  /// Called before any outbox is opened.
+  // Sets the link broker that send() wakes. The broker calls this function before opening any
+  // outbox.
   void attach(caf::actor broker) { broker_ = std::move(broker); }
-  /// Called before the outboxes are emptied: what is queued later wakes the broker again.
+  /// Re-arms the wakeup. The broker calls this function before draining the outboxes, so that a
+  /// frame that is queued later wakes the broker again.
   void begin_flush() { flush_pending_.store(false); }
 
  private:
-  std::unordered_map<node_id, std::unique_ptr<outbox>> outboxes_;  ///< never changes
+  /// The outboxes of the configured nodes. The map is immutable and needs no lock.
+  std::unordered_map<node_id, std::unique_ptr<outbox>> outboxes_;
   mutable std::mutex mutex_;
-  std::unordered_map<node_id, std::unique_ptr<outbox>> discovered_;  ///< only grows
+  /// The outboxes of nodes that were discovered at run time. Guarded by `mutex_`. Entries are never
+  /// removed.
+  std::unordered_map<node_id, std::unique_ptr<outbox>> discovered_;
   std::size_t bytes_max_;
   std::size_t frame_max_;
   caf::actor broker_;

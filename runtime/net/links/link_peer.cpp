@@ -31,10 +31,11 @@ link_peer::link_peer(const node_context& self, peer identity, outbox& queue)
     : self_(self),
       identity_(std::move(identity)),
       dialed_by_self_(should_dial(self.name, identity_.name)),
-      up_gauge_(self.metrics->make_gauge("understudy_link_up", "1 while connected",
+      up_gauge_(self.metrics->make_gauge("understudy_link_up",
+                                         "1 while the link to the peer is up, else 0",
                                          {{"peer", identity_.name}})),
       writer_(queue, self.metrics->make_counter("understudy_link_sent_bytes_total",
-                                                "Bytes handed to the kernel",
+                                                "Bytes written to the link's socket",
                                                 {{"peer", identity_.name}})) {}
 
 link_connection_ptr link_peer::attach(link_connection_ptr connection) {

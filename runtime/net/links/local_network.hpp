@@ -1,6 +1,7 @@
 #pragma once
-/// The network port between nodes of one process: a frame is handed to the other node's
-/// directory as it is. One object serves all nodes of the process. Thread-safe.
+/// Implements the network port for nodes that run in the same process. A frame is passed directly
+/// to the receiving node's actor registry, without copying. All nodes of the process share one
+/// instance. Thread-safe.
 
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"
@@ -13,7 +14,7 @@ namespace understudy {
 class local_network final : public network {
  public:
   void join(const node_ptr& node);
-  /// From now on the node is unreachable.
+  /// Removes `node` from the network. Later sends to the node return errc::unreachable.
   void leave(node_id node);
 
   errc send(node_id to, const frame& f) override;

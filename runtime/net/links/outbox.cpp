@@ -38,7 +38,8 @@ void outbox::open() {
 }
 
 void outbox::close() {
-  std::deque<frame> dropped[2];  // freed outside the lock
+  // Declared before the lock, so that the frames are freed after unlocking.
+  std::deque<frame> dropped[2];
   std::lock_guard lock{mutex_};
   open_ = false;
   inflight_bytes_ = 0;

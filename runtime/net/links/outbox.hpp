@@ -1,9 +1,10 @@
 #pragma once
-/// Frames on their way to one peer: queued by any thread, taken by the loop. Bounded by bytes,
-/// counted until the kernel has them, so that a peer that does not read costs no more.
+/// The bounded send queue for one peer. Any thread may queue frames, and the event loop drains the
+/// queue. A frame counts against the byte limit until the kernel has accepted the frame, so a peer
+/// that stops reading cannot consume more memory.
 ///
-/// Heartbeats overtake everything and are never refused for lack of room (there are at most a
-/// few): a full queue must not make this node look dead.
+/// Heartbeat and Leave frames overtake all other frames and are exempt from the byte limit, because
+/// a full queue must not make this node appear dead. At most 16 such frames are queued.
 
 #include <understudy/error.hpp>
 
@@ -18,15 +19,18 @@ class outbox {
  public:
   explicit outbox(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
+  /// Queues `f`. Returns errc::none on success, errc::unreachable if the outbox is closed, and
+  /// errc::overloaded if the outbox is full.
   errc push(const frame& f);
 
-  // -- the loop's side
+  // Starts accepting frames. This function and the next three are called by the event loop.
   void open();
-  /// Drops what is queued; from now on push answers unreachable.
+  /// Discards the queued frames. push() returns errc::unreachable until the next open().
   void close();
-  /// Moves what is queued there.
+  /// Moves all queued frames to `stager`.
   void drain_into(frame_stager& stager);
-  /// The kernel has taken about so many bytes.
+  /// Records that the kernel has accepted `bytes` bytes, and frees that much capacity. The
+  /// accounting is approximate.
   void on_written(std::size_t bytes);
 
   std::size_t inflight_bytes() const;

@@ -21,8 +21,9 @@ bool announces_address(const hello& received, const endpoint& expected) {
 peer_admission::peer_admission(node_ptr node, std::map<node_id, endpoint> addresses)
     : node_(std::move(node)),
       addresses_(std::move(addresses)),
-      rejections_(node_->metrics->make_counter("understudy_links_refused_total",
-                                               "Connections that did not become links")) {}
+      rejections_(node_->metrics->make_counter(
+          "understudy_links_rejected_total",
+          "Connections that were rejected or failed the link handshake")) {}
 
 link_rejection peer_admission::check(hello received, const std::string& remote_address,
                                      std::string_view dialed) {
@@ -38,10 +39,10 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
   if (history != nullptr && tolerates_address(*history, received)) received.address.clear();
   auto reason = check_hello(*node_, received, dialed, expected);
   if (!reason.reason.empty() || !cloned) return reason;
-  return {"node '" + received.node + "' is here already, from " + *history->linked_host +
+  return {"node '" + received.node + "' is already connected from " + *history->linked_host +
               " with the address " + history->last_hello.address +
-              ": another one of its name comes from " + host + " with the address " + announced +
-              ", and only one of them may run",
+              ": a second node with the same name is connecting from " + host +
+              " with the address " + announced + ", and only one of them may run",
           sender};
 }
 
@@ -95,8 +96,8 @@ void peer_admission::report_rejection(const std::string& remote, std::string_vie
   if (foreign)
     return node_->ports.log->write(
         severity::event, node_->name + " is not linked with " + remote + ": " + reason.reason);
-  node_->ports.log->write(severity::warning, "link_refused",
-                          {{"peer", remote}, {"why", reason.reason}});
+  node_->ports.log->write(severity::warning, "link_rejected",
+                          {{"peer", remote}, {"reason", reason.reason}});
 }
 
 void peer_admission::report_malformed_frame(const std::string& peer_name) {

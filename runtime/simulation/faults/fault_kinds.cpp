@@ -12,21 +12,23 @@ constexpr auto unbounded = std::numeric_limits<std::size_t>::max();
 constexpr double day_ms = 86'400'000;
 
 using k = fault_kind;
-// The amount of a kind that takes none: from 0 to -1.
-// Weights of 0: upgrade, which needs the test's next program; reads that fail or lie, which no log
-// can tell from a disk that is lost; rewind, which nobody notices when the others know of nothing
-// that the node did since; and large frames, of which most services have none.
+// The amount range 0 to -1 means that a kind takes no amount. Kinds with weight 0 are generated
+// only on request. The reasons include:
+// - `upgrade` needs a second program from the test.
+// - `fail_reads` and `flip_bits` look like a lost disk to the log.
+// - `disk_rollback` is undetectable if no peer has seen the node's later writes.
+// - `hold_large` has no effect on most services, which send no large frames.
 constexpr std::array<fault_traits, 36> fault_table{{
     {k::crash, "crash", 1, unbounded, 0, -1, 1, 2},
     {k::kill, "kill", 1, unbounded, 0, -1, 1, 1},
     {k::stop, "stop", 1, unbounded, 0, -1, 1, 1},
     {k::upgrade, "upgrade", 1, unbounded, 0, -1, 0, 0},
     {k::replace, "replace", 1, 1, 0, -1, 0, 1},
-    {k::restore_backup, "put_back", 1, 1, 0, -1, 0, 1},
-    {k::disk_rollback, "rewind", 1, 1, 0, -1, 0, 0},
+    {k::restore_backup, "restore_backup", 1, 1, 0, -1, 0, 1},
+    {k::disk_rollback, "disk_rollback", 1, 1, 0, -1, 0, 0},
     {k::clone, "clone", 2, 2, 0, -1, 0, 1},
     {k::pause, "pause", 1, unbounded, 0, -1, 1, 1},
-    {k::stall, "work", 1, unbounded, 0, -1, 1, 2},
+    {k::stall, "stall", 1, unbounded, 0, -1, 1, 2},
     {k::partition, "partition", 1, unbounded, 0, -1, 1, 3},
     {k::partition_one_way, "partition_one_way", 1, unbounded, 0, -1, 0, 1},
     {k::partition_ring, "partition_ring", 3, unbounded, 0, -1, 0, 1},
@@ -51,8 +53,8 @@ constexpr std::array<fault_traits, 36> fault_table{{
     {k::flip_bits, "flip_bits", 1, unbounded, 0, 1, 0, 0},
     {k::clock_jump, "clock_jump", 1, unbounded, -1000 * day_ms, 1000 * day_ms, 0, 1},
     {k::clock_drift, "clock_drift", 1, unbounded, -999'000, 1e6, 0, 1},
-    {k::change_address, "moves", 1, 1, 0, -1, 0, 0},
-    {k::foreign_cluster, "strangers", 1, 1, 0, -1, 0, 0},
+    {k::change_address, "change_address", 1, 1, 0, -1, 0, 0},
+    {k::foreign_cluster, "foreign_cluster", 1, 1, 0, -1, 0, 0},
 }};
 
 constexpr bool is_in_enum_order() {

@@ -1,6 +1,6 @@
 #pragma once
-/// The kinds of faults there are, and of each: its name, whom it strikes, what its amount means,
-/// and how often plans made from a seed have it. One table, read by everything that knows faults.
+/// The catalog of the faults that the simulator can inject. One table gives each kind's name in
+/// plan files, number of target nodes, range of `amount`, and weight in generated plans.
 
 #include <cstdint>
 #include <span>
@@ -9,72 +9,85 @@
 
 namespace understudy {
 
+/// The kinds of faults. The comments refer to the fields `nodes` and `amount` of struct `fault`.
 enum class fault_kind : std::uint8_t {
-  // -- nodes: each of `nodes`
-  crash,    ///< power loss, then restart with the disk
-  kill,     ///< the process dies, then restarts; unsynced writes are in the page cache
-  stop,     ///< asked to end in order; killed at the fault's end if it has not; then restarts
-  upgrade,  ///< as stop; restarts with the program that node::upgrade_to() gave, if it did
-  replace,  ///< power loss, then restart with an empty disk
-  restore_backup,  ///< power loss at the fault's end, then restart on copies of the files of its
-                   ///< beginning
-  disk_rollback,   ///< the same, but it is the disk that is as it was: no file shows that it is a
-                   ///< copy
-  clone,           ///< power loss of nodes[1], then restart on copies of the files of nodes[0]
-  pause,           ///< nothing of the node is scheduled
-  stall,           ///< its loop is at one long piece of work, and its pulse says so
-  // -- links
-  partition,          ///< `nodes` cut off from all others, both ways
-  partition_one_way,  ///< frames from `nodes` to all others are lost
-  partition_ring,  ///< each of `nodes` hears its neighbours in the ring: a majority, each another
-  cut_clients,     ///< nodes that are no members are cut off from those that are
-  cut_one_way,     ///< frames from nodes[0] to nodes[1] are lost
-  clog,            ///< frames from nodes[0] to nodes[1] wait until the end
-  throttle,        ///< each link carries `amount` bytes a second
-  hold_large,      ///< frames of more than `amount` bytes wait until the end, and others pass them
-  loss,            ///< each frame lost with probability `amount`
-  delay,           ///< frames take up to `amount` milliseconds, uniformly
-  delay_tail,      ///< half of the frames take more than `amount` ms, a quarter twice that, ...
-  delay_spikes,    ///< one frame in fifty takes `amount` milliseconds
-  reorder,         ///< each frame leaves its order with probability `amount`
-  duplicate,       ///< each frame arrives twice with probability `amount`
-  corrupt,         ///< bits flipped in a frame with probability `amount`
-  // -- disks: that of each of `nodes`
-  slow_disk,    ///< takes `amount` times as long
-  hang_disk,    ///< no job ends
-  full_disk,    ///< has room for `amount` bytes more
-  fail_writes,  ///< a write fails with probability `amount`, in its middle
-  fail_syncs,   ///< a sync fails with probability `amount`; what it covered may be lost
-  fail_reads,   ///< a read fails with probability `amount`
-  flip_bits,    ///< a bit of what is read is wrong with probability `amount`
-  // -- clocks: that of each of `nodes`
-  clock_jump,   ///< the wall clock jumps by `amount` milliseconds (stays)
-  clock_drift,  ///< runs `amount` ppm fast
-  // -- addresses
-  change_address,   ///< killed, and started at another address: who has to dial it finds nobody
-                    ///< there
-  foreign_cluster,  ///< another cluster of the same name has the address of nodes[0]
+  // -- Process faults, applied to each of `nodes`.
+  crash,  ///< Power loss. The node restarts with the same disk at the end of the fault.
+  kill,   ///< The process is killed and later restarts. Unsynced writes survive in the page cache.
+  /// Graceful shutdown. At the end of the fault, the node is killed if necessary and restarts.
+  stop,
+  /// Like `stop`, but the node restarts with the program from node::set_next_program(), if any.
+  upgrade,
+  replace,  ///< Power loss. The node restarts with an empty disk.
+  /// At the end of the fault, the node loses power and restarts from a file-level backup that was
+  /// taken at the start of the fault.
+  restore_backup,
+  /// Like `restore_backup`, but restores a disk image, so file metadata does not reveal the
+  /// restore.
+  disk_rollback,
+  clone,  ///< `nodes[1]` loses power and restarts with copies of the files of `nodes[0]`.
+  pause,  ///< The process is suspended, as by SIGSTOP.
+  stall,  ///< The event loop is blocked, but the node still sends busy heartbeats.
+  // -- Network faults.
+  partition,          ///< `nodes` are isolated from all other nodes, in both directions.
+  partition_one_way,  ///< Frames from `nodes` to all other nodes are dropped.
+  /// `nodes` form a ring in which each node reaches only nearby nodes, so each node sees a
+  /// different majority.
+  partition_ring,
+  cut_clients,  ///< Client nodes are isolated from the nodes of the cluster.
+  cut_one_way,  ///< Frames from `nodes[0]` to `nodes[1]` are dropped.
+  clog,         ///< Frames from `nodes[0]` to `nodes[1]` are held until the fault ends.
+  throttle,     ///< Each link is limited to `amount` bytes per second.
+  /// Frames larger than `amount` bytes are held until the fault ends. Smaller frames overtake the
+  /// held frames.
+  hold_large,
+  loss,          ///< Each frame is dropped with probability `amount`.
+  delay,         ///< Frames have a uniformly distributed delay of up to `amount` ms.
+  delay_tail,    ///< Frames have an exponentially distributed delay with a median of `amount` ms.
+  delay_spikes,  ///< One frame in fifty is delayed by `amount` ms.
+  reorder,       ///< Each frame is exempt from FIFO order with probability `amount`.
+  duplicate,     ///< Each frame is delivered twice with probability `amount`.
+  corrupt,       ///< Each frame has bits flipped with probability `amount`.
+  // -- Disk faults, applied to each of `nodes`.
+  slow_disk,    ///< Disk jobs take `amount` times as long.
+  hang_disk,    ///< No disk job completes.
+  full_disk,    ///< The disk has only `amount` bytes of free space.
+  fail_writes,  ///< Each write fails partway with probability `amount`.
+  fail_syncs,   ///< Each sync fails with probability `amount`, and the unsynced writes may be lost.
+  fail_reads,   ///< Each read fails with probability `amount`.
+  flip_bits,    ///< Each read returns one flipped bit with probability `amount`.
+  // -- Clock faults, applied to each of `nodes`.
+  /// The wall clock jumps by `amount` ms. The end of the fault does not undo the jump.
+  clock_jump,
+  clock_drift,  ///< The clock runs fast by `amount` parts per million.
+  // -- Address faults.
+  /// The node is killed and restarts at another address. Peers that dial the node cannot connect.
+  change_address,
+  /// A second cluster with the same name is configured with the address of `nodes[0]`.
+  foreign_cluster,
 };
 
+/// The name, the valid parameters and the default weights of one fault kind.
 struct fault_traits {
   fault_kind kind;
   std::string_view name;
   std::size_t nodes_min;
   std::size_t nodes_max;
-  /// What `amount` may be; a kind that takes none has max < min.
+  /// The valid range of `fault::amount`. The maximum is below the minimum if the kind takes no
+  /// amount.
   double amount_min;
   double amount_max;
-  /// How often plans made from a seed have it, against the other kinds.
+  /// The relative frequency of the kind in generated plans of intensity `calm`.
   std::uint32_t calm_weight;
-  std::uint32_t weight;  ///< rough and brutal
+  std::uint32_t weight;  ///< The relative frequency at the intensities `rough` and `brutal`.
 
   bool takes_amount() const { return amount_min <= amount_max; }
 };
 
-/// Every kind, in the order of the enumeration.
+/// Returns the traits of all kinds, in the order of the enumeration.
 std::span<const fault_traits> all_fault_kinds();
 const fault_traits& traits_of(fault_kind kind);
-/// Null: there is no such kind.
+/// Returns the traits of the kind called `name` in plan files, or null if no kind has that name.
 const fault_traits* find_fault_kind(std::string_view name);
 std::string to_string(fault_kind kind);
 

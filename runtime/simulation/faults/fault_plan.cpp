@@ -15,19 +15,21 @@ using std::chrono::milliseconds;
 
 constexpr double hour_ms = 3'600'000;
 
-/// How hard a plan is: pauses between faults, their lengths, and how strong they are.
+/// The parameters of one intensity level: the gaps between faults, the durations and the strengths.
 struct intensity_profile {
   duration gap_min, gap_max;
   duration lasts_min, lasts_max;
-  double probability_max;  ///< loss, reordering, ...
+  double probability_max;  ///< The maximum probability for faults such as loss and reordering.
   double delay_ms_max;
-  double throttle_bytes_min;  ///< a second; at most twenty times that
+  /// In bytes per second. The generated rate is at most 20 times this value.
+  double throttle_bytes_min;
   double slowdown_max;
   double jump_ms_max;
   double drift_ppm_max;
-  double leader_probability;  ///< of the faults that strike nodes, how many strike the leader
-  double
-      all_nodes_probability;  ///< of those that may strike any number of nodes, how many strike all
+  /// The probability that a fault with target nodes targets the leader.
+  double leader_probability;
+  /// The probability that a fault that accepts any number of target nodes targets all nodes.
+  double all_nodes_probability;
 };
 
 intensity_profile profile_of(intensity level) {
@@ -46,11 +48,11 @@ intensity_profile profile_of(const generator_options& generator) {
   auto profile = profile_of(generator.level);
   const auto apply_bounds = [](auto& low, auto& high, auto low_given, auto high_given,
                                duration minimum) {
-    // One bound given may lie beyond the other as the intensity has it.
+    // If the user sets only one bound, that bound may lie beyond the other, default bound.
     high = std::max(high_given.value_or(std::max(high, low_given.value_or(high))), minimum);
     low = std::clamp(low_given.value_or(low), minimum, high);
   };
-  // A gap of nothing would make faults without end at one moment.
+  // The gap must be positive, or the generator would produce infinitely many faults at one time.
   apply_bounds(profile.gap_min, profile.gap_max, generator.gap_min, generator.gap_max,
                milliseconds{1});
   apply_bounds(profile.lasts_min, profile.lasts_max, generator.lasts_min, generator.lasts_max,
@@ -64,7 +66,7 @@ std::uint64_t weight_of(const fault_traits& kind, const generator_options& gener
   return generator.level == intensity::calm ? kind.calm_weight : kind.weight;
 }
 
-/// Kinds as a recipe weighs them.
+/// Draws fault kinds at random, according to the weights of a generator.
 class kind_sampler {
  public:
   explicit kind_sampler(const generator_options& generator) {
@@ -85,7 +87,7 @@ class kind_sampler {
   std::vector<std::uint64_t> cumulative_weights_;
 };
 
-/// `count` different nodes, in the order drawn.
+/// Returns up to `count` distinct random nodes, in random order.
 std::vector<std::string> sample_nodes(sim::random_stream& random, std::vector<std::string> nodes,
                                       std::size_t count) {
   count = std::min(count, nodes.size());
@@ -112,7 +114,7 @@ double random_amount(sim::random_stream& random, fault_kind kind,
     case fault_kind::delay_tail: return fraction * profile.delay_ms_max / 5;
     case fault_kind::delay_spikes: return fraction * profile.delay_ms_max * 4;
     case fault_kind::throttle: return profile.throttle_bytes_min * (1 + std::floor(fraction * 19));
-    // About half of what a group of small records sends.
+    // This threshold holds back about half of the frames of a group with small records.
     case fault_kind::hold_large: return 150 + std::floor(fraction * 250);
     case fault_kind::full_disk: return std::floor(fraction * 1e6);
     case fault_kind::slow_disk: return 1 + fraction * profile.slowdown_max;

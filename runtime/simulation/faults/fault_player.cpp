@@ -15,7 +15,7 @@ namespace understudy::sim {
 
 namespace {
 
-/// What undoes a fault at its end; empty when it ends by itself.
+/// The function that undoes a fault when the fault ends. Empty if the fault needs no undo step.
 using undo_action = std::function<void()>;
 
 undo_action bring_down(node& target, bool power_loss) {
@@ -44,7 +44,8 @@ undo_action replace_disk(world& sim, node& target) {
   return [&target] { target.start(); };
 }
 
-/// Its disk is as it was now.
+/// Takes a backup of the node's disk now. The returned action crashes the node, restores the backup
+/// and restarts the node. See disk_image::restore() for `copied`.
 undo_action restore_disk(world& sim, node& target, bool copied) {
   return [&sim, &target, copied, backup = target.disk().back_up()] {
     if (!sim.may_lose_disk(target.name())) return;
@@ -61,7 +62,8 @@ undo_action clone_disk(world& sim, node& from, node& to) {
   return [&to] { to.start(); };
 }
 
-/// Of each pair the node with the smaller name dials (runtime/net/links/link_hello.hpp).
+/// Restarts the node at a new address. Of two nodes, the node with the smaller name dials
+/// (runtime/net/links/link_hello.hpp), so only the links to nodes with smaller names are cut.
 undo_action change_address(world& sim, node& target, duration length) {
   if (!target.running()) return {};
   target.kill();
@@ -81,7 +83,7 @@ undo_action inject_disk_fault(disk_image& disk, const fault& f) {
       return [&disk] { disk.set_slowdown(1); };
     case fault_kind::hang_disk: disk.hang(); return [&disk] { disk.unhang(); };
     case fault_kind::full_disk:
-      // A capacity of 0 is none.
+      // Use at least 1, because a capacity of 0 means unlimited.
       disk.capacity(
           std::max<std::uint64_t>(disk.used_bytes() + static_cast<std::uint64_t>(f.amount), 1));
       return [&disk] { disk.capacity(0); };
@@ -149,11 +151,12 @@ void cut_outgoing(world& sim, const fault& f) {
       if (!senders.contains(to->name())) sim.network().cut_for(from, to->name(), f.lasts);
 }
 
-/// Each hears a majority, and no two the same one (Jepsen's ring). Three nodes: one link is cut, so
-/// that the third is a bridge.
+/// Cuts links so that each node reaches a different majority, like Jepsen's majorities-ring
+/// nemesis. With three nodes, cuts one link, so that the third node is a bridge.
 void cut_to_ring(sim_network& network, const fault& f) {
   const auto count = f.nodes.size();
-  const auto reach = (count / 2 + 1) / 2;  // to each side, so that count / 2 others are heard
+  // The neighbors per side, chosen so that each node reaches at least count / 2 peers.
+  const auto reach = (count / 2 + 1) / 2;
   for (std::size_t i = 0; i < count; ++i) {
     for (std::size_t j = i + 1; j < count; ++j) {
       const auto distance = std::min(j - i, count - (j - i));
@@ -164,7 +167,8 @@ void cut_to_ring(sim_network& network, const fault& f) {
   }
 }
 
-/// Cuts and clogs end by themselves.
+/// Injects `f` if `f` cuts or clogs links, and returns false for any other kind. The network ends
+/// these faults automatically, so no undo action is needed.
 bool inject_link_fault(world& sim, const fault& f) {
   auto& network = sim.network();
   switch (f.kind) {
@@ -208,7 +212,8 @@ undo_action inject_fault(world& sim, const fault& f) {
   return {};
 }
 
-/// The fault with nodes that there are: who leads is known only now. Nobody twice.
+/// Returns `f` with the `current_leader` placeholder replaced by the current leader's name, and
+/// with duplicate node names removed.
 fault resolve_targets(world& sim, fault f) {
   std::vector<std::string> nodes;
   for (const auto& name : f.nodes) {
@@ -219,7 +224,8 @@ fault resolve_targets(world& sim, fault f) {
   return f;
 }
 
-/// A plan that cannot be played fails the run at once, not when its time has come.
+/// Fails the run if `f` has too few or unknown nodes. Validating up front reports the error before
+/// the fault's start time.
 void validate_fault(world& sim, const fault& f) {
   const auto& traits = traits_of(f.kind);
   if (f.nodes.size() < traits.nodes_min) sim.fail("fault names too few nodes: " + to_string(f));
@@ -233,7 +239,7 @@ void schedule_fault(world& sim, const fault& f) {
     const auto resolved = resolve_targets(sim, f);
     sim.log_event("fault: " + to_string(resolved));
     if (resolved.nodes.size() < traits_of(f.kind).nodes_min)
-      return;  // a link from the leader to itself
+      return;  // Two targets resolved to the same node, as in a link from the leader to the leader.
     auto undo = inject_fault(sim, resolved);
     if (!undo) return;
     sim.schedule_call(f.lasts, [&sim, undo = std::move(undo), generation] {
@@ -242,7 +248,8 @@ void schedule_fault(world& sim, const fault& f) {
   });
 }
 
-/// The time is part of the plan's seed, so that a second phase brings other faults.
+/// Returns the seed for a generated plan. The seed depends on the current time, so that a second
+/// fault phase in the same run gets different faults.
 std::uint64_t plan_seed(const world& sim) {
   return sim.seeds().stream("plan/" + std::to_string(sim.now().count())).next();
 }

@@ -1,5 +1,5 @@
 #pragma once
-/// Plays fault plans on a world. A fault that lasts ends by itself; heal_everything() ends all.
+/// Executes fault plans in a simulation. Implements simulation::play() and simulation::heal_all().
 
 #include "runtime/simulation/faults/fault_plan.hpp"
 
@@ -7,8 +7,10 @@ namespace understudy::sim {
 
 class world;
 
-/// Returns the plan with what its recipe gave. A plan that names unknown nodes fails the run.
+/// Schedules the faults of `plan` and returns the plan with the generated faults included. Fails
+/// the run if a fault names an unknown node.
 fault_plan play(world& sim, fault_plan plan);
+/// Ends all active faults, cancels all scheduled faults, and restarts the nodes that are down.
 void heal_all(world& sim);
 
 }  // namespace understudy::sim

@@ -6,13 +6,14 @@ namespace understudy::sim {
 
 namespace {
 
-/// Every node has an address of its own, under its name in the simulation.
+/// Returns a unique address for a node, derived from the node's name in the simulation.
 endpoint address_of(const std::string& name) {
   return {name, 1};
 }
 
-/// Whether they would link. A member is where the others have it, a stranger is not. Who does not
-/// link knows why, as on real machines.
+/// Returns true if `acceptor` accepts a link from `dialer`. A real node dials from the configured
+/// address, and a foreign node dials from a different address. On rejection, both nodes record the
+/// reason, as in production.
 bool accepts_handshake(const node& acceptor, const node& dialer) {
   const auto& acceptor_context = acceptor.context();
   const auto& dialer_context = dialer.context();
@@ -36,7 +37,7 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
 }  // namespace
 
 void foreign_cluster::start(const node& target) {
-  world_.log_event("strangers have the address of " + target.name());
+  world_.log_event("a foreign cluster has the address of " + target.name());
   for (const auto& name : std::vector{world_.names()}) {
     if (name == target.name()) continue;
     auto* foreign_node = find_node(node_id_of(name), target);
@@ -59,7 +60,8 @@ node* foreign_cluster::find_node(node_id id, const node& target) const {
   return nullptr;
 }
 
-/// The stranger that has the link of the member with this id.
+/// Returns the foreign node that has taken over the link between `acceptor` and the node `id`, or
+/// null if no foreign node has.
 node* foreign_cluster::accepted_node(const node& acceptor, node_id id) const {
   auto* other = find_node(id, acceptor);
   return other != nullptr && other->running() && acceptor.running() &&

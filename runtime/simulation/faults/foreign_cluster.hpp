@@ -1,11 +1,13 @@
 #pragma once
-/// Another cluster of the same name: a test system that was made from this cluster's configuration
-/// file, in which the address of one node was forgotten.
+/// Simulates a misconfigured second cluster that has the same name as the tested cluster. An
+/// example is a staging cluster whose configuration was copied from production and still contains
+/// the address of one production node, the target.
 ///
-/// Its other nodes have the names of this cluster's, and disks of their own. They reach the node
-/// whose address they have. If that takes one of them for a member, the stranger has the member's
-/// link from then on, as on real machines where the newest connection wins. Whether it does is
-/// decided by the rules of runtime/cluster/cluster_identity.hpp.
+/// The foreign nodes have the same names as the tested cluster's nodes, but have separate disks.
+/// The foreign nodes connect to the target. If the target accepts a foreign node, the foreign node
+/// takes over the link of the real node with the same name, because the newest connection wins, as
+/// in production. The rules in runtime/cluster/cluster_identity.hpp decide whether the target
+/// accepts.
 
 #include "messages/ids.hpp"
 
@@ -20,11 +22,14 @@ class foreign_cluster {
  public:
   explicit foreign_cluster(world& sim) : world_(sim) {}
 
-  /// They start. Those that came for this node before come again, with their disks.
+  /// Starts one foreign node for each node other than `target`. Foreign nodes from an earlier call
+  /// with the same target restart with their existing disks.
   void start(const node& target);
+  /// Kills all foreign nodes.
   void stop();
 
-  /// Whom frames of this node to `to` reach; null: nobody.
+  /// Returns the node that receives the frames that `from` sends to the ID `to`, or null if no link
+  /// exists.
   node* resolve_receiver(const node& from, node_id to) const;
 
  private:

@@ -50,7 +50,7 @@ std::optional<duration> parse_duration(std::string_view text) {
 
 std::string format_duration(duration d) {
   const auto ns = d.count();
-  // In seconds and below: hours and minutes would make plans hard to compare.
+  // Skip hours and minutes, because durations in those units are hard to compare with seconds.
   const auto* suffix = std::find_if(units.begin() + 2, units.end() - 1,
                                     [&](const unit& u) { return ns % u.ns == 0; });
   return std::to_string(ns / suffix->ns) + std::string{suffix->name};

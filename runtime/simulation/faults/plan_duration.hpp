@@ -1,6 +1,6 @@
 #pragma once
-/// Durations as people write them in fault plans: "1.25s", "300us". Exact to the nanosecond, in
-/// whole numbers only, so that what is written is what is read.
+/// Parses and formats the durations in fault plan files, such as "1.25s" or "300us". The code uses
+/// only integer arithmetic, so a duration survives a round trip exactly.
 
 #include "runtime/ports/clock.hpp"
 
@@ -10,13 +10,14 @@
 
 namespace understudy {
 
-/// Longest duration that is read: 10,000 hours.
+/// The longest duration that parse_duration() accepts.
 constexpr duration parsed_duration_max = std::chrono::hours{10'000};
 
-/// A number, perhaps with decimals, and ns, us, ms, s, min or h. None: it is something else,
-/// negative, longer than the longest, or has parts of a nanosecond.
+/// Parses a decimal number followed by one of the units ns, us, ms, s, min and h. Returns nullopt
+/// if the text is malformed, negative, above `parsed_duration_max`, or not a whole number of
+/// nanoseconds.
 std::optional<duration> parse_duration(std::string_view text);
-/// In the largest of these units that holds it without decimals.
+/// Formats `d` in the largest of the units s, ms, us and ns that needs no decimals.
 std::string format_duration(duration d);
 
 }  // namespace understudy

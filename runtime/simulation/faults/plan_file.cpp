@@ -30,8 +30,8 @@ const fault_traits& read_kind(const toml_reader& reader, const char* key, const 
   std::vector<std::string> known;
   for (const auto& each : all_fault_kinds()) known.emplace_back(each.name);
   const auto suggestion = closest_match(name, known);
-  reader.fail(key, "\"" + name + "\" is no kind of fault; " +
-                       (suggestion.empty() ? "known are " + join_with_or(known)
+  reader.fail(key, "\"" + name + "\" is not a fault kind; " +
+                       (suggestion.empty() ? "expected " + join_with_or(known)
                                            : "did you mean " + suggestion + "?"));
 }
 
@@ -60,7 +60,7 @@ double read_amount(const toml_reader& reader, const fault_traits& kind) {
     return 0;
   }
   if (!reader.has("amount"))
-    reader.fail("amount", "missing; " + std::string{kind.name} + " needs one");
+    reader.fail("amount", "missing; " + std::string{kind.name} + " requires an amount");
   return reader.number_or("amount", kind.amount_min, kind.amount_max, 0);
 }
 
@@ -113,12 +113,12 @@ std::string toml_string(std::string_view text) {
   return result + '"';
 }
 
-/// The shortest text that reads as the same number.
+/// Returns the shortest TOML float that parses back to exactly `number`.
 std::string format_toml(double number) {
   std::array<char, 32> text{};
   const auto [end, error] = std::to_chars(text.begin(), text.end(), number);
   std::string result{text.begin(), end};
-  // Beyond 64 bits it must not look like an integer.
+  // Force float syntax, because a TOML integer must fit into 64 bits.
   return result.find_first_of(".en") == std::string::npos ? result + ".0" : result;
 }
 

@@ -23,7 +23,8 @@ class shrinker {
   }
 
  private:
-  /// Takes the plan over if the run fails with it.
+  /// Runs `candidate` and adopts `candidate` as the best plan if the run fails. Returns true if the
+  /// candidate was adopted.
   bool try_candidate(fault_plan candidate) {
     if (runs_left_ == 0) return false;
     --runs_left_;
@@ -42,7 +43,7 @@ class shrinker {
         candidate.faults.erase(candidate.faults.begin() + static_cast<std::ptrdiff_t>(offset),
                                candidate.faults.begin() + static_cast<std::ptrdiff_t>(end));
         if (try_candidate(std::move(candidate)))
-          removed = true;  // what stands at `at` now has not been tried
+          removed = true;  // Keep `offset`, which now points to a chunk that has not been tried.
         else
           offset += chunk_size;
       }

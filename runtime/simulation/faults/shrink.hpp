@@ -1,9 +1,10 @@
 #pragma once
-/// The shortest fault plan found that still makes a run fail.
+/// Minimizes a fault plan that makes a simulation fail, using delta debugging.
 ///
-/// Delta debugging: leaves out ever smaller parts of the plan as long as the run fails without
-/// them, then shortens what is left. Since everything else comes from the seed, a fault left out
-/// changes nothing before its time.
+/// The shrinker removes progressively smaller chunks of faults as long as the run still fails, and
+/// then shortens the remaining faults. All other randomness comes from the seed, so removing a
+/// fault does not change the run before the fault's start time.
+///
 /// Source: Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", 2002.
 
 #include "runtime/simulation/faults/fault_plan.hpp"
@@ -13,8 +14,9 @@
 
 namespace understudy {
 
-/// `fails(plan)` runs the scenario and says whether it fails; called at most `runs_max` times.
-/// Returns a plan with which it failed; `plan` itself when nothing can be left out.
+/// Returns the smallest failing plan found, or `plan` if no reduction fails. `fails` must run the
+/// scenario with the given plan and return true if the run fails. `fails` is called at most
+/// `runs_max` times.
 fault_plan shrink(const fault_plan& plan, const std::function<bool(const fault_plan&)>& fails,
                   std::size_t runs_max);
 

@@ -1,6 +1,6 @@
 #pragma once
-/// What happened in a simulated run, in order: the nodes' logs and the faults. Keeps the
-/// newest entries only, so that an hour of virtual time takes no more memory than a minute.
+/// The chronological log of a simulated run, with the nodes' log messages and the injected faults.
+/// The timeline keeps only the newest entries, so memory usage is independent of the run's length.
 
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/log_sink.hpp"
@@ -12,13 +12,14 @@
 namespace understudy::sim {
 
 struct timeline_entry {
-  duration time;     ///< virtual time
-  std::string node;  ///< empty: the simulation itself (faults, phases)
+  duration time;  ///< The virtual time of the entry.
+  /// The node that logged the entry. Empty for entries of the simulator, such as faults.
+  std::string node;
   severity level;
-  std::string message;  ///< the log's name and its fields as name=value
+  std::string message;  ///< The log event's name, followed by the fields as name=value.
 };
 
-/// "   1.234567 b     event   b is leader, epoch 2"
+/// Formats an entry as one line with the time in seconds, the node, the severity and the message.
 std::string to_string(const timeline_entry& entry);
 
 class timeline {
@@ -27,9 +28,9 @@ class timeline {
 
   void add(timeline_entry entry);
   const std::deque<timeline_entry>& entries() const { return entries_; }
-  /// The newest entries, one a line.
+  /// Returns the newest `last_entries` entries, one entry per line.
   std::string text(std::size_t last_entries = 50) const;
-  /// How many kept entries contain this text.
+  /// Returns the number of retained entries whose message contains `text`.
   std::size_t count(std::string_view text) const;
 
  private:

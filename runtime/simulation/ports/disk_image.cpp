@@ -85,7 +85,7 @@ bool disk_image::corrupt_byte(const std::string& path, std::uint64_t offset) {
   return true;
 }
 
-// -- names
+// -- directory operations
 
 disk_image::file_ptr disk_image::find(const std::string& path) const {
   auto it = current_.find(path);
@@ -110,7 +110,7 @@ result<disk_image::file_ptr> disk_image::create(const std::string& path) {
 status disk_image::make_directory(const std::string& path) {
   if (is_directory(path)) return done{};
   if (find(path)) return failure{errc::io_failed, path + ": is a file"};
-  // With its parents, as mkdir -p.
+  // Create missing parent directories, like `mkdir -p`.
   if (auto parent = parent_of(path); !is_directory(parent))
     if (auto created = make_directory(parent); !created) return created;
   record_change({directory_change::kind::add, path, {}, nullptr});
@@ -155,8 +155,8 @@ void disk_image::sync_directory(const std::string& directory) {
       continue;
     }
     apply(durable_, each);
-    // A rename into this directory is durable before the making under the old name is: a file has
-    // one name.
+    // The rename is now durable, but the creation under the old name may still be pending. Drop the
+    // pending creation, so that the file cannot end up with two names.
     if (renamed)
       std::erase_if(remaining, [&](const directory_change& c) {
         return c.type == directory_change::kind::add && c.path == each.path;
@@ -165,7 +165,7 @@ void disk_image::sync_directory(const std::string& directory) {
   pending_changes_ = std::move(remaining);
 }
 
-// What lies in a directory whose own making was lost is lost with it.
+// Removes the durable entries whose parent directory did not survive the power loss.
 void disk_image::remove_orphans() {
   for (auto it = durable_.begin(); it != durable_.end();) {
     const auto parent = parent_of(it->first);
@@ -186,7 +186,7 @@ void disk_image::apply(tree& entries, const directory_change& c) {
   entries.erase(c.path);
   entries[c.to] = c.content;
   if (c.content) return;
-  // A directory takes along what is in it.
+  // Renaming a directory also moves all entries below the directory.
   const auto prefix = c.path + "/";
   for (auto it = entries.lower_bound(prefix);
        it != entries.end() && it->first.starts_with(prefix);) {
@@ -223,14 +223,14 @@ void disk_image::recompute_usage() {
   }
 }
 
-// -- bytes
+// -- file contents
 
 status disk_image::write(stored_file& f, std::uint64_t offset, std::span<const std::byte> bytes) {
   ++stats_.writes;
   auto written_bytes = bytes.size();
   const auto old_size = f.current.size();
   const auto end = offset + bytes.size();
-  // A file without a name takes no space that is counted.
+  // An unlinked file does not count towards the disk's capacity.
   const auto full = f.linked && end > old_size && end - old_size > free_bytes();
   const auto failed = random_.bernoulli(fail_writes_);
   if (full)

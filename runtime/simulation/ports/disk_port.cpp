@@ -17,14 +17,15 @@ failure power_lost_error() {
   return {errc::io_failed, "the simulated node is down"};
 }
 
-/// Without "./" in front and '/' behind; "" is the data directory itself.
+/// Strips leading "./" and trailing '/' from `path`. The empty string denotes the data directory.
 std::string normalize_path(std::string path) {
   while (path.starts_with("./")) path.erase(0, 2);
   while (path.ends_with('/')) path.pop_back();
   return path == "." ? std::string{} : path;
 }
 
-/// A name that leaves the data directory is refused whatever made it.
+/// Returns false if `path` is absolute or contains a ".." component. The disk port rejects all such
+/// paths, because the paths could escape the data directory.
 bool is_inside_data_directory(std::string_view path) {
   return !path.starts_with('/') &&
          ("/" + std::string{path} + "/").find("/../") == std::string::npos;

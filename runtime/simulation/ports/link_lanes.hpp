@@ -1,5 +1,6 @@
 #pragma once
-/// Which frames of a simulated link pass others, as runtime/net/links/frame_stager.hpp sends them.
+/// Models which frames may overtake other frames on a simulated link. Mirrors the real link's
+/// scheduling in runtime/net/links/frame_stager.hpp.
 
 #include "messages/frame.hpp"
 #include "runtime/ports/clock.hpp"
@@ -9,16 +10,19 @@
 
 namespace understudy::sim {
 
-/// Frames of one lane keep their order.
+/// A FIFO channel within one link. Frames in the same lane arrive in order.
 struct frame_lane {
   duration last_arrival{0};
   duration busy_until{0};
 };
 
+/// The two lanes of one directed link: one lane for small frames and one lane for large frames.
 class link_lanes {
  public:
-  /// A frame of more than `small_max` bytes goes in pieces, so that others pass it; but for those
-  /// that go to the same actor and may not overtake.
+  /// Returns the lane for `f`. A frame larger than `small_max` bytes uses the large lane, because a
+  /// real link fragments the frame and lets small frames overtake. A small frame also uses the
+  /// large lane if a large frame to the same actor is in flight and the small frame lacks
+  /// `may_overtake`.
   frame_lane& lane_for(const frame& f, std::size_t small_max, duration now) {
     std::erase_if(in_flight_, [now](const auto& each) { return each.arrival <= now; });
     const bool must_wait =
@@ -27,7 +31,7 @@ class link_lanes {
     return f.size() > small_max || must_wait ? large_ : small_;
   }
   bool is_large(const frame_lane& lane) const { return &lane == &large_; }
-  /// What was sent before it and is small.
+  /// Returns the lane of the small frames. A large frame never overtakes an earlier small frame.
   const frame_lane& small_lane() const { return small_; }
   void record_sent(const frame_lane& lane, const frame& f, duration arrival) {
     if (is_large(lane)) in_flight_.push_back({f.head().to, arrival});

@@ -1,6 +1,7 @@
 #pragma once
-/// The pulse port of one incarnation: knows of each node that is at work (node::work), as long as
-/// the link from there is not cut. Costs no events.
+/// The simulated busy_heartbeat port of one incarnation. The port reports a peer as busy while the
+/// peer is stalled (node::stall()), unless the link from the peer is cut. The port reads the peer's
+/// state directly and schedules no events.
 
 #include "runtime/ports/busy_heartbeat.hpp"
 

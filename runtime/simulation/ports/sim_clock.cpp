@@ -10,7 +10,7 @@ namespace understudy::sim {
 namespace {
 
 constexpr std::int64_t million = 1'000'000;
-/// The wall clock at the start of every run: 2024-01-01, 00:00 UTC.
+/// The wall clock time at the start of every run: 2024-01-01 00:00 UTC.
 constexpr std::int64_t wall_start_ms = 1'704'067'200'000;
 
 class clock_port final : public understudy::clock {
@@ -38,7 +38,7 @@ class clock_port final : public understudy::clock {
 duration clock_state::elapsed() const {
   auto real = (virtual_now_ - anchor_virtual_).count();
   if (drift_ppm_ == 0) return duration{real};
-  // In two steps, so that hours in nanoseconds times ppm do not overflow.
+  // Split the multiplication, because hours in nanoseconds times the drift would overflow 64 bits.
   return duration{real + real / million * drift_ppm_ + real % million * drift_ppm_ / million};
 }
 

@@ -1,7 +1,8 @@
 #pragma once
-/// A node's clock in simulation: virtual time with an offset, a drift, and jumps of the
-/// wall clock. Timers run by the node's own clock: with a drift of +1000 ppm a timer of one
-/// second fires after 999 ms of virtual time, and never before now() has passed its deadline.
+/// The clock of a simulated node: virtual time with an offset, a drift rate and wall clock jumps.
+///
+/// Timers follow the node's local clock. With a drift of +1000 ppm, a one-second timer fires after
+/// about 999 ms of virtual time. A timer never fires before now() has reached the timer's deadline.
 
 #include "runtime/ports/clock.hpp"
 
@@ -13,24 +14,29 @@ namespace understudy::sim {
 
 class incarnation;
 
+/// The monotonic clock and the wall clock of one simulated node.
 class clock_state {
  public:
-  /// `now`: the world's virtual time; outlives this.
+  /// `now` refers to the simulation's virtual time and must outlive this object.
   explicit clock_state(const duration& now) : virtual_now_(now) {}
 
+  /// Returns the reading of the monotonic clock.
   time_point now() const;
+  /// Returns the reading of the wall clock in milliseconds since 1970.
   std::int64_t wall_ms() const;
 
-  /// Runs this many parts in a million fast (or slow, when negative) from now on. (-1e6, 1e6)
+  /// Makes the clock run fast by `ppm` parts per million, or slow if `ppm` is negative. The value
+  /// is clamped to [-999000, 1000000].
   void set_drift(std::int64_t ppm);
-  /// Sets the wall clock forward or back. The monotonic clock does not move.
+  /// Moves the wall clock by `offset`. The monotonic clock is unaffected.
   void jump(std::chrono::milliseconds offset);
-  /// No drift, wall clock right.
+  /// Removes the drift and resets the wall clock to the correct time.
   void heal();
 
-  /// Starts the monotonic clock anew, as a boot does.
+  /// Resets the monotonic clock to `uptime`, as after a reboot.
+  /// @internal
   void boot(duration uptime);
-  /// How much virtual time passes while this clock goes on by `local`, at least.
+  /// Returns the virtual time that this clock needs to advance by `local`, rounded up.
   duration virtual_delay(duration local) const;
 
  private:
@@ -39,11 +45,13 @@ class clock_state {
   const duration& virtual_now_;
   duration anchor_virtual_{0};
   duration anchor_local_{0};
-  duration anchor_wall_{0};  ///< since the run's start, as this node's wall clock has it
+  /// The wall clock's reading at `anchor_virtual_`, relative to the start of the run.
+  duration anchor_wall_{0};
   std::int64_t drift_ppm_ = 0;
 };
 
-/// The clock port of one incarnation.
+/// Creates the clock port of one incarnation.
+/// @internal
 std::shared_ptr<understudy::clock> make_clock_port(std::shared_ptr<incarnation> process);
 
 }  // namespace understudy::sim

@@ -1,13 +1,14 @@
 #pragma once
-/// A node's disk in simulation: files in memory, each with what is durable and what is not yet.
+/// The disk of a simulated node: an in-memory file system that tracks which changes are durable.
 ///
-/// A write is pending until sync() of its file; creating, renaming and removing are pending until
-/// sync_directory(). At a power loss each pending write is lost, kept or torn (a part of its
-/// 512-byte sectors is kept), each by chance; of the pending directory changes a prefix in their
-/// order is kept, as journalling file systems do. What was synced is never lost.
-/// Faults are switched on by the test and stay until mend(). After a failed sync() the writes
-/// that it covered stay readable, but no later sync() makes them durable (fsync on Linux).
-/// Errors: those of ports/disk.hpp.
+/// A write is pending until the file is synced. Creating, renaming and removing a file are pending
+/// until sync_directory(). On a power loss, each pending write is randomly lost, kept or torn at
+/// 512-byte sector boundaries. A random prefix of the pending directory changes survives, as in a
+/// journaling file system. Synced data is never lost.
+///
+/// Injected faults stay active until heal(). After a failed sync, the affected writes stay
+/// readable, but a later sync does not make the writes durable. Linux's fsync behaves the same way.
+/// The error codes are documented in runtime/ports/disk.hpp.
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/simulation/random_stream.hpp"
@@ -24,77 +25,107 @@ namespace understudy::sim {
 
 struct stored_file;
 
-/// What a disk held at a moment, by path; null: a directory.
+/// A copy of a disk's contents, keyed by path. A null entry is a directory.
 using disk_backup = std::map<std::string, std::shared_ptr<const stored_file>>;
 
+/// The operation counters of one disk.
 struct disk_stats {
+  /// The number of write operations.
   std::uint64_t writes = 0;
+  /// The number of sync operations.
   std::uint64_t syncs = 0;
-  std::uint64_t errors = 0;       ///< injected: write, sync, read, full
-  std::uint64_t torn_writes = 0;  ///< at power losses
+  std::uint64_t errors = 0;  ///< The number of injected write, sync, read and disk-full errors.
+  std::uint64_t torn_writes = 0;  ///< The number of writes that power losses have torn.
 };
 
+/// The contents of one node's disk, and the functions that inject disk faults.
 class disk_image {
  public:
+  /// @internal
   explicit disk_image(random_stream random) : random_(random), file_id_random_(random) {}
 
-  // -- faults
-  /// Writes beyond this many bytes fail with disk_full. 0: unlimited.
+  /// Sets the disk size. Writes that would exceed `bytes` fail with errc::disk_full. 0 means
+  /// unlimited.
   void capacity(std::uint64_t bytes) { capacity_ = bytes; }
+  /// Makes each write fail with the given probability, from 0 to 1.
   void fail_writes(double probability = 1) { fail_writes_ = probability; }
+  /// Makes each sync fail with the given probability, from 0 to 1.
   void fail_syncs(double probability = 1) { fail_syncs_ = probability; }
+  /// Makes each read fail with the given probability, from 0 to 1.
   void fail_reads(double probability = 1) { fail_reads_ = probability; }
-  /// One bit of what a read returns is wrong (in memory, not on the disk).
+  /// Makes each read return one flipped bit with the given probability. The stored data is
+  /// unchanged.
   void flip_bits_on_read(double probability = 1) { flip_bits_ = probability; }
-  /// Jobs of the executor take this many times as long.
+  /// Multiplies the duration of each executor job by `factor`.
   void set_slowdown(double factor) { slowdown_ = factor; }
-  /// No job of the executor ends until unhang() or mend().
+  /// Blocks the completion of all executor jobs until unhang() or heal().
   void hang() { hanging_ = true; }
-  /// Ends hang() only.
+  /// Ends a hang() and leaves all other faults active.
   void unhang();
-  /// All faults off.
+  /// Disables all injected faults.
   void heal();
 
-  // -- looking at it
+  // -- inspection
+  /// Returns the total size of all files in bytes.
   std::uint64_t used_bytes() const { return used_bytes_; }
+  /// Returns the disk size in bytes, or 0 if the size is unlimited.
   std::uint64_t capacity() const { return capacity_; }
+  /// Returns the operation counters.
   const disk_stats& stats() const { return stats_; }
-  /// Another after every power loss.
+  /// Returns the boot ID, which changes after every power loss.
   std::uint64_t boot_id() const { return boot_id_; }
+  /// Returns the factor from set_slowdown(). 1 is the normal speed.
   double slowdown() const { return slowdown_; }
+  /// Returns true between hang() and the next unhang() or heal().
   bool hanging() const { return hanging_; }
-  /// Flips one bit of a stored file, durable as silent corruption is. False: no such byte.
+  /// Flips one bit of the byte at `offset` durably, to simulate silent corruption. Returns false if
+  /// the file or the byte does not exist.
   bool corrupt_byte(const std::string& path, std::uint64_t offset);
 
-  // -- for the world
+  /// Simulates a power loss: randomly drops, keeps or tears the pending changes.
   void lose_unsynced();
-  /// A new disk; the faults stay.
+  /// Erases all files, as if the disk were replaced. Injected faults stay active.
   void wipe();
-  /// What can be read now.
+  /// Returns a copy of the current contents, including unsynced changes.
   disk_backup back_up() const;
-  /// The disk holds that and nothing else, all of it durable. `copied`: file by file, to files that
-  /// are made now; else the disk is as it was, which no file shows.
+  /// Replaces the contents with `backup` and makes all contents durable. If `copied` is true, each
+  /// file gets a new file ID, as after a file-level restore. Otherwise the file IDs are preserved,
+  /// as after restoring a disk image.
   void restore(const disk_backup& backup, bool copied);
+  /// @internal
   void on_unhang(std::function<void()> f) { on_unhang_ = std::move(f); }
 
-  // -- for the ports
+  // -- file system operations, used by the disk port
+  /// @internal
   using file_ptr = std::shared_ptr<stored_file>;
-  /// The file at a path; null when there is none.
+  /// Returns the file at `path`, or null if `path` is missing or is a directory.
+  /// @internal
   file_ptr find(const std::string& path) const;
+  /// Returns true if `path` is an existing directory.
   bool is_directory(const std::string& path) const;
+  /// @internal
   result<file_ptr> create(const std::string& path);
+  /// @internal
   status make_directory(const std::string& path);
+  /// @internal
   status rename(const std::string& from, const std::string& to);
+  /// @internal
   status remove(const std::string& path);
+  /// @internal
   void sync_directory(const std::string& directory);
+  /// Returns the names of the entries in `directory`.
   std::vector<std::string> list(const std::string& directory) const;
+  /// @internal
   status write(stored_file& f, std::uint64_t offset, std::span<const std::byte> bytes);
+  /// @internal
   result<std::size_t> read(stored_file& f, std::uint64_t offset, std::span<std::byte> buffer);
+  /// @internal
   status truncate(stored_file& f, std::uint64_t size);
+  /// @internal
   status sync(stored_file& f);
 
  private:
-  /// By path; null: a directory.
+  /// Maps each path to a file. A null entry is a directory.
   using tree = std::map<std::string, file_ptr>;
   struct directory_change {
     enum class kind { add, rename, remove } type;
@@ -111,7 +142,7 @@ class disk_image {
   void recompute_usage();
 
   random_stream random_;
-  random_stream file_id_random_;  ///< numbers of files
+  random_stream file_id_random_;  ///< Generates `stored_file::file_id`.
   tree durable_;
   tree current_;
   std::vector<directory_change> pending_changes_;
@@ -128,16 +159,18 @@ class disk_image {
   std::function<void()> on_unhang_;
 };
 
-/// One incarnation's way to its disk. Dead once closed or after die_after() operations: every
-/// call fails and changes nothing.
+/// The handle through which one incarnation accesses the node's disk. After close(), or after the
+/// operations allowed by fail_after(), every disk operation fails without effect.
+/// @internal
 class disk_access {
  public:
   explicit disk_access(disk_image& image) : image_(&image) {}
 
   void close() { image_ = nullptr; }
-  /// The power goes after this many more operations.
+  /// Simulates a power loss after `operations` further disk operations.
   void fail_after(std::uint64_t operations) { operations_left_ = operations; }
-  /// The disk for one operation; null when it is gone.
+  /// Counts one operation and returns the disk, or returns null if the handle is closed or has no
+  /// operations left.
   disk_image* begin_operation();
 
  private:
@@ -145,6 +178,7 @@ class disk_access {
   std::uint64_t operations_left_ = UINT64_MAX;
 };
 
+/// @internal
 std::shared_ptr<understudy::disk> make_disk_port(std::shared_ptr<disk_access> access);
 
 }  // namespace understudy::sim

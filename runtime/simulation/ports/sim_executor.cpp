@@ -16,7 +16,8 @@ struct service_time {
   duration min;
   duration max;
 };
-// A synced append of the measured disk takes 150 to 200 us, one in fifty far longer.
+// The range of job durations for each lane. On the reference disk, a synced append takes 150 to 200
+// us, and one append in fifty takes much longer.
 constexpr service_time service_times[lane_count] = {{microseconds{120}, microseconds{280}},
                                                     {microseconds{120}, microseconds{280}},
                                                     {microseconds{100}, microseconds{1500}},
@@ -24,7 +25,8 @@ constexpr service_time service_times[lane_count] = {{microseconds{120}, microsec
 constexpr double slow_probability = 0.02;
 constexpr int slow_factor = 12;
 
-/// How many disk operations a job gets before the power goes: often within a short one.
+/// Returns the number of disk operations that an interrupted job completes before a crash. Small
+/// numbers are favored, so that crashes also interrupt short jobs.
 std::uint64_t operations_before_crash(random_stream& random) {
   constexpr std::uint64_t bounds[] = {1, 2, 4, 16};
   return random.between(0, bounds[random.between(0, 3)]);

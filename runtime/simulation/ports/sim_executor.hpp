@@ -1,7 +1,9 @@
 #pragma once
-/// Executor port in simulation: jobs of a lane one after another, each taking virtual time
-/// drawn from the node's stream. A job runs at the moment at which it ends; a crash before
-/// that runs a random part of it (see disk_access::die_after).
+/// The simulated executor port, which runs a node's disk jobs.
+///
+/// The jobs of one lane run sequentially, and each job takes a random amount of virtual time. A
+/// job's code executes at the job's completion time. If the node crashes earlier, only a random
+/// prefix of the job's disk operations takes effect (see disk_access::fail_after()).
 
 #include "runtime/ports/executor.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -18,24 +20,24 @@ class incarnation;
 
 class executor_port final : public understudy::executor {
  public:
-  /// `chance` and `image` are the node's and outlive every use while the incarnation is alive.
+  /// `random` and `image` belong to the node and must stay valid while the incarnation is alive.
   executor_port(std::shared_ptr<incarnation> process, random_stream& random, disk_image& image)
       : incarnation_(std::move(process)), random_(random), image_(image) {}
 
   void run(understudy::lane target_lane, std::function<void()> job, caf::actor receiver,
            task callback) override;
-  /// At once half of the times that the lane is idle and the disk answers, else as run().
+  /// If the lane is idle and the disk does not hang, runs the job immediately with probability 0.5.
+  /// Otherwise behaves like run().
   void try_run_inline(understudy::lane target_lane, std::function<void()> job, caf::actor receiver,
                       task callback) override;
 
-  // -- for the world
-  /// The first job of the lane ends now.
+  // Executes and completes the first job of the lane. If the disk hangs, parks the lane instead.
   void finish_job(std::size_t lane_index);
-  /// The disk answers again: jobs that had their time end now.
+  /// Schedules the immediate completion of the jobs that became due while the disk was hanging.
   void resume_parked();
-  /// Crash: runs a part of the jobs that were being done; drops all.
+  /// Simulates a crash: partially executes the first job of each lane and discards all jobs.
   void crash();
-  /// Ends all jobs at once: an orderly exit.
+  /// Executes all queued jobs immediately, without callbacks. Used for a graceful shutdown.
   void drain();
 
  private:

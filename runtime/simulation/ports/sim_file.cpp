@@ -12,8 +12,9 @@ namespace {
 
 constexpr std::uint64_t sector_bytes = 512;
 
-// Compared with itself, one byte further: as fast as memory, where a loop over bytes was a third of
-// a run's time, as logs write zeros ahead by the megabyte.
+// Returns true if all bytes are zero. Comparing the buffer with itself at an offset of one byte
+// lets memcmp do the work. A byte loop took a third of the simulation time, because logs
+// preallocate megabytes of zeros.
 bool all_zero(std::span<const std::byte> bytes) {
   return bytes.empty() || (bytes[0] == std::byte{0} &&
                            std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0);
@@ -24,7 +25,7 @@ bool all_zero(std::span<const std::byte> bytes) {
 void sparse_bytes::resize(std::uint64_t size) {
   const auto pages = static_cast<std::size_t>((size + page_bytes - 1) / page_bytes);
   pages_.resize(pages);
-  // What lies behind a new, smaller end must read as zero when the file grows again.
+  // Zero the truncated rest of the last page, which must read as zeros if the file grows again.
   if (size < size_ && size % page_bytes != 0 && pages_.back())
     std::memset(pages_.back()->data() + size % page_bytes, 0, page_bytes - size % page_bytes);
   size_ = size;
@@ -120,7 +121,7 @@ void stored_file::make_durable(const change& c) {
 std::uint64_t stored_file::resolve_pending(random_stream& random) {
   std::uint64_t torn = 0;
   for (const auto& each : pending) {
-    const auto result = random.between(0, 2);  // 0: lost
+    const auto result = random.between(0, 2);  // 0 means lost, 1 means kept, and 2 means torn.
     if (result == 1) make_durable(each);
     if (result != 2 || each.is_resize) continue;
     ++torn;
@@ -140,7 +141,7 @@ void stored_file::write_torn(const change& c, random_stream& random) {
   const std::span<const std::byte> bytes{c.bytes};
   const auto size = c.zeros > 0 ? c.zeros : bytes.size();
   for (std::uint64_t done = 0; done < size;) {
-    // Sectors as they lie on the disk, not as they lie in the write.
+    // Sector boundaries are aligned to the file offset, not to the start of the write.
     const auto in_sector = (c.offset + done) % sector_bytes;
     const auto chunk_size = std::min(size - done, sector_bytes - in_sector);
     if (!random.bernoulli(0.5)) {

@@ -1,5 +1,6 @@
 #pragma once
-/// A stored file in simulation: its durable bytes, its current bytes, and the writes between them.
+/// A file on a simulated disk, with the durable contents, the current contents and the unsynced
+/// changes.
 
 #include <array>
 #include <cstddef>
@@ -13,17 +14,18 @@ namespace understudy::sim {
 
 class random_stream;
 
-/// Bytes by offset; what was never written reads as zero and takes no memory, so that a
-/// preallocated segment costs nothing.
+/// A sparse byte array. Unwritten ranges read as zeros and use no memory, so preallocated log
+/// segments are cheap.
 class sparse_bytes {
  public:
   std::uint64_t size() const { return size_; }
   void resize(std::uint64_t size);
-  /// Up to into.size() bytes; fewer at the end.
+  /// Reads up to `buffer.size()` bytes at `offset`. Returns the number of bytes read, which is
+  /// smaller at the end of the array.
   std::size_t read(std::uint64_t offset, std::span<std::byte> buffer) const;
-  /// Extends when needed.
+  /// Writes `bytes` at `offset`, and grows the array if necessary.
   void write(std::uint64_t offset, std::span<const std::byte> bytes);
-  /// As writing this many zeros; extends when needed.
+  /// Writes `count` zeros at `offset`, and grows the array if necessary.
   void zero(std::uint64_t offset, std::uint64_t count);
   sparse_bytes copy() const;
   void flip_bit(std::uint64_t offset, unsigned bit);
@@ -37,7 +39,8 @@ class sparse_bytes {
 };
 
 struct stored_file {
-  /// A write of bytes or of so many zeros, or when `is_size` a change of the size to `offset`.
+  /// An unsynced change: a write of `bytes` or of `zeros` zero bytes at `offset`. If `is_resize` is
+  /// true, the change sets the file size to `offset` instead.
   struct change {
     std::uint64_t offset;
     std::vector<std::byte> bytes = {};
@@ -48,16 +51,18 @@ struct stored_file {
   sparse_bytes durable;
   sparse_bytes current;
   std::vector<change> pending;
-  bool linked = false;        ///< has a name, so that it counts as used space
-  std::uint64_t file_id = 0;  ///< no other file has this number, a copy neither
+  /// True if a directory entry refers to the file. Only linked files count as used space.
+  bool linked = false;
+  std::uint64_t file_id = 0;  ///< A unique ID. A copy of the file has a different ID.
 
   void write(std::uint64_t offset, std::span<const std::byte> bytes);
   void truncate(std::uint64_t size);
   void sync();
-  /// Each pending change is lost, kept or torn, and what is left of it durable: what becomes of
-  /// them when a sync fails. They can still be read. Returns how many were torn.
+  /// Simulates a failed sync. Each pending change is randomly lost, made durable or torn, and all
+  /// changes stay readable. Returns the number of torn writes.
   std::uint64_t resolve_pending(random_stream& random);
-  /// The same at a power loss: only what is durable can be read any more.
+  /// Simulates a power loss. Like resolve_pending(), but afterwards only the durable contents are
+  /// readable.
   std::uint64_t lose_unsynced(random_stream& random);
 
  private:

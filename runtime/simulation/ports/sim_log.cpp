@@ -25,7 +25,7 @@ class log_port final : public log_sink {
       text += '=';
       text += field.value;
     }
-    // Its supervisor would replace the actor and hide the bug.
+    // Fail the run, because the supervisor would otherwise restart the actor and hide the bug.
     if (message == "actor_failed" && text.find(": ensure(") != std::string::npos)
       world.report_violation(incarnation_->name + ": " + text);
     world.log(*incarnation_, level, std::move(text));

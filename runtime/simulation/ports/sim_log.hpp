@@ -1,6 +1,6 @@
 #pragma once
-/// Log port in simulation: everything goes into the run's timeline and its hash. An actor that
-/// failed on ensure() fails the run.
+/// The simulated log port. Log messages go to the run's timeline and trace hash. A log message
+/// about an actor that failed an ensure() check fails the run.
 
 #include "runtime/ports/log_sink.hpp"
 

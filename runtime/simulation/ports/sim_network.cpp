@@ -15,7 +15,8 @@ namespace understudy::sim {
 namespace {
 
 constexpr std::uint64_t inflight_bytes_max = 64u << 20;
-constexpr std::size_t small_bytes_max = 64u << 10;  // links carry a longer frame in pieces
+// Real links split larger frames into fragments.
+constexpr std::size_t small_bytes_max = 64u << 10;
 
 bool contains(const sim_network::node_names& group, const std::string& name) {
   return std::find(group.begin(), group.end(), name) != group.end();
@@ -27,7 +28,8 @@ std::string join_names(const sim_network::node_names& group) {
   return text;
 }
 
-/// Flips one to eight bits, all different: two flips of one would leave the frame whole.
+/// Flips up to eight random bits, and at least one bit. No bit is flipped twice, because a second
+/// flip would undo the first flip.
 void flip_random_bits(std::span<std::byte> bytes, random_stream& random) {
   std::vector<std::uint64_t> flipped;
   for (auto flips = random.between(1, 8); flips > 0; --flips) {
@@ -91,7 +93,8 @@ void sim_network::grow(std::size_t nodes) {
         slot = std::move(links_[from * node_count_ + to]);
         continue;
       }
-      // Named by the nodes, so that a further node shifts no other link's chance.
+      // Derive the stream from the node names, so that adding a node does not change the random
+      // numbers of existing links.
       slot = std::make_unique<link>(world_.seeds().stream("link/" + world_.nodes()[from]->name() +
                                                           "/" + world_.nodes()[to]->name()));
       slot->rules = defaults_;
@@ -109,7 +112,7 @@ sim_network::link& sim_network::link_at(std::string_view from, std::string_view 
   return link_at(world_.find(from).index(), world_.find(to).index());
 }
 
-// -- what is asked for
+// -- link rules and statistics
 
 template <class F>
 void sim_network::for_each_rule(F f) {
@@ -158,7 +161,8 @@ link_stats sim_network::stats() const {
 
 template <class F>
 void sim_network::for_each_crossing_link(const node_names& group, F f) {
-  for (const auto& name : group) (void)world_.find(name);  // a misspelt name fails the run
+  // find() fails the run if a node name is unknown.
+  for (const auto& name : group) (void)world_.find(name);
   for (std::size_t from = 0; from < node_count_; ++from)
     for (std::size_t to = 0; to < node_count_; ++to)
       if (contains(group, world_.nodes()[from]->name()) !=
@@ -200,7 +204,7 @@ void sim_network::heal_link(std::string_view from, std::string_view to) {
   auto& l = link_at(from, to);
   l.rules.cut = false;
   l.cut_until = duration{0};
-  world_.log_event("mend " + std::string{from} + " -> " + std::string{to});
+  world_.log_event("heal " + std::string{from} + " -> " + std::string{to});
 }
 
 void sim_network::clog(std::string_view from, std::string_view to, duration length) {
@@ -213,7 +217,8 @@ void sim_network::heal() {
     rules.cut = false;
     rules.loss = rules.duplicate = rules.reorder = rules.corrupt = 0;
   });
-  // What waited in a clog arrives when the clog was to end; what is sent from now on passes it.
+  // Frames that are already held by a clog keep their scheduled arrival times. New frames may
+  // overtake the held frames.
   for (auto& each : links_) {
     each->cut_until = each->clogged_until = duration{0};
     each->lanes = {};
@@ -243,7 +248,7 @@ bool sim_network::is_cut(const link& l) const {
   return l.rules.cut || l.cut_until > world_.now();
 }
 
-// -- frames on their way
+// -- frame delivery
 
 errc sim_network::send(std::size_t from, node_id to, const frame& f) {
   auto* receiver = world_.foreign().resolve_receiver(*world_.nodes()[from], to);
@@ -317,8 +322,8 @@ duration sim_network::propagation_delay(link& l) const {
   const auto max = std::max(l.rules.delay_max, from_ms(burst_amount(burst_kind::delay_ms)));
   auto delay = l.random.between(l.rules.delay_min, max);
   if (const auto median = from_ms(burst_amount(burst_kind::delay_tail_ms)); median > duration{0}) {
-    // Halvings by coin, evenly between two of them: no logarithm, whose last bit may differ
-    // between machines.
+    // Approximate an exponential distribution with a geometric number of medians plus a uniform
+    // remainder. A logarithm could round differently on different machines and break determinism.
     const auto halvings = std::countl_zero(l.random.next() | 1);
     delay += median * halvings + l.random.between(duration{0}, median);
   }
@@ -333,7 +338,8 @@ duration sim_network::travel_time(link& l, const frame& f, bool in_order) {
   auto& lane = l.lanes.lane_for(
       f, hold_threshold > 0 ? static_cast<std::size_t>(hold_threshold) : small_bytes_max, now);
   const auto departure = now + queueing_delay(l, lane, f.size());
-  // What leaves its order falls behind frames sent up to a few delays later.
+  // A reordered frame takes up to four times the usual delay, so that later frames can overtake the
+  // frame.
   const auto factor = in_order ? 1 : static_cast<int>(l.random.between(1, 4));
   const auto delay = propagation_delay(l) * factor;
   auto arrival = std::max(departure + delay, l.clogged_until);
@@ -385,7 +391,8 @@ void sim_network::deliver_frame(link& l, node& receiver, frame f) {
     ++l.stats.no_receiver;
     report_dropped(*process.context, f, "no_receiver");
   };
-  receiver.run_iteration(std::cref(deliver));  // a copy would take memory for each frame
+  // std::cref avoids a heap allocation in std::function for each frame.
+  receiver.run_iteration(std::cref(deliver));
 }
 
 std::shared_ptr<understudy::network> make_network_port(std::shared_ptr<incarnation> process) {

@@ -1,15 +1,17 @@
 #pragma once
-/// The simulated network: a directed link per pair of nodes, each with its own chance.
+/// The simulated network, with one directed link and one random stream per ordered pair of nodes.
 ///
-/// Frames are handed over as pointers, never re-encoded, except where corruption strikes: then the
-/// bytes with their wire header are damaged and go through wire_reader, so that it is the
-/// checksum that must catch it.
-/// Order: as over links, frames arrive in the order sent, but for the fraction that reorder() lets
-/// go, and for those that pass a large one (runtime/net/links/frame_stager.hpp). A frame on its way
-/// arrives at whichever incarnation of the receiver is up then; what a crashed node had sent still
-/// arrives. A cut loses frames silently, also those on their way. To a node that is down send()
-/// answers unreachable, beyond 64 MiB on their way overloaded. Rules stay until they are set anew
-/// or healed; bursts come on top and end by themselves.
+/// Frames are passed by pointer without serialization. Only a corrupted frame is serialized,
+/// damaged and fed to wire_reader, which tests that the checksum detects the damage.
+///
+/// Frames arrive in FIFO order, with two exceptions: injected reordering, and small frames that
+/// overtake a large frame (runtime/net/links/frame_stager.hpp). A frame in flight is delivered to
+/// the receiver's current incarnation, even if the sender has crashed. A cut link silently drops
+/// frames, including frames in flight. send() returns errc::unreachable if the receiver is down,
+/// and errc::overloaded if more than 64 MiB would be in flight on the link.
+///
+/// Link rules stay active until the rules are changed or healed. A burst is a temporary
+/// network-wide fault that applies in addition to the rules.
 
 #include "messages/frame.hpp"
 #include "runtime/node/context.hpp"
@@ -30,102 +32,148 @@ struct frame_lane;
 class node;
 class world;
 
+/// The behavior of one directed link. The fields of type double are probabilities per frame.
 struct link_rules {
+  /// The minimum one-way delay of a frame.
   duration delay_min = std::chrono::microseconds{100};
+  /// The maximum one-way delay of a frame.
   duration delay_max = std::chrono::microseconds{400};
+  /// The probability that a frame is dropped.
   double loss = 0;
+  /// The probability that a frame arrives twice.
   double duplicate = 0;
+  /// The probability that a frame is exempt from FIFO order.
   double reorder = 0;
+  /// The probability that a frame arrives damaged.
   double corrupt = 0;
-  std::uint64_t bytes_per_second = 0;  ///< 0: unlimited
+  std::uint64_t bytes_per_second = 0;  ///< The bandwidth limit. 0 means unlimited.
+  /// If true, the link drops all frames.
   bool cut = false;
 };
 
-/// What became of frames, per directed link or summed.
+/// Frame counters for one directed link, or summed over all links.
 struct link_stats {
+  /// Frames that were sent.
   std::uint64_t sent = 0;
+  /// Frames that reached the receiver.
   std::uint64_t delivered = 0;
-  std::uint64_t lost = 0;  ///< by chance
+  std::uint64_t lost = 0;  ///< Frames dropped by random loss.
+  /// Frames dropped because the link was cut.
   std::uint64_t cut = 0;
+  /// Frames of which a second copy was sent.
   std::uint64_t duplicated = 0;
-  std::uint64_t corrupted = 0;  ///< damaged on arrival: every one is in `caught`, or the run fails
-  std::uint64_t corruption_detected = 0;  ///< refused by checksum or decoder
+  /// Frames that arrived damaged. The run fails unless the receiver detects each damaged frame.
+  std::uint64_t corrupted = 0;
+  /// Damaged frames that the checksum or the decoder rejected.
+  std::uint64_t corruption_detected = 0;
+  /// Frames that arrived while the receiving node was down.
   std::uint64_t receiver_down = 0;
-  std::uint64_t no_receiver = 0;  ///< no actor under the key
-  std::uint64_t rejected = 0;     ///< overloaded or unreachable at send()
+  /// Frames for which no actor was registered under the destination key.
+  std::uint64_t no_receiver = 0;
+  std::uint64_t rejected = 0;  ///< Frames for which send() returned overloaded or unreachable.
 
+  /// Adds each counter of `other` to this object.
   link_stats& operator+=(const link_stats& other);
 };
 
-/// A frame as it was sent, and what its link will make of it.
+/// Describes a sent frame and the frame's planned outcome, for the observer of the network.
+/// @internal
 struct frame_event {
   enum class outcome : std::uint8_t { delivered, damaged, lost, cut };
-  std::size_t from, to;  ///< nodes, in the order added
+  std::size_t from, to;  ///< The indexes of the sender and the receiver in world::nodes().
   std::uint64_t type;
   std::size_t bytes;
   duration sent_at;
-  duration arrives_at;  ///< if it does, and the receiver is up then
+  duration arrives_at;  ///< The scheduled arrival time. Meaningless for dropped frames.
   outcome result;
 };
 
+/// The links between all simulated nodes, and the functions that inject network faults.
+/// Probabilities apply per frame and range from 0 to 1. Lengths are virtual time.
 class sim_network {
  public:
+  /// A set of nodes, by name.
   using node_names = std::vector<std::string>;
 
+  /// @internal
   explicit sim_network(world& sim);
   ~sim_network();
 
-  // -- for every link, those of nodes added later too
+  // -- settings for all links, including the links of nodes that are added later
+  /// Sets the probability that a frame is dropped.
   void set_loss(double probability);
+  /// Sets the range of the one-way delay.
   void set_delay(duration min, duration max);
+  /// Sets the probability that a frame arrives twice.
   void set_duplication(double probability);
+  /// Sets the probability that a frame is exempt from FIFO order.
   void set_reordering(double probability);
+  /// Sets the probability that a frame arrives damaged.
   void set_corruption(double probability);
 
-  // -- for one direction
+  // -- access to one directed link
+  /// Returns the modifiable rules of the link from `from` to `to`.
   link_rules& rules_for(std::string_view from, std::string_view to);
+  /// Returns the counters of the link from `from` to `to`.
   const link_stats& stats(std::string_view from, std::string_view to) const;
+  /// Returns the counters summed over all links.
   link_stats stats() const;
 
-  // -- partitions
-  /// Cuts every link between the two sides, both ways; links within a side stay as they are.
+  /// Cuts all links between `side_a` and `side_b`, in both directions. Links within one side are
+  /// unaffected.
   void split(const node_names& side_a, const node_names& side_b);
-  /// Cuts these nodes off from all others, both ways.
+  /// Cuts all links between `group` and the other nodes, in both directions.
   void isolate(const node_names& group);
-  /// Frames from `from` to `to` are lost; the other way stays.
+  /// Drops the frames from `from` to `to`. The opposite direction is unaffected.
   void cut(std::string_view from, std::string_view to);
+  /// Ends a cut of the link from `from` to `to`.
   void heal_link(std::string_view from, std::string_view to);
-  /// Frames from `from` to `to` wait this long, then arrive all at once.
+  /// Holds the frames from `from` to `to` for `length`, and then delivers all held frames at once.
   void clog(std::string_view from, std::string_view to, duration length);
-  /// Nothing is cut, clogged, lost, duplicated, reordered or damaged any more, and no burst
-  /// goes on; delays and bandwidth stay as they were set.
+  /// Removes all cuts, clogs and bursts, and disables loss, duplication, reordering and corruption.
+  /// The configured delays and bandwidth limits stay in effect.
   void heal();
 
-  // -- bursts, on top of the rules until they have lasted `length`
+  // -- temporary faults, which apply in addition to the link rules and end after `length`
+  /// The kinds of network-wide temporary fault.
   enum class burst_kind : std::uint8_t {
+    /// Drops each frame with probability `amount`.
     loss,
-    delay_ms,         ///< uniform, up to that
-    delay_tail_ms,    ///< the median of a delay with an exponential tail
-    delay_spikes_ms,  ///< of one frame in fifty
+    delay_ms,         ///< Adds a uniform delay of up to `amount` ms.
+    delay_tail_ms,    ///< Adds a delay with an exponential tail and a median of `amount` ms.
+    delay_spikes_ms,  ///< Delays one frame in fifty by `amount` ms.
+    /// Duplicates each frame with probability `amount`.
     duplicate,
+    /// Exempts each frame from FIFO order with probability `amount`.
     reorder,
+    /// Damages each frame with probability `amount`.
     corrupt,
-    throttle,    ///< bytes a second; what waits at its end leaves at once
-    hold_large,  ///< frames of more bytes count as large, and wait until its end
+    /// Limits links to `amount` bytes per second. Queued frames leave when the burst ends.
+    throttle,
+    hold_large,  ///< Holds frames larger than `amount` bytes until the burst ends.
   };
+  /// @internal
   static constexpr std::size_t burst_kind_count = 9;
+  /// Applies a fault to all links for `length`. `kind` determines the unit of `amount`.
   void start_burst(burst_kind kind, double amount, duration length);
+  /// Drops the frames from `from` to `to` for `length`.
   void cut_for(std::string_view from, std::string_view to, duration length);
+  /// Cuts all links between `group` and the other nodes for `length`, in both directions.
   void isolate_for(const node_names& group, duration length);
 
-  /// Calls `f` for every frame that a running node is sent. Empty: nobody watches.
+  /// Sets a callback for every frame that send() accepts. An empty function removes the callback.
+  /// @internal
   void set_observer(std::function<void(const frame_event&)> f) { observer_ = std::move(f); }
 
-  // -- for the world
+  // -- used by the simulator's event loop (world) and by the network port
+  /// @internal
   errc send(std::size_t from, node_id to, const frame& f);
+  /// @internal
   void on_arrival(std::size_t from, std::size_t to, frame f, bool damaged);
+  /// @internal
   void grow(std::size_t nodes);
-  /// Frames that are sent now would be lost.
+  /// Returns true if the link from `from` to `to` is currently cut.
+  /// @internal
   bool is_cut(std::size_t from, std::size_t to) const;
 
  private:
@@ -139,10 +187,11 @@ class sim_network {
   link& link_at(std::string_view from, std::string_view to) const;
   template <class F>
   void for_each_rule(F f);
-  /// Calls f for every link between one of `some` and any other node.
+  /// Calls `f` for each link between a node in `group` and a node outside `group`, in both
+  /// directions.
   template <class F>
   void for_each_crossing_link(const node_names& group, F f);
-  /// The burst's amount while it goes on, else 0.
+  /// Returns the amount of the active burst of `kind`, or 0 if no such burst is active.
   double burst_amount(burst_kind kind) const;
   double with_burst(burst_kind kind, double amount) const;
   bool is_cut(const link& l) const;
@@ -160,10 +209,11 @@ class sim_network {
   link_rules defaults_;
   std::array<burst_state, burst_kind_count> bursts_;
   std::size_t node_count_ = 0;
-  std::vector<std::unique_ptr<link>> links_;  ///< from * count_ + to
+  std::vector<std::unique_ptr<link>> links_;  ///< Indexed by `from * node_count_ + to`.
 };
 
-/// The network port of one incarnation.
+/// Creates the network port of one incarnation.
+/// @internal
 std::shared_ptr<understudy::network> make_network_port(std::shared_ptr<incarnation> process);
 
 }  // namespace understudy::sim

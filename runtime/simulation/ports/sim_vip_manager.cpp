@@ -19,7 +19,7 @@ const std::vector<ip_prefix>& simulated_addresses() {
 
 }  // namespace
 
-/// Of one incarnation of one node.
+/// The simulated vip_manager port of one incarnation of one node.
 class sim_vip_manager final : public vip_manager {
  public:
   sim_vip_manager(vip_tracker& tracker, const node_ptr& node)
@@ -39,7 +39,8 @@ class sim_vip_manager final : public vip_manager {
 
   void acquire(time_point until, caf::actor receiver, status_callback callback) override {
     if (until <= ports_.clock->now())
-      return reply(std::move(receiver), std::move(callback), failure{errc::io_failed, "too late"});
+      return reply(std::move(receiver), std::move(callback),
+                   failure{errc::io_failed, "the address lifetime has already expired"});
     tracker_.latest_hold_[node_] = tracker_.holds_.size();
     tracker_.holds_.push_back({node_, tracker_.now(), virtual_time(until), false});
     reply(std::move(receiver), std::move(callback), done{});
@@ -51,7 +52,7 @@ class sim_vip_manager final : public vip_manager {
   }
 
   void release(caf::actor receiver, status_callback callback) override {
-    // A process that dies has no time to.
+    // A crashed process cannot release the addresses.
     if (!is_alive()) return;
     const auto delay = random_delay();
     if (auto* hold = current_hold()) {
@@ -59,7 +60,8 @@ class sim_vip_manager final : public vip_manager {
       hold->releasing = true;
     }
     if (!receiver) return;
-    // It is off the interface when the answer comes, never later.
+    // Reply after twice the delay, so that the addresses are always removed before the callback
+    // runs.
     ports_.clock->after(delay * 2, std::move(receiver),
                         task{[callback = std::move(callback)] { callback(done{}); }});
   }
@@ -96,7 +98,7 @@ class sim_vip_manager final : public vip_manager {
     auto& hold = tracker_.holds_[it->second];
     return hold.to > tracker_.now() ? &hold : nullptr;
   }
-  /// As the node's clock runs now.
+  /// Converts a time on the node's clock to virtual time, using the clock's current drift.
   duration virtual_time(time_point local) const {
     const auto remaining = std::max(local - ports_.clock->now(), duration{0});
     return tracker_.now() + tracker_.sim_->node(node_).clock().virtual_delay(remaining);

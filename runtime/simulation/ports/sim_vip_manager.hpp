@@ -1,11 +1,12 @@
 #pragma once
-/// Who holds a group's virtual addresses, in virtual time, and the address owners of simulated
-/// nodes that write it down.
+/// Simulates virtual IP addresses (VIPs). vip_tracker records which node holds a group's addresses
+/// at each virtual time, and creates the vip_manager port of each simulated node.
 ///
-/// A board belongs to a test and outlives its simulation's nodes. A hold ends at its release or
-/// when its time by the node's clock is over, whichever is first, though the node be paused, cut
-/// off or dead: as a kernel with a lifetime does. So the board counts a dead node as a holder until
-/// then. Releases and answers take some virtual time.
+/// The test owns the tracker, which must outlive the simulated nodes. A node holds the addresses
+/// until the node releases the addresses or the lifetime expires on the node's clock. As with
+/// address lifetimes in the Linux kernel, expiry also applies to a paused, partitioned or dead
+/// node. A dead node therefore counts as a holder until the lifetime expires. Releases and
+/// callbacks take a short random time.
 
 #include "runtime/ports/vip_manager.hpp"
 #include "runtime/simulation/simulation.hpp"
@@ -22,36 +23,41 @@ class sim_vip_manager;
 
 class vip_tracker {
  public:
+  /// A span of virtual time during which one node holds the addresses.
   struct hold_interval {
     std::string node;
     duration from{};
-    duration to{};           ///< may still grow by renewal, or shrink by release
-    bool releasing = false;  ///< renewal has no effect any more
+    duration to{};  ///< A renewal may extend the end time, and a release may shorten the end time.
+    bool releasing = false;  ///< True once a release has started. Renewals are then ignored.
   };
-  /// Two nodes that held the addresses at the same time.
+  /// Two nodes that held the addresses at the same time, and the total length of the overlap.
   struct overlap {
     std::string first;
     std::string second;
     duration length{};
   };
 
-  /// The simulation outlives every use of the board but its destruction.
+  /// Connects the tracker to `sim`. After `sim` is destroyed, the tracker may only be destroyed.
   void attach(simulation& sim) { sim_ = &sim; }
 
-  /// The owner for a node's incarnation; what a former one held is released by that.
+  /// Creates the vip_manager for a new incarnation of `node`. Releases any addresses that the
+  /// previous incarnation still holds.
   std::shared_ptr<vip_manager> make_manager(const node_ptr& node);
-  /// Something happens at a node's interface: its watcher is told.
+  /// Delivers a network interface event to the actor that watches the vip_manager of `node`.
   void inject_event(const std::string& node, const vip_event& event);
 
-  /// Nodes that hold them now, sorted.
+  /// Returns the sorted names of the nodes that currently hold the addresses.
   std::vector<std::string> holders() const;
-  /// "a and b hold the address", when more than one does: for simulation::check.
+  /// Returns an error message if several nodes hold the addresses, or nullopt otherwise. Intended
+  /// for simulation::add_check().
   std::optional<std::string> check_single_holder() const;
-  /// How long each pair of nodes held them at once, summed over the run so far.
+  /// Returns the total time for which each pair of nodes has held the addresses simultaneously.
+  /// Omits pairs without an overlap.
   std::vector<overlap> overlaps() const;
-  /// The longest time without a holder between `from` and `to`.
+  /// Returns the longest time between `from` and `to` during which no node held the addresses.
   duration longest_gap(duration from, duration to) const;
-  /// Another machine has the addresses; probes find it.
+  /// If set, simulates an unrelated host with this MAC address that uses the addresses. ARP probes
+  /// report the host.
   std::optional<hardware_address> conflicting_host;
 
  private:
@@ -60,7 +66,8 @@ class vip_tracker {
 
   simulation* sim_ = nullptr;
   std::vector<hold_interval> holds_;
-  std::map<std::string, std::size_t> latest_hold_;  ///< by node, in holds_
+  /// The index in `holds_` of each node's latest interval.
+  std::map<std::string, std::size_t> latest_hold_;
   std::map<std::string, std::weak_ptr<sim_vip_manager>> managers_;
 };
 

@@ -1,21 +1,25 @@
 #pragma once
-/// The change log of one replica: entries by index, and the vote, on disk.
+/// The interface of a replica's write-ahead log, which durably stores the replica's entries and
+/// Raft vote.
 ///
-/// Owned by one role at a time and used only from its context (move-only through
-/// unique_ptr); its blocking work runs on the executor. Entries are the bytes of
-/// message::LogEntry as they go over the wire; the log reads nothing of them but what append()
-/// is told.
+/// One actor at a time owns the log, and only that actor may call the log. Blocking I/O runs on the
+/// executor. Entries are opaque to the log, and are stored in the same encoding as on the wire
+/// (message::LogEntry).
 ///
-/// Durable means synced. With log_options::sync_interval it means written: such an entry survives
-/// the end of the process at once, and a power loss once synced_index() has reached it.
+/// By default, "durable" means synced to disk. With log_options::sync_interval, "durable" only
+/// means written. Such an entry survives a process crash immediately, and survives a power loss
+/// once synced_index() has reached the entry.
 ///
-/// Group commit: what is appended while a write is on its way goes into the next one. Every
-/// append and vote is answered by the durable callback in order of index.
-/// Errors: a failed write or sync is final (`failed` callback): the owner must end and the
-/// replica be opened anew from what the disk holds. A full disk is not: full() turns true
-/// while the space already reserved still takes entries and votes; what no longer fits waits
-/// in memory, and the log tries again by itself. So who sees full() stops appending.
-/// Source: Ongaro's thesis 3.5, 3.8; segments as LogCabin and Kafka keep them.
+/// The log uses group commit: entries that are appended during a write go into the next write. The
+/// on_durable callback reports progress in index order.
+///
+/// A failed write or sync is fatal and is reported through on_failure. The owner must then stop,
+/// and the replica must be reopened from disk. A full disk is not fatal. is_full() becomes true
+/// while preallocated space still has room for entries and votes. Records that no longer fit wait
+/// in memory, and the log retries automatically. The owner should stop appending while is_full() is
+/// true.
+///
+/// See Ongaro's Raft thesis, 3.5 and 3.8. The segment files follow LogCabin and Kafka.
 
 #include <understudy/error.hpp>
 
@@ -35,9 +39,9 @@
 
 namespace understudy {
 
-/// One entry's bytes (a Cap'n Proto stream message, 8-byte aligned), shared between the log, the
-/// links and the overlay without copying. Whoever owns the memory is kept with them: a string, or
-/// the frame that they came in.
+/// The bytes of one log entry (a serialized Cap'n Proto message, 8-byte aligned). The log, the
+/// network links and the uncommitted state share the bytes without copying. This object keeps the
+/// owner of the memory alive, which is a string or the frame that delivered the entry.
 class entry_bytes {
  public:
   entry_bytes(std::nullptr_t = nullptr) {}
@@ -62,113 +66,131 @@ struct log_entry {
   entry_bytes bytes;
 };
 
-/// What must survive a restart so that no epoch has two votes of one replica.
+/// Raft's currentTerm and votedFor. The vote must survive a restart, so that a replica never votes
+/// twice in one epoch.
 struct vote {
   understudy::epoch epoch;
-  node_id candidate;  ///< 0: none in this epoch yet
+  node_id candidate;  ///< 0 if the replica has not voted in this epoch.
 };
 
-/// What compaction leaves for followers that come back.
+/// Limits how much of the log compaction retains for lagging followers to catch up from.
 struct log_retention {
   std::uint64_t bytes = 64u << 20;
-  duration age = std::chrono::hours{24};  ///< since the entries' segment was full
+  duration age = std::chrono::hours{24};  ///< Measured from when a segment became full.
 };
 
-/// What a crash may have left of what was written and not yet synced.
+/// Describes the state in which a crash may have left the log records that were written but not yet
+/// synced.
 enum class unsynced_tail : unsigned char {
-  none,    ///< nothing was told before it was synced
-  cached,  ///< the machine has run on: all of it is there, and may not be on the disk
-  lost,    ///< the power was lost: any part of it may be missing
+  none,  ///< The log reported no record as durable before syncing the record.
+  /// Only the process crashed. All records are readable, but may exist only in the page cache.
+  cached,
+  lost,  ///< The machine lost power. Any part of the unsynced records may be missing.
 };
 
 struct log_options {
   std::uint64_t segment_bytes = 16u << 20;
-  std::uint64_t cache_bytes = 8u << 20;  ///< newest entries kept in memory
-  /// 0: an entry counts as durable once it is synced. Otherwise once it is written, and it is
-  /// synced within this time. Votes and removals of entries are always synced.
+  std::uint64_t cache_bytes = 8u << 20;  ///< Size of the in-memory cache of recent entries.
+  /// If 0, an entry counts as durable once the entry is synced. Otherwise, an entry counts as
+  /// durable once written, and is synced within this interval. Votes and truncations are always
+  /// synced immediately.
   duration sync_interval{0};
-  unsynced_tail tail_state = unsynced_tail::none;  ///< what opening may find
+  unsynced_tail tail_state = unsynced_tail::none;  ///< The state that recovery should expect.
 };
 
 class change_log {
  public:
   struct callbacks {
-    /// Everything up to here, and the newest vote, is durable; or more is synced than before.
+    /// Called when the log is durable up to the given index. Also called when a vote becomes
+    /// durable or synced_index() advances.
     std::function<void(log_index)> on_durable;
-    /// The disk failed; nothing more will be durable.
+    /// Called after a fatal disk error. No further record will become durable.
     std::function<void(const failure&)> on_failure;
   };
 
   virtual ~change_log() = default;
 
-  /// Names who is called back, in which actor's context. Replaces the former owner.
+  /// Makes `owner` the log's owner, replacing any previous owner. The callbacks run in the context
+  /// of that actor.
   virtual void attach(caf::actor owner, callbacks handlers) = 0;
 
-  // -- what is in it (durable or not yet)
-  virtual log_index first_index() const = 0;  ///< 1 unless compacted
+  // -- log state, including entries that are not yet durable
+  virtual log_index first_index() const = 0;  ///< Returns 1 unless the log was compacted.
   virtual log_index last_index() const = 0;
   virtual understudy::epoch last_epoch() const = 0;
-  /// The epoch of an entry; nullopt outside [first - 1, last]. Index 0 has epoch 0.
+  /// Returns the epoch of an entry, or nullopt if `index` is outside [first_index() - 1,
+  /// last_index()]. Index 0 has epoch 0.
   virtual std::optional<understudy::epoch> epoch_at(log_index index) const = 0;
   virtual log_index durable_index() const = 0;
-  /// Up to here a power loss takes nothing; durable_index() or less.
+  /// Returns the last index that would survive a power loss. Never exceeds durable_index().
   virtual log_index synced_index() const = 0;
   virtual understudy::vote vote() const = 0;
-  /// The newest commit index that was stored with the entries: a lower bound after a restart.
+  /// Returns the highest commit index that was stored with the entries. After a restart, this value
+  /// is a lower bound on the true commit index.
   virtual log_index stored_commit_index() const = 0;
   virtual bool is_full() const = 0;
-  /// Whether there is room for entries of that many bytes beside those that wait. full() turns true
-  /// earlier: some room is kept for what is under way.
+  /// Returns true if `bytes` more bytes fit into the log, in addition to the pending records. May
+  /// return true while is_full() is true, because the log keeps space for writes that are already
+  /// in flight.
   virtual bool has_room(std::uint64_t bytes) const = 0;
-  /// True when nothing is waiting for the disk.
+  /// Returns true if no record is queued or being written.
   virtual bool is_idle() const = 0;
   virtual std::uint64_t disk_bytes() const = 0;
-  /// Of it, what compact() may free now: all but the piece that takes the next entries.
+  /// Returns the part of disk_bytes() that compact() could free: the size of all segments before
+  /// the segment that is being written.
   virtual std::uint64_t sealed_bytes() const = 0;
 
-  // -- changing it
-  /// entry.index must be last_index() + 1, its epoch not below last_epoch(): what a peer
-  /// sends is checked before. `commit` is stored beside it as a hint.
+  // -- writing
+  /// Appends an entry, and stores `commit` with the entry as a hint for recovery. `entry.index`
+  /// must be last_index() + 1, and `entry.epoch` must be at least last_epoch(). The caller must
+  /// validate entries from peers first.
   virtual void append(log_entry entry, log_index commit) = 0;
-  /// Removes every entry after `last`. Takes effect at once, durable with the next callback.
+  /// Removes all entries after `last`. The truncation is visible immediately and becomes durable
+  /// asynchronously.
   virtual void truncate_after(log_index last) = 0;
-  /// Forgets the oldest entries, at most up to `up_to`, which must be durable: as many as it can
-  /// while what stays holds `keep.bytes`, and all that are older than `keep.age`. Works by whole
-  /// pieces, so first_index() afterwards may be anything up to up_to.next(). Only deletes: may be
-  /// undone by a crash.
+  /// Discards the oldest entries, at most through `up_to`, which must be synced. Keeps at least
+  /// `retention.bytes` of log, but always discards entries older than `retention.age`. Only whole
+  /// segments are deleted, so first_index() may end up anywhere up to up_to.next(). A crash may
+  /// undo the compaction.
   virtual void compact(log_index up_to, const log_retention& retention) = 0;
-  /// Drops every entry and goes on after `last`, which a durable snapshot of `epoch` covers. Takes
-  /// effect at once, durable with the next callback; the vote stays.
+  /// Discards all entries and continues the log after `last`. A durable snapshot must cover `last`,
+  /// whose epoch is `epoch`. The reset is visible immediately and becomes durable asynchronously.
+  /// The vote is preserved.
   virtual void reset_after(log_index last, understudy::epoch epoch) = 0;
-  /// Never goes back to a smaller epoch. Calls `then` once it is durable.
+  /// Stores a vote, and calls `callback` once the vote is durable. The vote's epoch must not be
+  /// less than the epoch of the previous vote.
   virtual void store_vote(understudy::vote new_vote, std::function<void()> callback) = 0;
 
-  // -- reading it
-  /// Reads every entry of [first, last] from the disk in order, blocking, while the log is idle:
-  /// for restoring the state at start. Errors: not_found, corrupted, what the disk reports.
+  // -- reading
+  /// Reads the entries [first, last] from disk and calls `visit` for each entry in order. Blocks,
+  /// and requires is_idle(). Used to restore the state at startup. Fails with `not_found`,
+  /// `corrupted` or a disk error.
   virtual status replay(log_index first, log_index last,
                         const std::function<void(const log_entry&)>& visit) const = 0;
-  /// Entries from `first` on, at most `bytes_max` of them but at least one, from memory;
-  /// empty when they are no longer cached.
+  /// Returns cached entries starting at `first`, up to a total of `bytes_max` but at least one
+  /// entry. Returns an empty vector if `first` is not cached.
   virtual std::vector<log_entry> read_cached(log_index first, std::size_t bytes_max) const = 0;
-  /// The same from the disk, off this thread. `then` gets an error when the bytes on disk do not
-  /// carry their checksum. Ends without a call when the owner changes.
+  /// Reads entries like read_cached(), but asynchronously and from disk if necessary. `callback`
+  /// receives an error if the entries are not in the log or fail their checksum. If the log's owner
+  /// changes first, `callback` is never called.
   virtual void read(log_index first, std::size_t bytes_max,
                     std::function<void(result<std::vector<log_entry>>)> callback) = 0;
 };
 
-/// Opens (or makes) the log in `directory`, blocking. Cuts a torn tail (what a crash left of
-/// the last, never acknowledged, batch). `corrupted`: bytes before the tail are damaged.
-/// A former log of the same directory on the same disk object is fenced off first: its running
-/// job is waited for, its queued ones fail with wrong_owner. What was read is durable on return.
+/// Opens or creates the log in `directory`. Blocks. Truncates a torn tail, which is the part of the
+/// last, unacknowledged write that a crash left behind. Fails with `corrupted` if records before
+/// the tail are corrupted. All recovered records are durable on return.
+///
+/// First fences any earlier log instance with the same directory and disk object: waits for that
+/// instance's running jobs, and makes the queued jobs fail with `wrong_owner`.
 result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> storage,
                                                        std::shared_ptr<executor> jobs,
                                                        std::shared_ptr<clock> time,
                                                        std::string directory, log_options options);
 
-/// Whether the newest segment is not the file that was written, but a copy of it: then this may be
-/// the log of an earlier time, or of another replica. False where the file system cannot tell.
-/// Holds until something is written, which goes to a segment of its own.
+/// Returns true if the newest segment is a copy of the file that was originally written. The log
+/// may then be an old backup or belong to another replica. Returns false if the file system cannot
+/// identify files. The result stays true until the next write, which starts a new segment.
 result<bool> is_log_copied(disk& storage, const std::string& directory);
 
 }  // namespace understudy

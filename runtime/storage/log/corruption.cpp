@@ -34,7 +34,7 @@ result<std::optional<std::vector<entry_bytes>>> salvage_entries(disk& storage,
     const auto next = decode_record(bytes->view().subspan(offset), seed, offset);
     if (next && next->record.kind == record_kind::entry)
       entries.push_back(to_entry(next->record).bytes);
-    offset += next ? next->total_bytes() : 8;  // records begin at multiples of it
+    offset += next ? next->total_bytes() : 8;  // Records are 8-byte aligned.
   }
   return std::optional{std::move(entries)};
 }

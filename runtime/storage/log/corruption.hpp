@@ -1,9 +1,9 @@
 #pragma once
-/// What to do when files read wrongly: see whether they do so again, set them aside, and read what
-/// is left.
+/// Helpers for corrupted files: confirming the corruption, quarantining the files, and salvaging
+/// the readable log entries.
 ///
-/// Damage counts only when it is found twice at the same place. A memory or a bus that errs now and
-/// then is no reason to give up what the disk holds.
+/// Corruption counts as confirmed only if two reads find the corruption at the same location. A
+/// transient memory or bus error must not cause the node to discard intact data.
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/storage/log/change_log.hpp"
@@ -14,14 +14,15 @@
 
 namespace understudy {
 
-/// io_failed: the same place was read twice, and other bytes came.
+/// Returns the `io_failed` error for two reads of the same location that returned different bytes.
 inline failure inconsistent_reads_error(const std::string& location) {
   return {errc::io_failed,
           location + ": reads differ from each other; check this machine's disk and memory"};
 }
 
-/// Calls `read` once more when it finds something corrupted. Errors: those of `read`; io_failed
-/// when the second reading finds other damage than the first.
+/// Calls `read`, and calls `read` a second time if the result is `corrupted`. Returns the result of
+/// the last call, or `io_failed` if the second call fails with a different error than the first
+/// call.
 template <class F>
 auto retry_if_corrupted(const F& read) -> decltype(read()) {
   auto first = read();
@@ -31,12 +32,13 @@ auto retry_if_corrupted(const F& read) -> decltype(read()) {
   return inconsistent_reads_error(first.error().text + "; " + second.error().text);
 }
 
-/// Renames a directory to NAME.damaged, where people can look at it; an older one there is deleted.
-/// Durable on return. No effect when there is no such directory.
+/// Renames a directory to NAME.damaged for later inspection, replacing any earlier directory of
+/// that name. The rename is durable on return. A missing directory is not an error.
 status quarantine_directory(disk& storage, const std::string& directory);
 
-/// The entries in a file of a damaged log that can still be read, in their order. `which`: of the
-/// log's files, 0 is the oldest; nullopt: there are no more.
+/// Returns the readable entries of one segment of a corrupted log, in file order.
+/// `segment_position` counts the log's segments from 0, oldest first. Returns nullopt if the
+/// position is past the last segment.
 result<std::optional<std::vector<entry_bytes>>> salvage_entries(disk& storage,
                                                                 const std::string& directory,
                                                                 std::size_t segment_position);

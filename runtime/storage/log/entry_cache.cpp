@@ -3,7 +3,8 @@
 namespace understudy {
 namespace {
 
-constexpr std::uint64_t overhead_bytes = 64;  // an entry's own, so that empty ones are bounded too
+// Charged per entry, so that the size limit also bounds the number of empty entries.
+constexpr std::uint64_t overhead_bytes = 64;
 
 std::uint64_t entry_cost(const log_entry& entry) {
   return entry.bytes->size() + overhead_bytes;

@@ -1,8 +1,9 @@
 #pragma once
-/// The newest entries of a change log in memory, contiguous up to the last one.
+/// An in-memory cache of the most recent entries of a change log. The cache holds a contiguous
+/// suffix of the log.
 ///
-/// Bounded in bytes, except that entries which are not durable yet always stay: they
-/// can be read from nowhere else.
+/// The cache is bounded in bytes. Entries that are not yet durable are never evicted, even above
+/// the bound, because those entries cannot be read from disk.
 
 #include "runtime/storage/log/change_log.hpp"
 
@@ -20,10 +21,11 @@ class entry_cache {
   void truncate_after(log_index last);
   void compact_through(log_index last);
   void clear();
-  /// Forgets the oldest entries up to `durable` until the bound holds.
+  /// Evicts the oldest entries until the cache is within its size limit. Never evicts an entry
+  /// after `durable`.
   void trim(log_index durable);
 
-  /// See change_log::cached.
+  /// Returns cached entries starting at `first`. See change_log::read_cached().
   std::vector<log_entry> read(log_index first, std::size_t bytes_max) const;
   bool contains(log_index index) const;
 

@@ -8,7 +8,7 @@
 namespace understudy {
 namespace {
 
-/// The last run that begins at or before `index`.
+/// Returns the last run that begins at or before `index`.
 template <class Runs>
 auto find_run(const Runs& runs, log_index index) {
   auto after = std::upper_bound(runs.begin(), runs.end(), index,

@@ -1,9 +1,12 @@
 #pragma once
-/// What a change log knows of its entries without the disk: epochs, and where each lies.
+/// The in-memory index of a change log: the epoch and the file location of each entry.
 ///
-/// Compact: four bytes an entry (its offset); epochs and segments are kept as runs. Epochs are
-/// known as soon as an entry is appended, places once its group is put together.
-/// Invariants: indices are contiguous; epochs never decrease; a segment's offsets grow.
+/// The index takes four bytes per entry for the offset. Epochs and segment numbers are run-length
+/// encoded. An entry's epoch is indexed when the entry is appended. The location is indexed later,
+/// when the entry is assigned to a group commit.
+///
+/// Invariants: log indexes are contiguous, epochs never decrease, and offsets increase within a
+/// segment.
 
 #include "messages/ids.hpp"
 
@@ -14,21 +17,23 @@
 
 namespace understudy {
 
+/// Maps each log index to the epoch of the entry.
 class entry_epochs {
  public:
-  /// Empties it: the next entry comes after `before`, whose epoch is `epoch`.
+  /// Removes all entries. The next entry follows `base_index`, whose epoch is `epoch`.
   void reset(log_index base_index, understudy::epoch epoch);
   void push(understudy::epoch epoch);
-  /// `last` below the first entry resets it to begin after `last` with `epoch_of_last`.
+  /// Removes the entries after `last`. If `last` is below first() - 1, acts like reset(last,
+  /// epoch_of_last).
   void truncate_after(log_index last, understudy::epoch epoch_of_last);
 
-  /// Forgets entries up to `index`, which is in [first() - 1, last()].
+  /// Removes the entries through `index`, which must be in [first() - 1, last()].
   void compact_through(log_index index);
 
   log_index first() const { return base_index_.next(); }
   log_index last() const { return last_; }
   understudy::epoch last_epoch() const { return runs_.empty() ? base_epoch_ : runs_.back().epoch; }
-  /// nullopt outside [first() - 1, last()].
+  /// Returns the epoch of an entry, or nullopt if `index` is outside [first() - 1, last()].
   std::optional<understudy::epoch> at(log_index index) const;
 
  private:
@@ -43,10 +48,11 @@ class entry_epochs {
 };
 
 struct entry_location {
-  std::uint64_t segment = 0;  ///< number
-  std::uint64_t offset = 0;   ///< bytes
+  std::uint64_t segment = 0;  ///< Segment number.
+  std::uint64_t offset = 0;   ///< Byte offset within the segment.
 };
 
+/// Maps each log index to the entry's location in the segment files.
 class entry_locations {
  public:
   void reset(log_index base_index);
@@ -56,12 +62,14 @@ class entry_locations {
 
   log_index first() const { return base_index_.next(); }
   log_index last() const { return {base_index_.value + offsets_.size()}; }
-  /// The first entry that lies in a segment after `segment`; last().next() when there is none.
+  /// Returns the index of the first entry in a segment after `segment`, or last().next() if no such
+  /// entry exists.
   log_index first_after_segment(std::uint64_t segment) const;
-  /// Precondition: the index is in it.
+  /// Returns the location of an entry. `index` must be in [first(), last()].
   entry_location at(log_index index) const;
-  /// Offsets of the entries from `first` on that lie in its segment, while the distance to the
-  /// first is below `bytes_max`; at least one.
+  /// Returns the offsets of consecutive entries in one segment, starting with entry `first`.
+  /// Includes each entry that starts less than `bytes_max` bytes after entry `first`, and always at
+  /// least one entry.
   std::vector<std::uint64_t> segment_offsets(log_index first, std::uint64_t bytes_max) const;
 
  private:
@@ -73,7 +81,7 @@ class entry_locations {
   std::uint64_t offset_of(log_index index) const;
 
   log_index base_index_;
-  std::deque<std::uint32_t> offsets_;  // in units of 8 bytes
+  std::deque<std::uint32_t> offsets_;  // In units of 8 bytes.
   std::vector<run> runs_;
 };
 

@@ -1,9 +1,9 @@
 #pragma once
-/// What all jobs on one log directory share: the disk, the directory, and gates that the next owner
-/// of the directory closes.
+/// The state that all background I/O jobs of one change log share: the disk, the directory, and the
+/// gates that fence the jobs when the log is reopened.
 ///
-/// A job that runs is waited for when its gate is closed, one that is queued fails: so whoever
-/// opens the directory anew is alone with it.
+/// Closing a gate waits for the running job and makes all queued jobs fail. A new log instance
+/// closes the gates of the previous instance, and so gains exclusive access to the directory.
 
 #include <understudy/error.hpp>
 
@@ -16,13 +16,14 @@
 
 namespace understudy {
 
+/// A mutex that can be closed permanently, to fence the jobs of a log instance that was replaced.
 class job_gate {
  public:
-  /// Runs `job` unless the gate is closed, which is an error.
+  /// Runs `job` under the gate's lock. Fails with `wrong_owner` if the gate is closed.
   template <class Job>
   status enter(const Job& job) {
     std::lock_guard lock{mutex_};
-    if (closed_) return failure{errc::wrong_owner, "the log was opened anew by another owner"};
+    if (closed_) return failure{errc::wrong_owner, "the log was reopened by another owner"};
     return job();
   }
   void close() {
@@ -35,18 +36,18 @@ class job_gate {
   bool closed_ = false;
 };
 
-/// What all jobs of one opened log share.
+/// The state that all jobs of one open log share.
 struct log_files {
   std::shared_ptr<disk> storage;
   std::string directory;
   job_gate write_gate;
-  job_gate sync_gate;  ///< entered within writing, too
+  job_gate sync_gate;  ///< May be entered while write_gate is held.
   job_gate allocation_gate;
-  std::optional<failure> sync_error;  ///< of the first sync that failed; within syncing
+  std::optional<failure> sync_error;  ///< The error of the first failed sync. Guarded by sync_gate.
 
-  /// After the first sync that fails, all fail: bytes that a failed sync covered may never reach
-  /// the disk, even if a later sync succeeds. Syncs run one after another, because the kernel
-  /// may report an error to only one of two that run at once.
+  /// Syncs `target`. After one sync has failed, all later syncs fail too, because the data of a
+  /// failed sync may never reach the disk even if a later sync succeeds. Syncs are serialized,
+  /// because the kernel may report an error to only one of two concurrent syncs.
   status sync(file& target) {
     return sync_gate.enter([&]() -> status {
       if (sync_error) return *sync_error;
@@ -57,7 +58,8 @@ struct log_files {
   }
 };
 
-/// Makes the caller the only user of a directory of a disk in this process.
+/// Gives the caller exclusive use of a log directory within this process, by fencing the jobs of
+/// the directory's previous user.
 std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std::string directory);
 
 }  // namespace understudy

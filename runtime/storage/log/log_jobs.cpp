@@ -11,11 +11,12 @@
 namespace understudy {
 namespace {
 
-constexpr std::size_t retained_buffer_bytes_max = 8u << 20;  // a larger one is given back after use
+// A write buffer above this size is freed after use.
+constexpr std::size_t retained_buffer_bytes_max = 8u << 20;
 constexpr std::size_t large_payload_bytes = 256u << 10;
 
 failure out_of_memory(const std::string& directory) {
-  return {errc::io_failed, directory + ": no memory for the log's buffers"};
+  return {errc::io_failed, directory + ": out of memory for the log's buffers"};
 }
 
 log_record to_record(const pending_record& pending) {
@@ -24,7 +25,8 @@ log_record to_record(const pending_record& pending) {
   return record;
 }
 
-/// Written from where it lies: a copy of it would cost more than a write of its own.
+/// Returns true if the record's payload should be written directly from its own memory, because
+/// copying the payload would cost more than an extra write call.
 bool is_large(const pending_record& record) {
   return record.bytes && record.bytes->size() >= large_payload_bytes &&
          record.bytes->size() % 8 == 0;
@@ -47,8 +49,9 @@ log_entry to_entry(const log_record& record) {
 }
 
 std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std::string directory) {
-  // One entry per directory in use in this process: a node's own log, or in a simulation that
-  // of each node. An entry's disk lives as long as its log_files, so the pointer is unambiguous.
+  // The map has one element per log directory in use in this process. In a simulation, that
+  // includes the logs of all nodes. A disk lives as long as the log_files that refer to the disk,
+  // so the disk's address is a unique key.
   static std::mutex mutex;
   static std::map<std::pair<const disk*, std::string>, std::weak_ptr<log_files>> owned;
   std::lock_guard lock{mutex};
@@ -161,7 +164,8 @@ void read_job::run() noexcept {
 result<std::vector<log_entry>> read_job::read() const {
   auto opened = files->storage->open(path_in(files->directory, segment), open_mode::read);
   if (!opened) return opened.error();
-  // All but the payload of the last entry, whose length is not known before it is read.
+  // Read all entries in one call, except for the last entry's payload, whose length is known only
+  // after the entry's header is decoded.
   auto start = offsets.front();
   std::vector<std::byte> window(static_cast<std::size_t>(offsets.back() - start) +
                                 record_header_bytes);

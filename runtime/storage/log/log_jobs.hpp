@@ -1,11 +1,11 @@
 #pragma once
-/// The change log's blocking work, as the executor runs it: writing one group, syncing what is
-/// written, and making the next segment.
+/// The blocking I/O jobs of the change log, which run on the executor: writing a group of records,
+/// syncing, reading, and preallocating and deleting segments.
 ///
-/// A job owns what it touches (shared_ptr), so the log and its owner may be gone when it runs.
-/// It runs behind a gate of its directory: opening the same directory anew closes the former
-/// log's gates, which waits for a job that is running and stops those that are queued.
-/// Jobs never throw; their outcome is read by the log after the executor's answer.
+/// A job shares ownership of all objects that the job uses, so the job may outlive the log and the
+/// log's owner. Jobs that modify files run behind a gate (see log_files.hpp). Reopening the
+/// directory closes the gates, which waits for running jobs and makes queued jobs fail. Jobs never
+/// throw. The log reads a job's outcome after the executor has reported completion.
 
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/log/log_files.hpp"
@@ -18,34 +18,35 @@
 
 namespace understudy {
 
-/// Copies an entry's record out of a buffer.
+/// Converts an entry record to a log_entry that owns a copy of the payload.
 log_entry to_entry(const log_record& record);
 
-/// A record that waits to be written.
+/// A log record that is queued for writing.
 struct pending_record {
   record_kind kind = record_kind::entry;
   std::uint64_t index = 0;
   understudy::epoch epoch;
   log_index commit;
-  entry_bytes bytes;            ///< entries only
-  std::uint64_t operation = 0;  ///< counts what was asked of the log
+  entry_bytes bytes;            ///< Set only for entry records.
+  std::uint64_t operation = 0;  ///< Sequence number among all operations requested from the log.
 
   std::uint64_t disk_bytes() const { return log_record_bytes(bytes ? bytes->size() : 0); }
 };
 
-/// One group: one write, and a sync unless that may come later. Reused from group to group with its
-/// buffers.
+/// Performs one group commit: writes a group of records, and syncs the segment if `sync` is true.
+/// The log reuses the job and the job's buffers for every group.
 struct write_job {
   std::shared_ptr<log_files> files;
-  std::shared_ptr<file>
-      previous_segment;  ///< to be synced before: the segment that is full, or null
+  /// A full segment that must be synced before this write, or null.
+  std::shared_ptr<file> previous_segment;
   std::shared_ptr<file> target;
   bool sync = true;
   std::uint64_t seed = 0;
   std::uint64_t offset = 0;
   std::uint64_t bytes = 0;
-  std::optional<segment_header> header;  ///< the group is the first of its segment
-  std::vector<pending_record> records;   ///< header: the first of them stands for it
+  std::optional<segment_header> header;  ///< Set if this group is the first group in its segment.
+  /// If `header` is set, the first record is a placeholder for the header.
+  std::vector<pending_record> records;
   status outcome = done{};
 
   void run() noexcept;
@@ -54,11 +55,11 @@ struct write_job {
   void encode();
   status write();
 
-  std::vector<std::byte> buffer_;                   ///< all but large payloads
-  std::vector<std::span<const std::byte>> slices_;  ///< of the group, one after another
+  std::vector<std::byte> buffer_;  ///< The encoded group, except for large payloads.
+  std::vector<std::span<const std::byte>> slices_;  ///< The byte ranges to write, in file order.
 };
 
-/// Syncs what was written to a segment before, beside the writes of later groups.
+/// Syncs earlier writes to a segment. Runs concurrently with the writes of later groups.
 struct sync_job {
   std::shared_ptr<log_files> files;
   std::shared_ptr<file> target;
@@ -67,10 +68,11 @@ struct sync_job {
   void run() noexcept;
 };
 
-/// Makes a segment, or enlarges one that was made too small for what must go into it.
+/// Creates and preallocates a segment, or enlarges an empty segment that is too small for the next
+/// record.
 struct preallocate_job {
   std::shared_ptr<log_files> files;
-  segment_file segment;  ///< no handle: to be made
+  segment_file segment;  ///< If the segment has no file handle, the job creates the file.
   std::uint64_t bytes = 0;
   preallocation mode = preallocation::zeroed;
   status outcome = done{};
@@ -78,8 +80,8 @@ struct preallocate_job {
   void run() noexcept;
 };
 
-/// Deletes segments, the oldest first and each durably before the next: whatever a crash leaves
-/// is a log without its beginning. Names that are left failed to be deleted.
+/// Deletes segments, oldest first. Each deletion is made durable before the next, so a crash never
+/// leaves a gap in the log. After the job, `names` holds the segments that could not be deleted.
 struct remove_job {
   std::shared_ptr<log_files> files;
   std::vector<segment_name> names;
@@ -87,7 +89,7 @@ struct remove_job {
   void run() noexcept;
 };
 
-/// Reads entries that lie one after another in one segment.
+/// Reads consecutive entries from one segment.
 struct read_job {
   std::shared_ptr<log_files> files;
   segment_name segment;

@@ -15,8 +15,8 @@ bool same_content(const recovered_log& first, const recovered_log& second) {
          std::ranges::equal(first.segments, second.segments, same);
 }
 
-/// The log is cut at the first bad record. So a bad record is read twice: one that was only read
-/// wrongly must not cut the log.
+/// Scans the log, and repeats the scan if recovery may truncate the log. Recovery truncates at the
+/// first invalid record, so a transient read error would otherwise destroy valid records.
 result<recovered_log> scan_and_verify(const log_files& files, unsynced_tail tail_state) {
   auto recovered = scan_log(*files.storage, files.directory, tail_state);
   if (!recovered || (tail_state != unsynced_tail::lost && !recovered->has_torn_tail))
@@ -33,7 +33,7 @@ result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> sto
                                                        std::shared_ptr<executor> jobs,
                                                        std::shared_ptr<clock> time,
                                                        std::string directory, log_options options) {
-  // From here on no job of a former log of this directory touches it.
+  // Fence the jobs of any earlier log instance in this directory.
   auto files = acquire_directory(std::move(storage), std::move(directory));
   if (auto created = make_log_directory(*files->storage, files->directory); !created)
     return created.error();

@@ -10,8 +10,8 @@ namespace understudy {
 namespace {
 
 constexpr std::uint64_t segment_magic = 0x474f4c5453444e55;  // "UNDSTLOG"
-constexpr std::uint64_t offset_multiplier =
-    0x9e3779b97f4a7c15;  // odd: distinct offsets stay distinct
+// The multiplier is odd, so distinct offsets yield distinct checksum seeds.
+constexpr std::uint64_t offset_multiplier = 0x9e3779b97f4a7c15;
 
 template <class Number>
 void store_le(std::byte* to, Number value) {

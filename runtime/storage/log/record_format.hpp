@@ -1,27 +1,29 @@
 #pragma once
-/// How one record lies on disk. Pure: bytes in, values out.
+/// The on-disk format of change log records. This module only encodes and decodes, and does no I/O.
 ///
-/// A segment file is a row of records, each starting at a multiple of 8:
+/// A segment file is a sequence of records. Each record starts at a multiple of 8 bytes:
 ///
-///     0  u32  check     low half of XXH3 over bytes [4, 48), seeded by segment and offset
-///     4  u32  length    bytes of payload
-///     8  u64  hash      XXH3 of the payload, its padding included
-///    16  u32  group     where the record's group begins in the file, in units of 8 bytes
-///    20  u8   kind, then three zero bytes
-///    24  u64  index     entry: its index; truncate: the last that stays; vote: the candidate;
-///                       begin: the last that the snapshot covers;
-///                       segment: the last index before it
-///    32  u64  epoch     of the entry, of the entry that stays, of the vote, of the entry before
-///    40  u64  commit    newest commit index known when it was written
-///    48  payload, padded with zeros to a multiple of 8
+///    0  u32  checksum  low half of XXH3 over bytes [4, 48), seeded by segment and offset
+///    4  u32  length    payload size in bytes
+///    8  u64  hash      XXH3 of the payload, including the padding
+///   16  u32  group     file offset of the record's group, in units of 8 bytes
+///   20  u8   kind      followed by three zero bytes
+///   24  u64  index     entry: the entry's index
+///                      truncate: the last index that is kept
+///                      vote: the candidate's node id
+///                      reset: the last index that the snapshot covers
+///                      segment: the last index before this segment
+///   32  u64  epoch     epoch of the vote, or of the entry at `index`
+///   40  u64  commit    highest commit index known when the record was written
+///   48       payload   padded with zeros to a multiple of 8 bytes
 ///
-/// Numbers are little endian. A group is what one write and one sync made durable. Because a
-/// group is written only after the sync of the one before it, a bad record followed by a
-/// record of a later group is damage, and one followed by none is what a crash left.
+/// Numbers are little endian. A group is the set of records in one group commit. Without a sync
+/// interval, a group is written only after the previous group was synced. An invalid record is
+/// therefore corruption if a record of a later group follows, and a torn write otherwise.
 ///
-/// Invariant: a record verifies only at the place it was written for. The seed is made from the
-/// file's name, which no two segments share, so bytes of an earlier life of the same blocks
-/// never pass for records, and neither do records that a client put into a value.
+/// Invariant: a record passes its checksum only at the location that the record was written for.
+/// The checksum seed derives from the segment's unique file name. Neither stale data in reused disk
+/// blocks nor a record that a client embeds in a value can pass as a valid record.
 
 #include "messages/ids.hpp"
 
@@ -32,7 +34,8 @@
 
 namespace understudy {
 
-/// Covers the layout of the records and the encoding of the entries in their payloads.
+/// The log format version, which covers both the record layout and the encoding of the entries in
+/// the payloads.
 constexpr std::uint32_t log_format_version = 1;
 constexpr std::size_t record_header_bytes = 48;
 
@@ -46,59 +49,62 @@ struct log_record {
   std::span<const std::byte> payload;
 };
 
-/// Where a record lies. Offsets in bytes, multiples of 8.
+/// The location of a record in a segment. Offsets are in bytes and are multiples of 8.
 struct log_record_location {
-  std::uint64_t seed = 0;  ///< of the segment
+  std::uint64_t seed = 0;  ///< The segment's checksum seed.
   std::uint64_t offset = 0;
-  std::uint64_t group_offset = 0;  ///< offset of the group's first record
+  std::uint64_t group_offset = 0;  ///< Offset of the first record in the same group commit.
 };
 
 constexpr std::uint64_t log_record_bytes(std::uint64_t payload) {
   return record_header_bytes + ((payload + 7) & ~std::uint64_t{7});
 }
 
-/// Writes log_record_bytes(r.payload.size()) bytes to `out`.
+/// Encodes a record. Writes log_record_bytes(record.payload.size()) bytes to `out`.
 void encode_record(const log_record& record, const log_record_location& location, std::byte* out);
-/// Writes its first record_header_bytes alone. The payload must be a multiple of 8 bytes: without
-/// padding.
+/// Encodes only the record's header, writing record_header_bytes bytes to `out`. The payload size
+/// must be a multiple of 8, so that the payload needs no padding.
 void encode_header(const log_record& record, const log_record_location& location, std::byte* out);
 
 struct record_header {
-  log_record record;  ///< without the payload
+  log_record record;  ///< decode_header() leaves the payload empty.
   std::uint32_t length = 0;
   std::uint64_t hash = 0;
-  std::uint64_t group_offset = 0;  ///< in bytes
+  std::uint64_t group_offset = 0;  ///< In bytes.
 
   std::uint64_t total_bytes() const { return log_record_bytes(length); }
 };
 
-/// The header at the start of `bytes`; nullopt when it is none written for this place. Its
-/// length can be trusted, the payload not yet.
+/// Decodes the record header at the start of `bytes`. Returns nullopt unless a valid header was
+/// written for this seed and offset. Verifies the payload's length, but not the payload.
 std::optional<record_header> decode_header(std::span<const std::byte> bytes, std::uint64_t seed,
                                            std::uint64_t offset);
 
-/// The whole record at the start of `bytes`; nullopt when any byte of it is wrong or missing.
-/// The payload points into `bytes`.
+/// Decodes and verifies the whole record at the start of `bytes`. Returns nullopt if the record is
+/// corrupted or incomplete. The returned payload points into `bytes`.
 std::optional<record_header> decode_record(std::span<const std::byte> bytes, std::uint64_t seed,
                                            std::uint64_t offset);
 
-/// The first record of a segment carries what would be lost with the segments before it.
+/// The payload of a segment's first record. The header repeats the vote, so that the vote survives
+/// the deletion of earlier segments.
 struct segment_header {
-  std::uint64_t number = 0;        ///< 1, 2, 3, ...
-  std::uint64_t previous_end = 0;  ///< where the records of segment `number - 1` end
+  std::uint64_t number = 0;        ///< Segments are numbered consecutively from 1.
+  std::uint64_t previous_end = 0;  ///< Offset at which the records of the previous segment end.
   understudy::epoch vote_epoch;
   node_id vote_candidate;
   std::uint32_t version = log_format_version;
-  std::uint32_t file_id = 0;  ///< of the file that it was written to, by its head, see made_of()
+  /// Identity of the file that this header was written to. See file_id_of().
+  std::uint32_t file_id = 0;
 };
 constexpr std::size_t segment_header_payload_bytes = 48;
 constexpr std::size_t segment_header_bytes = record_header_bytes + segment_header_payload_bytes;
 
-void encode_segment_header(const segment_header& header, std::byte* out);  ///< the payload
+/// Writes segment_header_payload_bytes bytes to `out`.
+void encode_segment_header(const segment_header& header, std::byte* out);
 std::optional<segment_header> decode_segment_header(std::span<const std::byte> payload);
 
-/// The version that a segment file claims, read without its checksum, whose place and kind a
-/// later version may change; nullopt when the file does not begin as a segment.
+/// Returns the format version of a segment file without verifying the checksum, because a later
+/// format may use a different checksum. Returns nullopt if the file does not start like a segment.
 std::optional<std::uint32_t> peek_format_version(std::span<const std::byte> file_start);
 
 }  // namespace understudy

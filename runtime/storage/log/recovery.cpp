@@ -9,7 +9,7 @@
 namespace understudy {
 namespace {
 
-/// Puts records together to what the log holds.
+/// Rebuilds a recovered_log by replaying log records in file order.
 class log_builder {
  public:
   explicit log_builder(recovered_log& log) : log_(log) {}
@@ -29,12 +29,12 @@ class log_builder {
         log_.locations.reset({record.index});
         return done{};
     }
-    return failure{errc::corrupted, "a record of no known kind"};
+    return failure{errc::corrupted, "unknown record kind"};
   }
 
  private:
   status add_segment_header(const log_record& record) {
-    if (log_.segments.empty()) {  // what segments before it held is compacted
+    if (log_.segments.empty()) {  // All earlier segments were deleted by compaction.
       auto header = decode_segment_header(record.payload);
       log_.epochs.reset({record.index}, record.epoch);
       log_.locations.reset({record.index});
@@ -42,9 +42,10 @@ class log_builder {
       return done{};
     }
     if (log_index{record.index} == log_.epochs.last()) return done{};
-    return failure{errc::corrupted,
-                   "the segment continues after entry " + std::to_string(record.index) +
-                       ", but the last one before it is " + to_string(log_.epochs.last())};
+    return failure{errc::corrupted, "the segment continues after entry " +
+                                        std::to_string(record.index) +
+                                        ", but the previous segment ends with entry " +
+                                        to_string(log_.epochs.last())};
   }
 
   status add_entry(const log_record& record, const entry_location& location) {
@@ -62,11 +63,13 @@ class log_builder {
   recovered_log& log_;
 };
 
-/// Each segment begins where the one before it ended, and names that place.
+/// Checks that segment `next` directly continues the previous segment, by segment number and by the
+/// end offset recorded in the header of `next`.
 status check_chain(const recovered_log& log, const std::string& directory,
                    const scanned_segment& next) {
   if (log.segments.empty()) {
-    // Compaction removes whole files: one with a smaller number that holds no log is damaged.
+    // Compaction deletes whole files, so a lower-numbered segment without a valid header must be
+    // corrupted.
     if (log.unused_segments.empty() || log.unused_segments.front().number == next.header.number)
       return done{};
     return failure{errc::corrupted, path_in(directory, log.unused_segments.front()) +
@@ -111,8 +114,8 @@ result<recovered_log> scan_log(disk& storage, const std::string& directory,
     auto bytes = read_segment(storage, path);
     if (!bytes) return bytes.error();
     log_builder builder{log};
-    // The chain is checked only after a segment was read, and before its records would
-    // mean anything: a break in it is reported as what it is, not as what follows from it.
+    // Check the segment chain before applying the segment's records. A missing segment is then
+    // reported as such, and not as a gap in the entry indexes.
     status chain_status = done{};
     auto content = scan_segment(
         bytes->view(), name, path,
@@ -147,7 +150,7 @@ result<bool> is_log_copied(disk& storage, const std::string& directory) {
     if (auto count = read_fully(**opened, 0, bytes); !count) return count.error();
     const auto first = decode_record(bytes, name->seed(), 0);
     const auto header = first ? decode_segment_header(first->record.payload) : std::nullopt;
-    if (!header) continue;  // not in use yet
+    if (!header) continue;  // The segment is preallocated but still unused.
     return is_copy(**opened, header->file_id);
   }
   return false;
@@ -155,8 +158,8 @@ result<bool> is_log_copied(disk& storage, const std::string& directory) {
 
 namespace {
 
-/// Only records whose checksums are right are written back. Otherwise a bit that was read wrongly
-/// once would be wrong for good.
+/// Returns true if all records from offset `from` to the end of the segment's content pass their
+/// checksums. Rewriting unverified bytes could make a transient read error permanent.
 bool verify_records(std::span<const std::byte> bytes, const recovered_segment& segment,
                     std::uint64_t from) {
   const auto seed = segment.name.seed();
@@ -182,7 +185,7 @@ status rewrite_tail(disk& storage, const std::string& path, const recovered_segm
   auto count = read_fully(**opened, from, valid);
   if (!count) return count.error();
   if (*count != valid.size())
-    return failure{errc::io_failed, path + ": became shorter while it was read"};
+    return failure{errc::io_failed, path + ": file shrank while it was being read"};
   if (!verify_records(valid, segment, from)) return inconsistent_reads_error(path);
   if (auto written = (*opened)->write_at(from, tail); !written) return written;
   return (*opened)->sync();

@@ -1,17 +1,22 @@
 #pragma once
-/// Reads a change log's directory: which records are valid, what the log holds, what a
-/// crash left behind. Blocking.
+/// Crash recovery for the change log: scans the segment files, rebuilds the index, and removes torn
+/// writes. All functions block.
 ///
-/// scan_log only reads. repair_log then makes the directory what scan_log saw: it writes the
-/// newest group once more and syncs it (a process that was killed before its sync, or whose sync
-/// failed, leaves bytes that can be read but may never reach the disk), zeros what a torn
-/// write left after it, and removes segments that hold nothing.
-/// Errors: corrupted names file and offset of the first byte that cannot be trusted;
-/// newer_format; what the disk reports. A bad record is a torn tail, and cut, only when no later
-/// group follows it; damage in the newest group itself cannot be told from a torn write. Of what
-/// was not synced when the power was lost, any group may be the last that is whole. What is to be
-/// cut was read twice (open_log.cpp), and what is written back is checked: a read that errs once
-/// destroys nothing.
+/// scan_log() only reads. repair_log() then makes the disk match the result of the scan:
+/// - The newest group commit is rewritten and synced. A process that was killed before a sync, or
+///   whose sync failed, leaves data that is readable from the page cache but may never reach the
+///   disk.
+/// - The remains of a torn write are overwritten with zeros.
+/// - Segments without records are deleted.
+///
+/// An invalid record is treated as a torn tail only if no later group follows. Corruption within
+/// the newest group is therefore indistinguishable from a torn write. After a power loss with a
+/// sync interval, any unsynced group may be the last complete group. A transient read error
+/// destroys no data, because a tail is read twice before truncation (see open_log.cpp) and records
+/// are verified before they are rewritten.
+///
+/// The functions fail with `corrupted` (naming the file and offset of the first invalid byte),
+/// `newer_format` or a disk error.
 
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/log/entry_index.hpp"
@@ -23,16 +28,19 @@
 
 namespace understudy {
 
-/// What one segment's bytes hold.
+/// The result of scanning one segment file.
 struct scanned_segment {
-  bool has_header = false;  ///< it has a valid header record
+  bool has_header = false;  ///< True if the segment starts with a valid header record.
   segment_header header;
-  std::uint64_t end = 0;                ///< of its last valid record
-  std::uint64_t last_group_offset = 0;  ///< where the newest valid group begins
-  std::uint64_t dirty_end = 0;  ///< after it there are only zeros; more than `end`: a torn tail
+  std::uint64_t end = 0;                ///< Offset just past the last valid record.
+  std::uint64_t last_group_offset = 0;  ///< Offset of the last valid group commit.
+  /// Offset after which the file holds only zeros. A value greater than `end` indicates a torn
+  /// tail.
+  std::uint64_t dirty_end = 0;
 };
 
-/// Called with each valid record, the header's first, and its offset in the file.
+/// Receives each valid record of a segment with the record's file offset, starting with the segment
+/// header.
 using record_visitor = std::function<status(const log_record&, std::uint64_t offset)>;
 
 result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const segment_name& name,
@@ -50,18 +58,20 @@ struct recovered_log {
   entry_locations locations;
   understudy::vote vote{};
   log_index commit;
-  std::vector<recovered_segment> segments;  ///< by number, without gaps
+  std::vector<recovered_segment> segments;  ///< Sorted by segment number, without gaps.
   std::vector<segment_name> unused_segments;
-  bool has_torn_tail = false;  ///< bytes that are no record follow the last one of some segment
+  bool has_torn_tail = false;  ///< True if invalid bytes follow the last record of any segment.
 };
 
 result<recovered_log> scan_log(disk& storage, const std::string& directory,
                                unsynced_tail tail_state = unsynced_tail::none);
-/// `left` cached: all of the newest segment is written and synced once more.
+/// Makes the recovered records durable, erases a torn tail and deletes unused segments. If
+/// `tail_state` is `cached`, rewrites and syncs the whole newest segment instead of only the last
+/// group.
 status repair_log(disk& storage, const std::string& directory, const recovered_log& log,
                   unsynced_tail tail_state = unsynced_tail::none);
 
-/// Bytes of a file, as many as there were.
+/// A buffer with bytes that were read from a file.
 class file_bytes {
  public:
   explicit file_bytes(std::size_t size)
@@ -76,7 +86,7 @@ class file_bytes {
 };
 
 constexpr std::uint64_t end_of_file = UINT64_MAX;
-/// What lies in [from, to) of the file.
+/// Reads the byte range [from, to) of a file. The result is shorter if the file ends before `to`.
 result<file_bytes> read_segment(disk& storage, const std::string& path, std::uint64_t from = 0,
                                 std::uint64_t to = end_of_file);
 

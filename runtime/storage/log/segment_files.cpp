@@ -23,8 +23,8 @@ std::string to_hexadecimal(std::uint64_t number) {
   return result;
 }
 
-/// Syncs after each part: one sync of a whole segment would keep the log's own, which clients
-/// wait for, behind it for milliseconds.
+/// Preallocates the byte range [from, to). Zero-filling syncs after each chunk, because one sync of
+/// a whole segment would delay the log's group commits, and therefore clients, by milliseconds.
 status preallocate(file& handle, std::uint64_t from, std::uint64_t to, preallocation mode) {
   if (mode == preallocation::reserved) {
     auto reserved = handle.reserve(to);
@@ -65,7 +65,7 @@ std::optional<segment_name> segment_name::parse(std::string_view text) {
   auto salt = parse_hexadecimal(text.substr(digits + 1, digits));
   if (!number || !salt || *number == 0) return std::nullopt;
   segment_name name{*number, *salt};
-  if (name.text() != text) return std::nullopt;  // capitals: another file
+  if (name.text() != text) return std::nullopt;  // Rejects uppercase digits.
   return name;
 }
 
@@ -102,7 +102,8 @@ result<segment_file> create_segment(disk& storage, const std::string& directory,
   auto created = preallocate(**opened, 0, bytes, mode);
   if (created) created = storage.sync_directory(directory);
   if (!created) {
-    // Gives back what it took of a full disk. When even this fails, the next opening does it.
+    // Free the space of the partial file. If the removal fails too, the next recovery deletes the
+    // file.
     [[maybe_unused]] auto removed = storage.remove(path);
     return created.error();
   }

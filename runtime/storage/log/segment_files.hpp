@@ -1,10 +1,10 @@
 #pragma once
-/// The files of a change log: their names, and making room in them ahead of use.
+/// Naming, creation and preallocation of the change log's segment files.
 ///
-/// A segment is made by writing zeros over all of it and syncing them, so that later writes
-/// change no metadata (a third more synced writes a second than appending) and find their
-/// space reserved. Blocking: for jobs of the executor and for opening.
-/// Errors: as the disk port's; disk_full leaves no half-made file behind.
+/// A new segment is normally filled with zeros and synced. Later writes then find their space
+/// reserved and change no file system metadata, which yields a third more synced writes per second
+/// than appending. The I/O functions block, so call them only from executor jobs or while opening
+/// the log. Errors come from the disk port. After `disk_full`, no partly created file remains.
 
 #include "runtime/ports/disk.hpp"
 
@@ -18,57 +18,61 @@
 
 namespace understudy {
 
-/// nullopt: `text` is not a hexadecimal number as a whole.
+/// Parses a hexadecimal number. Returns nullopt unless the whole of `text` is such a number.
 std::optional<std::uint64_t> parse_hexadecimal(std::string_view text);
 
-/// "<number>-<salt>.log", both as 16 hexadecimal digits. The salt keeps two files that had the
-/// same number at different times apart.
+/// The name of a segment file: "<number>-<salt>.log", with 16 hexadecimal digits for each part. The
+/// salt distinguishes files that had the same number at different times.
 struct segment_name {
   std::uint64_t number = 0;
   std::uint64_t salt = 0;
 
   std::string text() const;
-  /// Seeds the checksums of the file's records.
+  /// Returns the seed for the checksums of the segment's records.
   std::uint64_t seed() const;
   static std::optional<segment_name> parse(std::string_view text);
 };
 
 std::string path_in(const std::string& directory, const segment_name& name);
 
-/// A segment that is open for writing. `capacity`: bytes from its start that are reserved.
+/// A segment that is open for writing. `capacity` is the preallocated size in bytes.
 struct segment_file {
   segment_name name;
   std::shared_ptr<understudy::file> handle;
   std::uint64_t capacity = 0;
-  std::uint64_t seed = name.seed();  ///< of its records' checks
+  std::uint64_t seed = name.seed();  ///< Seed for the checksums of the segment's records.
 };
 
-/// The segments of a directory by number; files of other names are left alone.
+/// Returns the segments in a directory, sorted by number. Ignores files with other names.
 result<std::vector<segment_name>> list_segments(disk& storage, const std::string& directory);
 
-/// Makes the directory and those it lies in, durably.
+/// Creates a directory and any missing parent directories, and makes the directories durable.
 status make_log_directory(disk& storage, const std::string& directory);
 
-/// How a segment's space is reserved. Written with zeros: later syncs are cheaper, because the file
-/// system has no metadata to change. Only taken: reserving costs no writing.
+/// Selects how a segment's space is preallocated. `zeroed` writes zeros, which makes later syncs
+/// cheaper because no file system metadata changes. `reserved` only allocates the space, which
+/// avoids writing the zeros.
 enum class preallocation : unsigned char { zeroed, reserved };
 
-/// Makes and reserves a segment; its name is durable on return.
+/// Creates a segment and preallocates `bytes` bytes. The directory entry is durable on return.
 result<segment_file> create_segment(disk& storage, const std::string& directory,
                                     const segment_name& name, std::uint64_t bytes,
                                     preallocation mode);
-/// Reserves more space in a segment that holds no record yet.
+/// Grows an empty segment to a capacity of at least `bytes` bytes.
 status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation mode);
 
-/// What the head of a file keeps of file::made(), so that a copy shows itself. 0: not known.
+/// Returns a hash of the file's birth time, or 0 if the birth time is unknown. File headers store
+/// this id, so that a copy of the file can be detected.
 std::uint32_t file_id_of(const file& handle);
-/// Whether a file with that in its head is a copy of the one that it was written to.
+/// Returns true if the file is a copy, that is, if the file's id differs from `recorded_id` in the
+/// file's header. Returns false if either id is unknown.
 bool is_copy(const file& handle, std::uint32_t recorded_id);
 
-/// Writes zeros over [from, to), without a sync.
+/// Writes zeros over the byte range [from, to). Does not sync.
 status write_zeros(file& target, std::uint64_t from, std::uint64_t to);
 
-/// Reads `into.size()` bytes or up to the end of the file, whatever the port returns at a time.
+/// Reads until `buffer` is full or the file ends, retrying after short reads. Returns the number of
+/// bytes read.
 result<std::size_t> read_fully(file& source, std::uint64_t offset, std::span<std::byte> buffer);
 
 }  // namespace understudy

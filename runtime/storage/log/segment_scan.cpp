@@ -13,7 +13,8 @@ failure corrupted_at(const std::string& path, std::uint64_t offset, const std::s
 }
 
 std::uint64_t end_of_content(std::span<const std::byte> bytes) {
-  // Most of a segment is zeros written ahead: whole blocks are compared with zeros, then bytes.
+  // Most of a segment is usually preallocated zeros, so skip whole blocks of zeros before comparing
+  // single bytes.
   static constexpr std::array<std::byte, 4096> zeros{};
   while (bytes.size() >= zeros.size() &&
          std::memcmp(bytes.last(zeros.size()).data(), zeros.data(), zeros.size()) == 0)
@@ -23,8 +24,9 @@ std::uint64_t end_of_content(std::span<const std::byte> bytes) {
   return static_cast<std::uint64_t>(bytes.rend() - last);
 }
 
-/// The valid record at `offset`, if it may stand there: in the group of the record before it, or
-/// as the first of its own.
+/// Returns the record at `offset`, or nullopt if the record is invalid. A valid record either
+/// continues the group commit at offset `group` or starts a new group. A segment header is valid
+/// only at offset 0, and is required there.
 std::optional<record_header> next_record(std::span<const std::byte> bytes, std::uint64_t seed,
                                          std::uint64_t offset, std::uint64_t group) {
   auto header = decode_record(bytes.subspan(offset), seed, offset);
@@ -34,8 +36,9 @@ std::optional<record_header> next_record(std::span<const std::byte> bytes, std::
   return header;
 }
 
-/// A group that begins after `end` was written only after everything before it was synced, or is
-/// as readable as that.
+/// Returns true if a valid group commit starts after `end`. Such a group was written only after the
+/// earlier groups were synced, or at least completely written. The invalid bytes at `end` are then
+/// corruption and not a torn write.
 bool has_later_group(std::span<const std::byte> bytes, std::uint64_t seed, std::uint64_t end,
                      std::uint64_t dirty_end) {
   for (auto offset = end + 8; offset < dirty_end; offset += 8) {
@@ -77,7 +80,7 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
   scanned.dirty_end = std::max(scanned.end, end_of_content(bytes));
   if (tail_state != unsynced_tail::lost &&
       has_later_group(bytes, seed, scanned.end, scanned.dirty_end))
-    return corrupted_at(path, scanned.end, "a damaged record is followed by later ones");
+    return corrupted_at(path, scanned.end, "a damaged record is followed by valid records");
   return scanned;
 }
 

@@ -19,7 +19,7 @@ struct replay_source {
   std::uint64_t end;  ///< offset at which reading stops
 };
 
-/// Calls `each` for the entries of [at, last] that lie in one segment. Returns the index of the
+/// Calls `visit` for the entries of [index, last] that lie in one segment. Returns the index of the
 /// first entry that was not replayed.
 result<log_index> replay_segment(const replay_source& segment, const entry_locations& locations,
                                  log_index index, log_index last,
@@ -33,7 +33,7 @@ result<log_index> replay_segment(const replay_source& segment, const entry_locat
        index = index.next()) {
     const auto offset = locations.at(index).offset;
     if (offset - start > bytes->view().size())
-      return failure{errc::io_failed, path + ": became shorter while it was read"};
+      return failure{errc::io_failed, path + ": file shrank while it was being read"};
     auto record = decode_record(bytes->view().subspan(offset - start), seed, offset);
     if (!record)
       return failure{errc::corrupted, path + ": offset " + std::to_string(offset) + ": entry " +
@@ -44,10 +44,10 @@ result<log_index> replay_segment(const replay_source& segment, const entry_locat
 }
 
 constexpr std::uint64_t group_bytes_max = 4u << 20;  // bounds the latency of one group commit
-constexpr std::uint64_t brief_bytes_max = 256u
-                                          << 10;  // an unsynced write this small takes tens of us
-constexpr std::uint64_t first_segment_bytes = 1u
-                                              << 20;  // small, so that a new log is ready quickly
+// An unsynced write up to this size takes tens of microseconds, so the write may run inline.
+constexpr std::uint64_t inline_write_bytes_max = 256u << 10;
+// The first segment is small, so that a new log is ready quickly.
+constexpr std::uint64_t first_segment_bytes = 1u << 20;
 constexpr auto disk_full_retry_interval = std::chrono::milliseconds{500};
 
 std::uint64_t make_salt(const clock& time, std::uint64_t number) {
@@ -184,7 +184,8 @@ void segmented_log::truncate_after(log_index last) {
 void segmented_log::reset_after(log_index last, understudy::epoch epoch) {
   epochs_.reset(last, epoch);
   cache_.clear();
-  durable_ = synced_ = writing_up_to_ = syncing_up_to_ = last;  // as durable as the snapshot is
+  // The snapshot through `last` is already durable.
+  durable_ = synced_ = writing_up_to_ = syncing_up_to_ = last;
   commit_ = std::max(commit_, last);
   std::erase_if(pending_,
                 [](const pending_record& record) { return record.kind != record_kind::vote; });
@@ -252,7 +253,8 @@ void segmented_log::read(log_index first, std::size_t bytes_max,
   } else if (cache_.contains(first)) {
     job->outcome = cache_.read(first, bytes_max);
   } else {
-    auto location = locations_.at(first);  // an uncached entry is durable, so its place is known
+    // An uncached entry is durable, so the entry's location is indexed.
+    auto location = locations_.at(first);
     job->segment = segments_[location.segment - segments_.front().name.number].name;
     job->first = first;
     job->offsets = locations_.segment_offsets(first, bytes_max);
@@ -284,7 +286,7 @@ status segmented_log::replay(log_index first, log_index last,
   ensure(is_idle());
   if (first > last) return done{};
   if (first < epochs_.first() || last > epochs_.last())
-    return failure{errc::not_found, files_->directory + ": holds entries " +
+    return failure{errc::not_found, files_->directory + ": the log holds entries " +
                                         to_string(epochs_.first()) + " to " +
                                         to_string(epochs_.last()) + ", not " + to_string(first) +
                                         " to " + to_string(last)};
@@ -313,7 +315,8 @@ void segmented_log::write_next_group() {
   }
   form_group();
   auto job = [job = write_job_] { job->run(); };
-  if (write_job_->sync || write_job_->previous_segment || write_job_->bytes > brief_bytes_max) {
+  if (write_job_->sync || write_job_->previous_segment ||
+      write_job_->bytes > inline_write_bytes_max) {
     executor_->run(lane::log, std::move(job), attachment_->owner, write_done_task_);
   } else {
     executor_->try_run_inline(lane::log, std::move(job), attachment_->owner, write_done_task_);
@@ -328,8 +331,8 @@ bool segmented_log::fits(std::uint64_t bytes) const {
 bool segmented_log::has_room(std::uint64_t bytes) const {
   if (!full_) return true;
   for (const auto& queued : pending_) bytes += queued.disk_bytes();
-  constexpr std::uint64_t vote_reserve_bytes =
-      4096;  // bytes reserved for votes while the disk is full
+  // Space that stays reserved for votes while the disk is full.
+  constexpr std::uint64_t vote_reserve_bytes = 4096;
   return fits(bytes + vote_reserve_bytes);
 }
 
@@ -548,9 +551,9 @@ void segmented_log::remove_obsolete_segments() {
 /// Handles the completion of a removal. The next compaction retries the segments that remain.
 void segmented_log::on_remove_done() {
   if (!std::exchange(removing_, false)) return;
-  auto& tail_state = remove_job_->names;
-  obsolete_.insert(obsolete_.begin(), tail_state.begin(), tail_state.end());
-  tail_state.clear();
+  auto& remaining = remove_job_->names;
+  obsolete_.insert(obsolete_.begin(), remaining.begin(), remaining.end());
+  remaining.clear();
 }
 
 void segmented_log::fail(const failure& reason) {

@@ -5,7 +5,7 @@
 /// The log owns the index of its entries, a cache of the newest entries, and the files. At most one
 /// write runs at a time (lane::log). Records that are appended during that write form the next
 /// group. The next segment is preallocated (lane::bulk) as soon as a segment is started, so a full
-/// disk is detected one segment ahead: full() becomes true while the current segment still has
+/// disk is detected one segment ahead: is_full() becomes true while the current segment still has
 /// space for votes and accepted entries. Preallocation on a full disk is retried every 500 ms.
 ///
 /// Callbacks go to the actor that called attach() last. The executor reports a job's completion to
@@ -126,8 +126,8 @@ class segmented_log final : public change_log {
   std::shared_ptr<attachment> attachment_;  ///< null before the first attach()
   task write_done_task_;                    ///< created once per owner, reused for every group
 
-  entry_epochs epochs_;        ///< of all appended entries
-  entry_locations locations_;  ///< of the entries that were assigned to a group
+  entry_epochs epochs_;        ///< Epochs of all appended entries.
+  entry_locations locations_;  ///< Locations of the entries that were assigned to a group.
   entry_cache cache_;
   understudy::vote vote_{};
   log_index commit_;
@@ -136,8 +136,8 @@ class segmented_log final : public change_log {
   std::optional<failure> failure_;
   bool full_ = false;
 
-  std::deque<used_segment> segments_;  ///< by number, the current one last
-  std::uint64_t sealed_bytes_ = 0;     ///< size of all but the current one
+  std::deque<used_segment> segments_;  ///< Sorted by number. The current segment is last.
+  std::uint64_t sealed_bytes_ = 0;     ///< Total size of all segments before the current segment.
   std::optional<segment_file> current_;
   std::uint64_t current_end_ = 0;
   std::optional<segment_file> next_segment_;  ///< preallocated and still empty
@@ -152,7 +152,7 @@ class segmented_log final : public change_log {
   std::deque<pending_vote> pending_votes_;
   understudy::vote grouped_vote_{};  ///< last grouped vote, for the next segment's header
   log_index grouped_commit_;
-  understudy::epoch grouped_epoch_;  ///< of the entry places_.last()
+  understudy::epoch grouped_epoch_;  ///< Epoch of the entry at locations_.last().
   bool has_unsynced_data_ = false;   ///< written records exist for which no sync has started
   bool sync_timer_armed_ = false;
   bool sync_due_ = false;  ///< the sync starts once no write or sync is running

@@ -21,13 +21,14 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t bytes_max = 16u << 20;
-constexpr std::size_t key_bytes_max = 1024;  ///< of a longer one the list has the beginning
+constexpr std::size_t key_bytes_max = 1024;  ///< Longer keys are truncated in the list.
 
 std::string conflict_list_path(const std::string& directory) {
   return directory + "/conflicts";
 }
 
-/// What is wrong here would hide losses; the rest of the list is for people.
+/// Returns the checksum of the resolved vector. Only this field needs a checksum: a corrupted
+/// vector could hide lost writes, whereas the rest of the conflict list is informational.
 std::uint64_t checksum_of(const std::string& resolved_vector) {
   return XXH3_64bits(resolved_vector.data(), resolved_vector.size());
 }

@@ -1,9 +1,10 @@
 #pragma once
-/// Which records several nodes write at once, by name: whoever loses writes there looks for these
-/// records, not for single requests.
+/// Tracks the keys with the most write conflicts under multi-writer replication. An operator who
+/// investigates lost writes needs these hot keys more than the individual requests.
 ///
-/// A replica counts them, and now and then puts the list into a file beside its loss journal, where
-/// `losses` finds it. Bounded: of many records those with few conflicts are forgotten.
+/// Each replica counts conflicts per key and periodically writes the list to a file next to the
+/// loss journal, where the `losses` command reads the list. Memory is bounded: when too many keys
+/// are tracked, the keys with few conflicts are evicted.
 
 #include <understudy/error.hpp>
 
@@ -21,17 +22,21 @@ namespace understudy {
 struct conflict_list {
   struct record {
     std::string key;
-    std::uint64_t conflicts = 0;  ///< at least
-    bool unresolved = false;      ///< it is not decided yet whose writes are lost
+    std::uint64_t conflicts = 0;  ///< Lower bound on the record's number of conflicts.
+    /// True if it is not yet decided which writes to the record are lost.
+    bool unresolved = false;
   };
-  std::uint64_t unresolved_count = 0;  ///< all such records
-  std::vector<record> records;         ///< with the most conflicts, these first
-  /// For the replica itself: up to which writes all is decided. People are not shown it.
+  std::uint64_t unresolved_count = 0;  ///< Number of all unresolved records, listed or not.
+  std::vector<record> records;  ///< The records with the most conflicts, in descending order.
+  /// Encoded version vector of the writes whose conflicts are all resolved. Only the replica uses
+  /// this vector. The `losses` command does not print the vector.
   std::string resolved_vector = {};
 
   bool empty() const { return unresolved_count == 0 && records.empty() && resolved_vector.empty(); }
 };
 
+/// Counts write conflicts per key in bounded memory. When the key limit is exceeded, all counts are
+/// halved and keys with a count of 0 are evicted.
 class conflict_counter {
  public:
   static constexpr std::size_t tracked_keys_max = 1000;
@@ -45,10 +50,12 @@ class conflict_counter {
   std::map<std::string, std::uint64_t> counts_;
 };
 
-/// `directory`: of the loss journal, made when missing. An empty list: there is no file.
+/// Replaces the conflict list file in the loss journal's `directory`, creating the directory if
+/// necessary. An empty list deletes the file.
 status write_conflict_list(disk& storage, const std::string& directory,
                            const conflict_list& conflicts);
-/// Empty where there is none. Errors: corrupted; what the disk reports.
+/// Reads the conflict list. Returns an empty list if the file does not exist. Fails with
+/// `corrupted` or a disk error.
 result<conflict_list> read_conflict_list(disk& storage, const std::string& directory);
 
 }  // namespace understudy

@@ -60,10 +60,10 @@ std::string to_string(loss_state state) {
     case loss_state::UNCERTAIN: return "uncertain";
     case loss_state::REPLAYING: return "replay unknown";
     case loss_state::REPLAYED: return "replayed";
-    case loss_state::REPLAY_REJECTED: return "replay refused";
+    case loss_state::REPLAY_REJECTED: return "replay rejected";
     case loss_state::WITHOUT_EFFECT: return "executed again without effect";
   }
-  return "of a newer program";
+  return "unknown (written by a newer program)";
 }
 
 void fill(message::Loss::Builder to, const loss& from) {
@@ -107,7 +107,7 @@ std::string encode(const loss_update& record) {
 
 bool decode_loss_entry(std::string_view bytes, const loss_visitor& visit) {
   if (bytes.size() % sizeof(capnp::word) != 0) return false;
-  const std::string aligned{bytes};  // as_words() asks for it
+  const std::string aligned{bytes};  // as_words() requires 8-byte alignment.
   try {
     capnp::FlatArrayMessageReader reader{as_words(aligned),
                                          reader_options(aligned.size() / sizeof(capnp::word))};
@@ -119,7 +119,7 @@ bool decode_loss_entry(std::string_view bytes, const loss_visitor& visit) {
   } catch (const kj::Exception&) {
     return false;
   }
-  return true;  // of a newer program: left alone
+  return true;  // Skip record types that a newer program version wrote.
 }
 
 }  // namespace understudy

@@ -1,9 +1,11 @@
 #pragma once
-/// A request, or the rest of a log entry, that a replica gave up: what it was, when and where it
-/// was executed, and why it was given up. In memory and as a record of the loss journal.
+/// The records of the loss journal. A loss is a write that a replica executed and later discarded:
+/// either one request or the remainder of a log entry. The record describes the request, when and
+/// where the request was executed, and why the write was discarded.
 ///
-/// A loss is named by the entry that was given up and its place in it: the same wherever it is
-/// noted, and however often. Marks say later what became of it. Times are wall clocks in ms.
+/// A loss is identified by the discarded log entry and the request's position in that entry, so the
+/// key is the same on every node and in every attempt to journal the loss. A later loss_update
+/// changes the state of a loss. Times are wall clock times in milliseconds.
 
 #include <understudy/error.hpp>
 
@@ -25,52 +27,57 @@ using loss_state = message::LossState;
 
 struct loss_key {
   understudy::epoch epoch;
-  log_index index;             ///< of the entry
-  std::uint32_t position = 0;  ///< of the request in it
+  log_index index;             ///< Index of the discarded log entry.
+  std::uint32_t position = 0;  ///< Position of the request within the entry.
   friend constexpr auto operator<=>(const loss_key&, const loss_key&) = default;
 };
-/// The position of a loss that is no single request: everything else in its entry.
+/// The loss_key::position of a loss that covers all changes of a log entry that are not journaled
+/// as individual requests.
 constexpr std::uint32_t rest_of_entry = UINT32_MAX;
 
 struct loss {
   loss_key key;
   loss_kind kind = loss_kind::ACKNOWLEDGED;
   std::string service;
-  partition_id partition;   ///< of the service
-  std::string origin_node;  ///< node that executed it
-  std::string node;         ///< node that notes it
+  partition_id partition;
+  std::string origin_node;  ///< The node that executed the request.
+  std::string node;         ///< The node that journaled the loss.
   std::string reason;
   std::int64_t executed_at_ms = 0;
   std::int64_t lost_at_ms = 0;
   session_id session;
   request_sequence sequence;
   std::vector<std::string> keys;
-  std::uint64_t type = 0;  ///< capnp type id of the request; 0: it is not kept
-  std::string body;        ///< the request as a Cap'n Proto stream message
-  /// Digest (records_digest) of the records at `keys`, as the others went on with them; 0: not
-  /// known. With another one they were written since.
+  /// Cap'n Proto type id of the request, or 0 if the request was not retained.
+  std::uint64_t type = 0;
+  std::string body;  ///< The request as a serialized Cap'n Proto message.
+  /// Digest (see records_digest) of the records at `keys` in the state that the group kept after
+  /// the loss, or 0 if unknown. A different current digest means that the records were written
+  /// since.
   std::uint64_t etag = 0;
 };
 
+/// A change to the state of a journaled loss.
 struct loss_update {
   loss_key key;
   loss_state state = loss_state::LOST;
   std::int64_t wall_ms = 0;
 };
 
-/// What a loss is after a mark. Marks of replays are read after the replica's own, and may be
-/// older: what the group itself has found not to be lost is never lost again.
+/// Returns the state of a loss after an update. Updates from replay attempts are read after the
+/// replica's own updates, but may be older. A pending or rejected replay therefore never overrides
+/// the states `survived` and `executed again`.
 loss_state next_loss_state(loss_state current, loss_state update);
-/// Whether it is still to be replayed.
+/// Returns true if the write is still lost and is eligible for replay.
 constexpr bool is_lost(loss_state state) {
   return state == loss_state::LOST || state == loss_state::REPLAY_REJECTED;
 }
 
 std::string to_string(loss_kind kind);
-/// "lost", "executed again", ...
+/// Returns the state as shown to operators, such as "lost" or "executed again".
 std::string to_string(loss_state state);
 
-/// A message::LossEntry as a stream message.
+/// Encodes a journal record as a serialized message::LossEntry.
 std::string encode(const loss& record);
 std::string encode(const loss_update& record);
 
@@ -78,10 +85,11 @@ struct loss_visitor {
   std::function<void(loss)> on_loss;
   std::function<void(const loss_update&)> on_update;
 };
-/// False: the bytes are no entry.
+/// Decodes a message::LossEntry and passes the contents to `visit`. Returns false if the bytes are
+/// malformed.
 [[nodiscard]] bool decode_loss_entry(std::string_view bytes, const loss_visitor& visit);
 
-/// The message of a loss, for printing.
+/// Copies a loss into a Cap'n Proto message, for storing or printing.
 void fill(message::Loss::Builder to, const loss& from);
 
 }  // namespace understudy

@@ -63,9 +63,10 @@ std::uint64_t record_checksum(std::string_view payload, std::uint64_t number,
                               number * loss_seed_multiplier ^ offset);
 }
 
-/// One file in memory.
+/// The contents of one loss journal file.
 struct loss_file {
-  std::optional<understudy::loss_file_header> header;  ///< nullopt: damaged, or a crash left it so
+  /// nullopt if the header is corrupted or was torn by a crash.
+  std::optional<understudy::loss_file_header> header;
   std::string bytes;
   bool is_copied = false;
 };
@@ -92,7 +93,8 @@ result<loss_file> read_file(disk& storage, const std::string& path, std::uint64_
   return loaded;
 }
 
-/// Returns how many bytes at the end do not verify.
+/// Visits the file's records up to the first invalid record. Returns the number of unreadable bytes
+/// at the end of the file.
 std::uint64_t visit_records(const loss_file& file, const loss_visitor& visit) {
   if (!file.header) return file.bytes.size();
   std::size_t offset = loss_file_header_bytes;
@@ -130,7 +132,8 @@ status read_files_of_kind(disk& storage, const std::string& directory, loss_file
   std::uint64_t dropped = 0;
   for (const auto number : *numbers) {
     auto file = read_file(storage, path_of(directory, number, kind), number);
-    if (!file && file.error().code == errc::not_found) continue;  // dropped while this reads
+    // The writer dropped the file concurrently.
+    if (!file && file.error().code == errc::not_found) continue;
     if (!file) return file.error();
     if (file->header) first = std::max(first, file->header->first);
     if (file->header) dropped = std::max(dropped, file->header->dropped);
@@ -162,7 +165,8 @@ status read_replays(disk& storage, const std::string& directory,
                             {[](const loss&) {}, visit}, summary);
 }
 
-/// Writes what verifies once more: the disk may have failed to sync it, and would not try again.
+/// Rewrites and syncs the valid records of a file. A sync alone is not enough, because the kernel
+/// does not retry writing pages after a failed sync.
 status loss_writer::resync_file(std::uint64_t number) {
   const auto path = path_of(directory_, number, kind_);
   auto loaded = read_file(*disk_, path, number);
@@ -207,7 +211,8 @@ status loss_writer::scan_directory() {
   return done{};
 }
 
-/// Notes how many losses go with the oldest files; they are deleted once that is durable.
+/// Drops the oldest files from the accounting and counts their losses. roll_file() deletes the
+/// files once the new count is durable in the next file's header.
 status loss_writer::drop_oldest() {
   while (!sealed_files_.empty() && sealed_bytes_ > bytes_max_ / 2) {
     const auto number = sealed_files_.front().number;
@@ -261,10 +266,11 @@ status loss_writer::append(std::span<const std::string> entries) {
   if (!current_ || end_offset_ > bytes_max_ / 4)
     if (auto rolled = roll_file(); !rolled) return rolled;
   auto written = write(entries);
-  // Never behind what may be torn, or synced in part.
+  // After a failed write, switch to a new file. Records must never follow data that may be torn or
+  // only partly synced.
   if (!written) {
-    // What is whole of it would be there twice: it is asked for again once there is space. Where
-    // this fails it is, and readers take it once.
+    // Remove the partial write, because the caller retries once space is available and would
+    // duplicate the complete records. If the truncation fails too, readers ignore the duplicates.
     if (written.error().code == errc::disk_full) (void)current_->truncate(end_offset_);
     sealed_files_.push_back({current_number_, end_offset_});
     sealed_bytes_ += end_offset_;

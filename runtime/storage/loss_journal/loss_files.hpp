@@ -1,18 +1,29 @@
 #pragma once
-/// The files of a loss journal. Blocking: for jobs of the executor, for opening, for commands.
+/// The file format and file I/O of the loss journal, which records discarded writes. All functions
+/// block, so call them only from executor jobs, during startup or from CLI commands.
 ///
-/// A directory holds files "<number>.losses", written by the replica, and "<number>.replays",
-/// written by who submits losses again. Each run of either begins a file of its own, so that
-/// nothing is ever added behind what a crash left torn. A file begins with a head of 48 bytes:
-/// magic u64, version u32, made u32 (see made_of), number u64, first u64 (files of smaller numbers
-/// are dropped), dropped u64 (losses in those), check u64 (XXH3 of what is before). Then records:
-/// length u32, zero u32, check u64 (XXH3 of the payload, seeded by number and offset), payload (a
-/// message::LossEntry). Numbers are little endian.
+/// The replica writes files named "<number>.losses". The process that replays lost writes writes
+/// files named "<number>.replays". Each writer instance starts a new file, so records are never
+/// appended after a torn write. All numbers are little endian. A file starts with a 48-byte header:
 ///
-/// Invariants: what append() succeeded with is there after a crash; what is read in any file but
-/// the newest, too, and in that one once it was opened. Bounded: beyond `bytes_max` (and one
-/// append) the oldest files go, and the losses in them are counted as dropped. Errors:
-/// newer_format, what the disk reports. Bytes whose checksum is wrong are counted and skipped.
+///   u64  magic
+///   u32  format version
+///   u32  file id (see file_id_of())
+///   u64  file number
+///   u64  first retained file number; files with lower numbers are dropped
+///   u64  number of losses in the dropped files
+///   u64  XXH3 of the preceding header bytes
+///
+/// Each record then has a length (u32), a zero (u32), a checksum (u64, the XXH3 of the payload
+/// seeded by file number and offset) and the payload, which is a message::LossEntry.
+///
+/// Invariants: records survive a crash once append() has succeeded. All readable records in older
+/// files are durable, and so are the records in the newest file after loss_writer::open(). The
+/// files exceed `bytes_max` by at most one append. Beyond that size, the oldest files are deleted
+/// and their losses are counted as dropped.
+///
+/// The functions fail with `newer_format` or a disk error. Bytes that fail their checksum are
+/// counted and skipped.
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/storage/loss_journal/loss.hpp"
@@ -24,23 +35,26 @@ namespace understudy {
 
 enum class loss_file_kind : unsigned char { losses, replays };
 
-/// What all files of a directory say beside their entries.
+/// Statistics about the files of one loss journal.
 struct loss_files_summary {
-  std::uint64_t dropped = 0;           ///< losses, by the bound
-  std::uint64_t unreadable_bytes = 0;  ///< bytes that do not verify
-  bool has_copied_file = false;        ///< a file is a copy: what was noted later may be missing
+  std::uint64_t dropped = 0;  ///< Number of losses that were dropped because of the size limit.
+  std::uint64_t unreadable_bytes = 0;  ///< Number of bytes that failed verification.
+  /// True if a file is a copy, for example from a backup. Losses that were journaled after the copy
+  /// was made may be missing.
+  bool has_copied_file = false;
 };
 
-/// Visits every entry of a journal's directory: losses in the order they were noted, then replays.
-/// An empty or missing directory has none.
+/// Visits every record of a loss journal: first the replica's records in the order of writing, then
+/// the updates from replays. A missing directory counts as an empty journal.
 result<loss_files_summary> read_loss_files(disk& storage, const std::string& directory,
                                            const loss_visitor& visit);
 
-/// Visits only the marks of replays, which another process may be writing.
+/// Visits only the updates from replays. Another process may be writing the replay files
+/// concurrently.
 status read_replays(disk& storage, const std::string& directory,
                     const std::function<void(const loss_update&)>& visit);
 
-/// Adds to a journal. Used by one job at a time.
+/// Appends records to a loss journal. Not thread-safe: only one job at a time may use the writer.
 class loss_writer {
  public:
   loss_writer(std::shared_ptr<disk> storage, std::string directory, loss_file_kind kind,
@@ -50,14 +64,16 @@ class loss_writer {
         kind_(kind),
         bytes_max_(bytes_max) {}
 
-  /// Syncs all files. Call it before relying on what was read: the end of a writer that failed may
-  /// be in the kernel's cache only.
+  /// Makes the journal's existing records durable by rewriting and syncing the newest file. Call
+  /// this function before relying on records that were read, because the last records of a crashed
+  /// writer may exist only in the page cache.
   status open();
 
-  /// Durable on success. After a failure nothing, or a part, may be there.
+  /// Appends encoded records, which are durable on success. After a failure, some of the records
+  /// may have been written.
   status append(std::span<const std::string> entries);
 
-  /// Losses dropped by the bound, as far as this writer knows.
+  /// Returns the number of losses that this writer knows were dropped because of the size limit.
   std::uint64_t dropped() const { return dropped_; }
 
  private:
@@ -77,7 +93,7 @@ class loss_writer {
   loss_file_kind kind_;
   std::uint64_t bytes_max_;
   bool scanned_ = false;
-  bool needs_resync_ = false;  ///< the newest file holds what may not be durable
+  bool needs_resync_ = false;  ///< True if the newest file may hold records that are not durable.
   std::vector<sealed_file> sealed_files_;
   std::uint64_t sealed_bytes_ = 0;
   std::uint64_t first_number_ = 1;

@@ -77,7 +77,7 @@ void loss_journal::add(std::vector<loss> losses,
   std::erase_if(losses, [this](const loss& record) { return contains(record.key); });
   auto job = std::make_shared<append_job>();
   for (const auto& record : losses) {
-    if (!track(record, false)) continue;  // it is on its way
+    if (!track(record, false)) continue;  // An earlier add() is already writing this loss.
     job->losses.push_back(record.key);
     if (!mutant(bug::journal_skipped)) job->entries.push_back(encode(record));
   }
@@ -214,7 +214,7 @@ void loss_journal::poll_replays() {
   executor_->run(
       lane::bulk,
       [updates, storage = disk_, directory = directory_] {
-        // What cannot be read now is looked for again.
+        // Read errors are ignored, because the next poll reads the files again.
         (void)read_replays(*storage, directory,
                            [&](const loss_update& each) { updates->push_back(each); });
       },
@@ -249,7 +249,8 @@ void loss_journal::write_updates() {
   });
 }
 
-/// No snapshot is taken while any waits, and there may be no next ones for long.
+/// Retries a failed write of updates after a backoff. Waiting for the next update is not enough:
+/// that update may never come, and the replica takes no snapshot while updates are pending.
 void loss_journal::schedule_update_retry() {
   update_backoff_ = std::clamp(2 * update_backoff_, update_backoff_min, update_backoff_max);
   if (std::exchange(retry_scheduled_, true)) return;

@@ -1,18 +1,21 @@
 #pragma once
-/// A replica's loss journal. It notes entries before the replica gives them up, and follows whether
-/// they are really lost.
+/// The loss journal of a replica. The replica records writes here before discarding them, and the
+/// journal tracks whether each write is really lost.
 ///
-/// Part of the replica's store and, like it, used by one role at a time; writes on the log's lane
-/// of the executor. Noting the same loss twice changes nothing (loss_key), so that whoever was
-/// interrupted between noting and giving up notes again. A loss is followed and counted as soon as
-/// it is on its way to the disk, because its entry may be committed before anybody hears that it is
-/// noted. A loss that turns out to be none, since another replica kept the entry or its client's
-/// retry was executed, is marked; marks are written behind, and found anew from the log after a
-/// crash. Those that a disk did not take are written again with the next ones, or by themselves
-/// after a while that doubles up to a bound. Losses are replayed by another process, whose marks
-/// are looked for every few seconds while anything is lost. Bounded by what its files may hold
-/// (loss_files.hpp).
-/// Errors: add() reports what the disk does; then nothing is noted.
+/// The journal is part of the replica's store and is used by one actor at a time. Disk writes run
+/// on the executor's log lane. Adding a loss is idempotent (see loss_key), so a replica that was
+/// interrupted between journaling and discarding an entry simply journals the entry again. A loss
+/// is tracked and counted as soon as the disk write starts, because the entry may be committed
+/// before that write completes.
+///
+/// A write turns out not to be lost if another replica kept the entry or the client's retry was
+/// executed. The journal then appends a loss_update. Updates are written asynchronously, and are
+/// derived from the log again after a crash. A failed write of updates is retried with the next
+/// update, or after a bounded exponential backoff.
+///
+/// A separate process replays lost writes. While any write is lost, the journal polls that
+/// process's updates every few seconds. The size of the files is bounded (see loss_files.hpp). If
+/// add() reports a disk error, the losses do not count as journaled.
 
 #include "runtime/node/context.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
@@ -26,35 +29,39 @@ namespace understudy {
 
 class loss_journal {
  public:
-  /// Reads what is in the directory. Blocking: a job, or at start.
+  /// Loads the journal from `directory`. Blocks, so call this function only from an executor job or
+  /// during startup.
   static result<std::unique_ptr<loss_journal>> open(const ports& node_ports, std::string directory,
                                                     std::uint64_t bytes_max);
   ~loss_journal();
   loss_journal(const loss_journal&) = delete;
   loss_journal& operator=(const loss_journal&) = delete;
 
-  /// Called when what is lost has changed, and when an owner is attached.
+  /// Called when the set of lost writes changes, and when an owner is attached.
   using changed_callback = std::function<void(const loss_journal&)>;
-  /// Names who owns the store from now on. What was asked for by the former owner is not answered,
-  /// and noted all the same.
+  /// Makes `owner` the actor in whose context callbacks run. Pending add() calls of the previous
+  /// owner still complete, but their callbacks are not called.
   void attach(caf::actor owner, changed_callback on_changed);
 
-  /// Whether it is noted durably.
+  /// Returns true if the loss is durably journaled.
   bool contains(const loss_key& key) const;
-  /// Notes those that are not noted; `then(outcome)` once they are durable, in the owner's context:
-  /// the losses that were not before.
+  /// Journals the losses that are not yet in the journal. Once the losses are durable, calls
+  /// `callback` in the owner's context with the newly added losses, or with the disk error.
   void add(std::vector<loss> losses, std::function<void(result<std::vector<loss>>)> callback);
 
-  /// Whether anything that was noted may yet turn out not to be lost.
+  /// Returns true if any journaled write still counts as lost. Such a write may yet turn out to
+  /// have survived.
   bool has_open_losses() const { return lost_count_ > 0; }
-  /// This entry is committed after all: nothing of it is lost.
+  /// Marks all losses of a log entry as survived, because the entry was committed after all.
   void on_entry_survived(understudy::epoch epoch, log_index index);
-  /// This request was executed by a committed entry, and changed something, or nothing.
+  /// Marks a lost request as executed again, because a committed entry contains the client's retry.
+  /// `changed` is true if the retry changed any record.
   void on_request_executed(session_id session, request_sequence sequence, bool changed);
-  /// Asks for each loss what has become of it. Nothing changes for those that are still lost.
+  /// Calls `evaluate` for each write that still counts as lost, and records the returned state
+  /// unless that state is LOST.
   void reevaluate(
       const std::function<loss_state(const loss_key&, session_id, request_sequence)>& evaluate);
-  /// True when no mark waits to be written.
+  /// Returns true if no state update is waiting to be written.
   bool is_idle() const { return pending_updates_.empty(); }
 
   std::size_t lost_count(loss_kind kind) const;
@@ -74,7 +81,8 @@ class loss_journal {
   };
   struct append_job {
     std::vector<std::string> entries;
-    std::vector<loss_key> losses;  ///< that these are, if they are no marks
+    /// Keys of the losses in `entries`. Empty if the job writes updates.
+    std::vector<loss_key> losses;
     status outcome = done{};
     std::uint64_t dropped = 0;
   };
@@ -87,10 +95,11 @@ class loss_journal {
         clock_(node_ports.clock),
         writer_(std::move(writer)) {}
 
-  /// False: it is there, durable or on its way.
+  /// Starts tracking a loss. Returns false if the loss is already tracked, whether durable or still
+  /// being written.
   bool track(const loss& record, bool durable);
   void untrack(const loss_key& key);
-  /// The lane is through with these, the last of which is given.
+  /// Completes the pending appends up to and including `last`, which the executor has finished.
   void complete_appends(const std::shared_ptr<append_job>& last);
   void record_update(const loss_key& key, loss_state state);
   void set_state(const loss_key& key, loss_state state);
@@ -111,16 +120,18 @@ class loss_journal {
   std::shared_ptr<attachment> attachment_;
   changed_callback on_changed_;
   std::map<loss_key, tracked_loss> losses_;
-  std::multimap<request_id, loss_key> by_request_;  ///< those still lost
-  std::size_t lost_count_ = 0;                      ///< of both kinds
+  /// Acknowledged writes that still count as lost.
+  std::multimap<request_id, loss_key> by_request_;
+  std::size_t lost_count_ = 0;  ///< Lost writes, acknowledged or not.
   std::size_t lost_acknowledged_ = 0;
   std::uint64_t dropped_ = 0;
-  std::deque<std::shared_ptr<append_job>>
-      pending_appends_;                       ///< losses on their way, in the lane's order
-  std::vector<loss_update> pending_updates_;  ///< to be written
+  /// Writes of new losses that are in flight, in submission order.
+  std::deque<std::shared_ptr<append_job>> pending_appends_;
+  std::vector<loss_update> pending_updates_;  ///< State updates that are not yet durable.
   bool writing_updates_ = false;
-  duration update_backoff_{0};    ///< before they are tried again; 0: the last write succeeded
-  bool retry_scheduled_ = false;  ///< one runs
+  /// Delay before retrying a failed write of updates. 0 if the last write succeeded.
+  duration update_backoff_{0};
+  bool retry_scheduled_ = false;  ///< True while the retry timer is running.
   bool poll_scheduled_ = false;
 };
 

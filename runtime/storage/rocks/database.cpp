@@ -20,7 +20,7 @@ std::string records_upper_bound() {
   return key;
 }
 
-/// What was found once, a line each.
+/// Returns the path of the file that lists the unconfirmed corruption errors, one per line.
 std::string suspected_corruption_path(const std::string& path) {
   return path + "/suspected";
 }
@@ -140,7 +140,8 @@ class database::snapshot_cursor final : public record_cursor {
   result<bool> read(std::size_t bytes_max,
                     const std::function<void(std::string_view, std::string_view)>& visit) override {
     std::lock_guard lock{database_->cursor_mutex_};
-    if (!database_->db_) return failure{errc::wrong_owner, database_->path_ + ": was closed"};
+    if (!database_->db_)
+      return failure{errc::wrong_owner, database_->path_ + ": the database was closed"};
     auto& it = *scan_->iterator;
     std::size_t bytes = 0;
     for (; it.Valid() && bytes < bytes_max; it.Next()) {

@@ -1,10 +1,10 @@
 #pragma once
-/// One RocksDB database, shared by the state that owns it and the cursors over it.
+/// Wraps one RocksDB database, which a rocks_state shares with the cursors that read the database.
 ///
-/// The owner closes it at its end, whoever else still holds it: then its files are free for the
-/// next owner, and cursors answer wrong_owner. Records lie under two bytes of slot, big endian, and
-/// the key, so that a slot is a range; what is said of all of them lies under the one key after
-/// that.
+/// The rocks_state closes the database on destruction, even if cursors still exist. The files are
+/// then free for the next owner, and the cursors fail with `wrong_owner`. The RocksDB key of a
+/// record is the hash slot (2 bytes, big endian) followed by the record's key, so each slot is a
+/// contiguous key range. The state's metadata is stored under one key that sorts after all records.
 
 #include <understudy/error.hpp>
 
@@ -30,26 +30,30 @@ constexpr std::string_view metadata_key{
     "about",
     6};
 constexpr std::size_t slot_bytes = 2;
-/// Of a record, or of a slot's beginning when `key` is empty; in place of what `into` holds.
+/// Replaces `out` with the RocksDB key of a record. An empty `key` yields the start of the slot's
+/// key range.
 void encode_key(std::string& out, std::uint32_t slot, std::string_view key);
 
-/// What went wrong, with the path first.
+/// Converts a RocksDB error to a failure whose message starts with `path`.
 failure to_failure(const rocksdb::Status& rocks_status, const std::string& path);
 
-/// Hears what RocksDB's own threads have written. Thread-safe.
+/// Tracks completed flushes and errors of RocksDB's background threads. Thread-safe.
 class flush_listener final : public rocksdb::EventListener {
  public:
-  /// The sequence number up to which everything is durable.
+  /// Returns the RocksDB sequence number up to which all writes are flushed.
   std::uint64_t flushed_sequence() const { return flushed_sequence_; }
-  /// What made RocksDB stop writing.
+  /// Returns the background error that stopped RocksDB from writing, or nullopt if there is no
+  /// error.
   std::optional<rocksdb::Status> background_error() const;
-  /// Waits until everything up to that sequence number is durable, or never will be. What Flush
-  /// answers does not tell: in RocksDB 7.8 it waits for nothing once the database was resumed.
+  /// Blocks until all writes up to `sequence` are flushed, or until a background error occurs. The
+  /// result of DB::Flush() is not sufficient: in RocksDB 7.8, Flush() does not wait after the
+  /// database was resumed.
   rocksdb::Status wait_for_flush(std::uint64_t sequence) const;
   void clear_error();
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo& job) override;
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) override;
-  /// Says no: RocksDB would write out, at a moment of its own, what the log may not have synced.
+  /// Disables RocksDB's automatic error recovery. Recovery would flush at an arbitrary time, and
+  /// could persist entries that the change log has not synced yet.
   void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
                             bool* auto_recovery) override {
     *auto_recovery = false;
@@ -64,7 +68,8 @@ class flush_listener final : public rocksdb::EventListener {
 
 class database {
  public:
-  /// `fresh`: made, and nothing may be there yet; else not_found when there is none.
+  /// Opens the database at `path`. If `create` is true, creates the database, which must not exist
+  /// yet. Otherwise fails with `not_found` if the database does not exist.
   static result<std::shared_ptr<database>> open(rocksdb::Options options, const std::string& path,
                                                 bool create);
   ~database() { close(); }
@@ -74,11 +79,14 @@ class database {
   rocksdb::DB& db() { return *db_; }
   const std::string& path() const { return path_; }
   flush_listener& listener() { return *listener_; }
-  /// Waits for a cursor that reads right now. For the owner.
+  /// Closes the database, after waiting for any cursor read in progress. Only the owning state may
+  /// call this function.
   void close();
   std::unique_ptr<record_cursor> open_cursor();
-  /// Damage that an earlier opening has noted in the same words is believed: whoever opens the
-  /// database next finds it again. So a read that errs once destroys nothing. Thread-safe.
+  /// Records a corruption error in the database's directory. The first report only marks the
+  /// corruption as suspected. If the same error is reported again after the database was reopened,
+  /// the corruption is confirmed and later open() calls fail. A transient read error therefore
+  /// destroys no data. Thread-safe.
   void report_corruption(const failure& error) const;
 
  private:
@@ -98,8 +106,9 @@ class database {
   std::shared_ptr<flush_listener> listener_;
   std::unique_ptr<rocksdb::DB> db_;
   mutable std::mutex corruption_mutex_;
-  mutable std::set<std::string> reported_corruptions_;  ///< by this opening
-  std::mutex cursor_mutex_;                             ///< of the cursors, and of closing
+  /// Errors reported since the database was opened.
+  mutable std::set<std::string> reported_corruptions_;
+  std::mutex cursor_mutex_;  ///< Serializes cursor operations and close().
   std::list<scan_state> scans_;
 };
 

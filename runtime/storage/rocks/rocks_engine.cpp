@@ -16,11 +16,11 @@ namespace understudy {
 namespace {
 
 constexpr std::string_view engine_name = "rocksdb";
-constexpr int unlimited = 1 << 20;  ///< more than there will ever be
+constexpr int unlimited = 1 << 20;  ///< A file count that is never reached.
 
-/// What goes wrong comes by status and listener. RocksDB's own log would lie on the disk that may
-/// be full, where Debian's build, which has its assertions, ends the process with the second line
-/// that finds no space.
+/// Discards RocksDB's info log. Errors are reported through status values and the flush listener
+/// instead. The info log would be on the data disk, and Debian's RocksDB build, which has
+/// assertions enabled, aborts the process on the second log line that a full disk rejects.
 class null_logger final : public rocksdb::Logger {
  public:
   using rocksdb::Logger::Logv;
@@ -67,15 +67,15 @@ class rocks_state_engine final : public state_engine {
 
   rocksdb::Options options() const {
     rocksdb::Options db_options;
-    // Nothing is written out but by the owner, who waits for nothing: no bound of RocksDB's may
-    // begin a write or hold one up.
+    // Only rocks_state may start a flush, and rocks_state must never block. The limits below are
+    // therefore so high that RocksDB never triggers a flush or a write stall by itself.
     db_options.write_buffer_size = std::size_t{64} << 30;
     db_options.arena_block_size = 1u << 20;
-    // A megabyte of filter, so that what is new is not looked for among what is in memory.
+    // Use a 1 MiB Bloom filter for the memtable, so that lookups of new keys skip the memtable.
     db_options.memtable_whole_key_filtering = true;
     db_options.memtable_prefix_bloom_size_ratio =
         (1 << 20) / static_cast<double>(db_options.write_buffer_size);
-    db_options.max_total_wal_size = 1;  // there is none, and no space is to be reserved for it
+    db_options.max_total_wal_size = 1;  // The WAL is disabled, so reserve no space for the WAL.
     db_options.max_write_buffer_number = 64;
     db_options.level0_slowdown_writes_trigger = unlimited;
     db_options.level0_stop_writes_trigger = unlimited;
@@ -84,14 +84,15 @@ class rocks_state_engine final : public state_engine {
     db_options.avoid_flush_during_shutdown = true;
     db_options.max_bgerror_resume_count = 0;
     db_options.max_background_jobs = 2;
-    db_options.allow_concurrent_memtable_write = false;  // one writer
+    db_options.allow_concurrent_memtable_write = false;  // There is only one writer.
     db_options.enable_write_thread_adaptive_yield = false;
     db_options.max_open_files = 512;
     db_options.level_compaction_dynamic_level_bytes = true;
-    db_options.bytes_per_sync = 1u
-                                << 20;  // many small syncs in place of one that the log waits for
+    // Sync incrementally, because one large sync would delay the syncs of the change log.
+    db_options.bytes_per_sync = 1u << 20;
     db_options.compression = rocksdb::kLZ4Compression;
-    // So that walks soon need not pass over what was deleted.
+    // Compact files with many tombstones early, so that scans need not skip the tombstones for
+    // long.
     db_options.table_properties_collector_factories = {
         rocksdb::NewCompactOnDeletionCollectorFactory(1024, 512)};
     db_options.info_log = std::make_shared<null_logger>();

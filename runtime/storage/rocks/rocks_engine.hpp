@@ -1,13 +1,14 @@
 #pragma once
-/// The engine that keeps records in RocksDB: states larger than memory, and restarts that load
-/// nothing.
+/// The state engine that stores a replica's records in RocksDB. The engine supports states larger
+/// than memory, and restarts without loading the records.
 ///
-/// The change log is the truth, so RocksDB has no write-ahead log here: what it holds on the disk
-/// is what the state was after one entry, written out only once the log has synced that entry. A
-/// restart applies the entries after it.
-/// Errors of make and open: not_found; corrupted: RocksDB's, or found twice while the records were
-/// used;
-/// newer_format; disk_full, io_failed.
+/// The replica's change log is the source of truth, so RocksDB's own write-ahead log is disabled.
+/// The data on disk always equals the state after some log entry, and is flushed only after the
+/// change log has synced that entry. A restart replays the later entries.
+///
+/// create() and open() fail with `not_found`, `newer_format`, `disk_full`, `io_failed` or
+/// `corrupted`. The last error means that RocksDB detected corruption on opening, or that earlier
+/// reads found the same corruption twice.
 
 #include "runtime/storage/state/state_engine.hpp"
 
@@ -16,13 +17,14 @@
 namespace understudy {
 
 struct rocks_limits {
-  std::size_t memtable_bytes = 32u << 20;  ///< changes in memory before they are written out
-  std::size_t cache_bytes =
-      64u << 20;  ///< of blocks read, with filters; of all states of one engine
+  std::size_t memtable_bytes = 32u << 20;  ///< Bytes of changes that trigger a memtable flush.
+  /// Size of the block cache, including Bloom filters. All states of one engine share the cache.
+  std::size_t cache_bytes = 64u << 20;
 };
 
-/// All states of one engine share its cache. Needs a disk whose files a library can open by
-/// themselves (disk::real_path); elsewhere nothing can be made: invalid_config.
+/// Returns a RocksDB state engine, whose states share one block cache. The engine needs a real file
+/// system (see disk::real_path()). On a simulated disk, creating a state fails with
+/// `invalid_config`.
 engine_ptr rocks_engine(const rocks_limits& limits = {});
 
 }  // namespace understudy

@@ -19,18 +19,20 @@ namespace {
 
 constexpr std::uint32_t format_version = 1;
 constexpr std::size_t metadata_bytes = 36;
-/// RocksDB's bound, less what is put before a key.
+/// RocksDB's size limit for keys and values, minus room for the key prefix.
 constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max() - 64;
 
-// Of a walk, in steps of a walk_budget.
+// The costs of a scan, in scan_budget steps.
 constexpr std::size_t seek_steps = 50;
 constexpr std::size_t steps_per_key = 5;
 constexpr std::size_t bytes_per_step = 256;
-constexpr std::uint64_t skipped_keys_threshold = 400;  ///< with one seek
-constexpr std::uint32_t slots_per_seek_max = 256;      ///< slots that one seek is for
+/// If one seek skips more keys, the next seek covers fewer slots.
+constexpr std::uint64_t skipped_keys_threshold = 400;
+/// Maximum number of slots that one seek covers.
+constexpr std::uint32_t slots_per_seek_max = 256;
 
-/// Versions of records that this thread's iterators have left behind, ever: shown, replaced or
-/// deleted ones.
+/// Returns the cumulative number of internal keys that this thread's RocksDB iterators have stepped
+/// over, including visited, overwritten and deleted keys.
 std::uint64_t skipped_key_count() {
   const auto& counts = *rocksdb::get_perf_context();
   return counts.internal_delete_skipped_count + counts.internal_key_skipped_count;
@@ -41,7 +43,8 @@ std::uint32_t slot_of_key(const rocksdb::Slice& key) {
          static_cast<unsigned char>(key[1]);
 }
 
-/// The slot to go on with, when the budget is spent before the iterator's end.
+/// Visits records until the iterator ends or the budget is spent, stopping only between slots.
+/// Returns the slot at which to resume, or nullopt if the iterator ended.
 std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_budget& budget,
                                                  const record_callback& visit) {
   std::vector<std::uint64_t> aligned;
@@ -81,7 +84,8 @@ rocks_state::~rocks_state() {
   db_->close();
 }
 
-/// version u32, number u64, index u64, epoch u64, records u64.
+/// Encodes the metadata: format version (u32), store number (u64), applied index (u64), applied
+/// epoch (u64) and record count (u64).
 std::string rocks_state::encode_metadata() const {
   std::string bytes;
   put_u32(bytes, format_version);
@@ -101,7 +105,7 @@ status rocks_state::load() {
     return newer_format_error(db_->path(), "records in format", version, format_version);
   if (bytes.size() != metadata_bytes || get_u64(bytes.data() + 4) != name_.number)
     return failure{errc::corrupted,
-                   db_->path() + ": the records are not those that its snapshot names"};
+                   db_->path() + ": the database does not match the snapshot that references it"};
   applied_ = {{get_u64(bytes.data() + 12)}, {get_u64(bytes.data() + 20)}};
   size_ = get_u64(bytes.data() + 28);
   durable_ = applied_.index;
@@ -169,17 +173,18 @@ void rocks_state::apply(std::span<const state_change> changes, const entry_id& e
   if (!written.ok()) std::tie(applied_, size_) = before;
   throw_if_failed(written);
   unflushed_bytes_ += batch_.GetDataSize();
-  batch_keys_.clear();  // it has views of the caller's
+  batch_keys_.clear();  // The keys point into the caller's memory.
 }
 
-/// One call to RocksDB passes over all that was deleted before the next record, however much that
-/// is. So each seek is for some slots only: for fewer where much was deleted.
+/// One RocksDB iterator call skips all tombstones before the next record, however many there are.
+/// To bound the time per call, each seek covers a limited range of slots, and the range shrinks
+/// where there are many tombstones.
 std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
                                 const record_callback& visit) const {
   std::string end;
   rocksdb::Slice bound;
   rocksdb::ReadOptions options;
-  options.iterate_upper_bound = &bound;  // read anew with every seek
+  options.iterate_upper_bound = &bound;  // RocksDB re-reads the bound on every seek.
   std::unique_ptr<rocksdb::Iterator> it;
   for (std::uint32_t span = 1; first_slot < slot_count;) {
     const auto to = std::min(first_slot + span, slot_count);
@@ -217,9 +222,9 @@ bool rocks_state::prepare_apply(log_index synced) {
   const auto sequence = db_->db().GetLatestSequenceNumber();
   rocksdb::FlushOptions options;
   options.wait = false;
-  options.allow_write_stall = true;  // none is possible: see the options of the database
+  options.allow_write_stall = true;  // The database options rule out write stalls.
   const auto flush_status = db_->db().Flush(options);
-  if (flush_status.IsNoSpace()) return false;  // the write before it has just failed
+  if (flush_status.IsNoSpace()) return false;  // The previous flush has just hit a full disk.
   throw_if_failed(flush_status);
   pending_flushes_.push_back({sequence, applied_.index});
   flush_requested_ = false;
@@ -227,8 +232,9 @@ bool rocks_state::prepare_apply(log_index synced) {
   return true;
 }
 
-/// A full disk only keeps changes out until there is space; it is looked for whenever somebody asks
-/// for everything to be written out. What else went wrong is final.
+/// Tries to resume RocksDB after a background error, and returns true on success. A full disk only
+/// blocks writes until space is available, and a resume is attempted after each request_flush().
+/// Any other error is fatal and throws state_failure.
 bool rocks_state::try_resume(log_index synced) {
   const auto background_error = db_->listener().background_error();
   if (!background_error->IsNoSpace()) throw_if_failed(*background_error);

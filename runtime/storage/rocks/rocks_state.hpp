@@ -1,11 +1,11 @@
 #pragma once
-/// The records of one replica in one database.
+/// Stores the records of one replica in one RocksDB database.
 ///
-/// Each entry is one write: its changes, and with them which entry it was and how many records
-/// there are then. So whatever RocksDB has on the disk after a crash is the state after one entry.
-/// Writing out is begun by the owner alone (ready), by switching to a fresh memtable, which does
-/// not block; RocksDB's threads do the rest, and never write anything out by themselves. Reads that
-/// miss the cache read the disk on the caller's thread.
+/// Each log entry is applied as one atomic WriteBatch, which also stores the entry's id and the new
+/// record count. After a crash, the database therefore holds exactly the state after some entry.
+/// RocksDB never flushes by itself. prepare_apply() starts a flush by switching to a new memtable,
+/// which does not block, and RocksDB's background threads complete the flush. A read that misses
+/// the block cache reads from disk on the caller's thread.
 
 #include "runtime/storage/rocks/database.hpp"
 #include "runtime/storage/state/state.hpp"
@@ -19,13 +19,15 @@ namespace understudy::rocks {
 
 class rocks_state final : public state, public persistent_state {
  public:
-  /// A fresh one.
+  /// Creates an empty state. Call load() if the database already has contents.
   rocks_state(std::shared_ptr<database> db, store_name name, std::size_t memtable_bytes);
   ~rocks_state() override;
   rocks_state(const rocks_state&) = delete;
   rocks_state& operator=(const rocks_state&) = delete;
 
-  /// Goes on with what is there. corrupted: it is another's, or was never finished; newer_format.
+  /// Loads the metadata of an existing database. Fails with `corrupted` if the database belongs to
+  /// another store or was never completed, and with `newer_format` if a newer program wrote the
+  /// database.
   status load();
 
   // -- state
@@ -38,7 +40,7 @@ class rocks_state final : public state, public persistent_state {
                      const record_callback& visit) const override;
   persistent_state* persistence() override { return this; }
 
-  // -- stored_records
+  // -- persistent_state
   const store_name& name() const override { return name_; }
   void request_flush() override;
   result<log_index> flushed_index() override;
@@ -47,7 +49,7 @@ class rocks_state final : public state, public persistent_state {
 
  private:
   struct pending_flush {
-    std::uint64_t sequence;  ///< of the last change in it
+    std::uint64_t sequence;  ///< RocksDB sequence number of the last write in the flush.
     log_index index;
   };
 
@@ -55,7 +57,7 @@ class rocks_state final : public state, public persistent_state {
   bool exists(std::string_view key) const;
   void clear();
   std::string encode_metadata() const;
-  /// True: there are memtables on their way to the disk.
+  /// Advances durable_ past the completed flushes. Returns true if flushes are still in progress.
   bool poll_flushes();
   bool try_resume(log_index synced);
   void mark_all_flushed();
@@ -71,9 +73,10 @@ class rocks_state final : public state, public persistent_state {
   bool flush_requested_ = false;
   std::size_t unflushed_bytes_ = 0;
 
-  // -- of the entry being applied
+  // -- scratch state for the entry that is being applied
   rocksdb::WriteBatch batch_;
-  std::unordered_map<std::string_view, bool> batch_keys_;  ///< whether the record is there then
+  /// For each key in batch_, whether the record exists after the batch.
+  std::unordered_map<std::string_view, bool> batch_keys_;
   bool batch_cleared_ = false;
   mutable std::string key_buffer_;
 };

@@ -17,10 +17,11 @@ constexpr std::size_t snapshot_digits = 16;
 
 failure corrupted_at(const std::string& path, std::uint64_t offset) {
   return {errc::corrupted,
-          path + ": offset " + std::to_string(offset) + ": the snapshot is damaged or not whole"};
+          path + ": offset " + std::to_string(offset) + ": the snapshot is damaged or incomplete"};
 }
 
-/// Goes through a snapshot's blocks; stops at the first that does not verify.
+/// Iterates over the blocks of a snapshot file, and stops at the first block that fails
+/// verification.
 class block_reader {
  public:
   block_reader(disk& storage, std::string path) : path_(std::move(path)), disk_(storage) {}
@@ -43,9 +44,9 @@ class block_reader {
 
   struct block {
     snapshot_block_kind kind;
-    std::string_view payload;  ///< valid until the next call
+    std::string_view payload;  ///< Valid until the next call of next().
   };
-  /// corrupted: no whole block lies at offset().
+  /// Reads the next block. Fails with `corrupted` if no complete, valid block starts at offset().
   result<block> next() {
     auto bytes = read(offset_, snapshot_block_header_bytes);
     if (!bytes) return bytes.error();
@@ -132,7 +133,8 @@ struct snapshot_reader::impl {
     return corrupted_at(reader.path(), offset);
   }
 
-  /// nullopt: there are more.
+  /// Passes one block to the visitor. Returns nullopt if more blocks follow, and otherwise the
+  /// final result.
   std::optional<result<snapshot_info>> handle_block(const block_reader::block& block,
                                                     std::uint64_t offset) {
     bool valid = false;
@@ -176,7 +178,7 @@ struct snapshot_reader::impl {
 
   block_reader reader;
   snapshot_visitor visit;
-  std::optional<snapshot_id> id;  ///< once it is open
+  std::optional<snapshot_id> id;  ///< Set once the snapshot's header has been read.
   std::uint64_t records = 0;
   store_name store;
   std::vector<state_change> changes;

@@ -1,11 +1,16 @@
 #pragma once
-/// The snapshots of one replica in their directory: names, reading, verifying. Blocking: for jobs
-/// of the executor and for opening.
+/// Naming, reading and verification of a replica's snapshot files. The I/O functions block, so call
+/// them only from executor jobs or during startup.
 ///
-/// A finished snapshot is "<index>-<salt>.snapshot" (taken here) or ".installed" (came from a
-/// leader, so that the log here may end before it); ".partial" is one being taken, ".incoming" one
-/// being received. Both finished kinds got their name after all of their bytes were synced.
-/// Errors: corrupted names file and offset; newer_format; what the disk reports.
+/// A snapshot file is named "<index>-<salt>" with one of four suffixes:
+/// - ".snapshot" is a complete snapshot that this replica created.
+/// - ".installed" is a complete snapshot from a leader. The local log may end before the snapshot's
+///   index.
+/// - ".partial" is a snapshot that is being created.
+/// - ".incoming" is a snapshot that is being received.
+///
+/// A complete snapshot receives its name only after all bytes are synced. The functions fail with
+/// `corrupted` (naming the file and offset), `newer_format` or a disk error.
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
@@ -30,7 +35,7 @@ struct snapshot_name {
 
 std::string path_in(const std::string& directory, const snapshot_name& name);
 
-/// By index, the newest first; files of other names are left alone.
+/// Returns the snapshots in a directory, highest index first. Ignores files with other names.
 result<std::vector<snapshot_name>> list_snapshots(disk& storage, const std::string& directory);
 
 struct snapshot_info {
@@ -39,18 +44,20 @@ struct snapshot_info {
   std::uint64_t records = 0;
   std::uint64_t bytes = 0;
   bool installed = false;
-  store_name store = {};  ///< whose records belong to it, when it has none itself
+  /// The database that holds the records, if the snapshot does not embed the records.
+  store_name store = {};
 
   bool contains_records() const { return store.number == 0; }
 };
 
-/// Whether it names records instead of having them, as far as its head tells.
+/// Returns true if the snapshot's header says that the records are in an external database. Returns
+/// false if the records are embedded or the header is unreadable.
 bool references_store(disk& storage, const std::string& path);
 
 struct snapshot_visitor {
-  /// The payload of a block of sessions; false: it is not well formed.
+  /// Receives the payload of a sessions block. Returns false if the payload is malformed.
   std::function<bool(std::string_view payload)> on_sessions;
-  /// A part of the records, as what puts them.
+  /// Receives the records of one block as `put` changes.
   std::function<void(std::span<const state_change> records)> on_records;
   /// Receives the payload of the epochs block. Returns false if the payload is malformed.
   std::function<bool(std::string_view payload)> on_epochs = [](std::string_view) { return true; };
@@ -58,8 +65,8 @@ struct snapshot_visitor {
   std::function<bool(std::string_view payload)> on_members = [](std::string_view) { return true; };
 };
 
-/// Reads and verifies a finished snapshot, block by block. What was visited counts only if all of
-/// it succeeds.
+/// Reads and verifies a complete snapshot block by block. The caller must discard all visited data
+/// unless the whole snapshot is read successfully.
 class snapshot_reader {
  public:
   snapshot_reader(disk& storage, std::string path, snapshot_visitor visit);
@@ -67,7 +74,8 @@ class snapshot_reader {
   snapshot_reader(const snapshot_reader&) = delete;
   snapshot_reader& operator=(const snapshot_reader&) = delete;
 
-  /// One block more. nullopt: it was not the last.
+  /// Reads the next block. Returns nullopt if more blocks remain, and otherwise the snapshot's
+  /// description or an error.
   std::optional<result<snapshot_info>> read_block();
 
  private:
@@ -75,11 +83,12 @@ class snapshot_reader {
   std::unique_ptr<impl> impl_;
 };
 
-/// The same at once.
+/// Reads and verifies a whole snapshot in one call. See snapshot_reader.
 result<snapshot_info> read_snapshot(disk& storage, const std::string& path,
                                     const snapshot_visitor& visit);
 
-/// Where the last whole block of an unfinished snapshot ends; 0 when it is another one.
+/// Returns the offset just past the last valid block of an incomplete snapshot file, where a
+/// transfer can resume. Returns 0 if the file does not hold the snapshot `id`.
 result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& path,
                                             const snapshot_id& id);
 

@@ -43,12 +43,12 @@ void encode_snapshot_header(const snapshot_id& id, std::string& out, snapshot_re
 
 result<snapshot_id> decode_snapshot_header(std::string_view bytes, const std::string& path) {
   if (bytes.size() < snapshot_header_bytes || get_u64(bytes.data()) != snapshot_magic)
-    return failure{errc::corrupted, path + ": offset 0: does not begin as a snapshot"};
+    return failure{errc::corrupted, path + ": offset 0: not a snapshot file"};
   const auto version = get_u32(bytes.data() + 8);
   if (version > snapshot_format_version)
     return newer_format_error(path, "written in snapshot format", version, snapshot_format_version);
   if (get_u64(bytes.data() + checksummed_bytes) != XXH3_64bits(bytes.data(), checksummed_bytes))
-    return failure{errc::corrupted, path + ": offset 0: the head is damaged"};
+    return failure{errc::corrupted, path + ": offset 0: the snapshot header is damaged"};
   return snapshot_id{
       {get_u64(bytes.data() + 16)}, {get_u64(bytes.data() + 24)}, get_u64(bytes.data() + 32)};
 }

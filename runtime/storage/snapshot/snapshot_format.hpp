@@ -1,21 +1,24 @@
 #pragma once
-/// How a snapshot lies on disk and goes over the wire. Pure: bytes in, values out.
+/// The snapshot format, which is the same on disk and on the wire. This module only encodes and
+/// decodes, and does no I/O.
 ///
-/// A head of 64 bytes: magic u64, version u32, snapshot_records u32, index u64, epoch u64, salt
-/// u64, check u64 (XXH3 of the 40 bytes before), zeros. Then blocks: length u32, kind u32, check
-/// u64 (XXH3 of the payload, seeded by salt, offset, length and kind), payload. The last block is
-/// the only one of kind end. Numbers are little endian.
+/// A snapshot starts with a 64-byte header: magic (u64), version (u32), snapshot_records (u32),
+/// index (u64), epoch (u64), salt (u64), the XXH3 of the preceding 40 bytes (u64), and zero
+/// padding. Blocks follow. Each block has a length (u32), a kind (u32), a checksum (u64) and a
+/// payload. The checksum is the XXH3 of the payload, seeded by salt, offset, length and kind. Only
+/// the last block has the kind `end`. Numbers are little endian.
 ///
-/// A snapshot is fuzzy: its sessions, epochs and members are those at `index`, its records are each
-/// as they were at some entry in [index, complete]. Since entries hold whole records, applying
-/// those after `index` in order makes both exact, as soon as `complete` is reached.
+/// Snapshots are fuzzy, as in ZooKeeper (Hunt et al. 2010, section 4.3). The sessions, epochs and
+/// members are exact as of `index`. Each record has its value as of some entry in [index,
+/// consistent_index]. Log entries hold whole records, so replaying the entries after `index` yields
+/// an exact state once `consistent_index` is reached.
 ///
-/// Where the records lie on the disk by themselves (persistent_state.hpp), a snapshot taken for the
-/// own use has none: a block of kind store says which records belong to it, and these are as they
-/// were at some entry at or after `index`.
+/// If the state engine persists the records itself (see persistent_state.hpp), a snapshot for local
+/// use contains no records. Instead, a `store` block names the database, which holds the state as
+/// of some entry at or after `index`.
 ///
-/// Invariant: a block verifies only in the snapshot and at the place that it was written for.
-/// Source: fuzzy snapshots as ZooKeeper takes them (Hunt et al. 2010, 4.3).
+/// Invariant: a block passes its checksum only in the snapshot and at the offset that the block was
+/// written for.
 
 #include <understudy/error.hpp>
 
@@ -36,10 +39,11 @@ constexpr std::uint32_t snapshot_format_version = 1;
 constexpr std::size_t snapshot_header_bytes = 64;
 constexpr std::size_t snapshot_block_header_bytes = 16;
 
-/// Two snapshots of the same index differ, so each has a number of its own.
+/// Identifies a snapshot. Two fuzzy snapshots at the same index can differ, so each snapshot has
+/// its own salt.
 struct snapshot_id {
-  log_index index;          ///< every entry up to here is in it
-  understudy::epoch epoch;  ///< of that entry
+  log_index index;          ///< The snapshot includes all entries up to this index.
+  understudy::epoch epoch;  ///< Epoch of the entry at `index`.
   std::uint64_t salt = 0;
   friend constexpr auto operator<=>(const snapshot_id&, const snapshot_id&) = default;
 };
@@ -66,14 +70,17 @@ struct snapshot_footer {
 
 void encode_snapshot_header(const snapshot_id& id, std::string& out,
                             snapshot_records records = snapshot_records::embedded);
-/// `path` is named in the error: corrupted or newer_format.
+/// Decodes a snapshot header. Fails with `corrupted` or `newer_format`. `path` is used only in the
+/// error message.
 result<snapshot_id> decode_snapshot_header(std::string_view bytes, const std::string& path);
-/// Returns where the records are stored. decode_snapshot_head() must have accepted `head`.
+/// Returns where the records are stored. decode_snapshot_header() must have accepted `header`.
 snapshot_records snapshot_records_of(std::string_view header);
 
-/// Leaves room for a block's head; what is then added to `to` is its payload.
+/// Reserves room for a block header in `out`, and returns the block's start position. The caller
+/// then appends the payload and calls end_block().
 std::size_t begin_block(std::string& out);
-/// Ends the block that begins at `begun` in `to`, which lies at `offset` in the snapshot.
+/// Fills in the header of the block that starts at position `start` in `out`. `offset` is the
+/// block's offset in the snapshot file.
 void end_block(const snapshot_id& id, snapshot_block_kind kind, std::string& out, std::size_t start,
                std::uint64_t offset);
 
@@ -82,13 +89,15 @@ struct snapshot_block_header {
   snapshot_block_kind kind = snapshot_block_kind::end;
   std::uint64_t checksum = 0;
 };
-/// Not verified yet: its length is only to be trusted as far as there are bytes.
+/// Decodes a block header, or returns nullopt if the header is truncated or has an unknown kind.
+/// The length is unverified, so the caller must check the length against the available bytes.
 std::optional<snapshot_block_header> decode_block_header(std::string_view bytes);
 bool verify_block(const snapshot_id& id, const snapshot_block_header& header,
                   std::string_view payload, std::uint64_t offset);
 
 void encode_record(std::string_view key, std::string_view value, std::string& out);
-/// Calls each(key, value) for the records of a block; false: they are not well formed.
+/// Calls visit(key, value) for each record in a block's payload. Returns false if the payload is
+/// malformed.
 template <class Visitor>
 [[nodiscard]] bool decode_records(std::string_view payload, Visitor&& visit) {
   while (!payload.empty()) {
@@ -109,7 +118,7 @@ std::optional<store_name> decode_store(std::string_view payload);
 void encode_footer(const snapshot_footer& footer, std::string& out);
 std::optional<snapshot_footer> decode_footer(std::string_view payload);
 
-/// Of a part of a snapshot on its way to another node.
+/// Returns the checksum that protects a snapshot chunk during transfer to another node.
 std::uint64_t chunk_checksum(const snapshot_id& id, std::uint64_t offset, std::string_view bytes);
 
 }  // namespace understudy

@@ -17,11 +17,11 @@ std::uint32_t slot_of_hash(std::uint64_t hash) {
   return static_cast<std::uint32_t>(hash % state::slot_count);
 }
 
-/// The tables of all slots; those that stand together are made when the first of them is written,
-/// so that a small state costs little.
+/// The hash tables of all slots. Tables are allocated in groups of adjacent slots on the first
+/// write to the group, so that a small state uses little memory.
 class slot_tables {
  public:
-  /// Null: nothing was ever written near it.
+  /// Returns the slot's table, or null if no slot of the same group was ever written.
   const slot_table* find(std::uint32_t slot) const {
     const auto& group = groups_[slot / group_slots];
     return group ? &(*group)[slot % group_slots] : nullptr;
@@ -37,12 +37,13 @@ class slot_tables {
   void prefetch(std::uint32_t slot) const {
     if (const auto* table = find(slot)) understudy::prefetch(table);
   }
-  /// The first slot at or after `slot` that may have records.
+  /// Returns the first slot at or after `slot` that may have records, or slot_count if no such slot
+  /// exists.
   std::uint32_t next_used_slot(std::uint32_t slot) const {
     for (; slot < state::slot_count; ++slot) {
       const auto& group = groups_[slot / group_slots];
       if (!group)
-        slot |= group_slots - 1;  // and on to the next group
+        slot |= group_slots - 1;  // Skip the rest of this group.
       else if ((*group)[slot % group_slots].scan_cost() > 0)
         break;
     }
@@ -69,12 +70,13 @@ class memory_state final : public state {
     if (changes.size() == 1) return apply_change(changes[0], key_hash(changes[0].key));
     hashes_.clear();
     for (const auto& change : changes) hashes_.push_back(key_hash(change.key));
-    // What a change will read is fetched while the changes before it are made.
+    // Prefetch the memory for later changes while applying the earlier changes.
     for_each_prefetched(hashes_,
                         [&](std::size_t index) { apply_change(changes[index], hashes_[index]); });
   }
   void prefetch(std::span<const std::uint64_t> hashes) const {
-    // Each step reads what the one before it has asked for, which takes a while to come.
+    // Each pass reads the memory that the previous pass prefetched. Separate passes give the
+    // prefetches time to complete.
     for (const auto hash : hashes) tables_.prefetch(slot_of_hash(hash));
     for (const auto hash : hashes) prefetch_buckets(hash);
     for (const auto hash : hashes) prefetch_header(hash);
@@ -98,13 +100,15 @@ class memory_state final : public state {
 
  private:
   static constexpr std::size_t prefetch_distance = 4;
-  static constexpr std::uint32_t slots_per_step = 16;  ///< of a walk, when they are empty
+  /// A scan pays one extra budget step per this many slots.
+  static constexpr std::uint32_t slots_per_step = 16;
   static constexpr std::uint64_t inline_free_records_max = 1000;
 
   const slot_table* find_table(std::uint32_t slot) const {
     return slot < slot_count ? tables_.find(slot) : nullptr;
   }
-  /// `then(i)`: what looking up that one will read has been asked for a while ago.
+  /// Calls visit(i) for each hash. A software pipeline prefetches the memory for lookup `i` several
+  /// iterations earlier.
   template <class Visitor>
   void for_each_prefetched(std::span<const std::uint64_t> hashes, Visitor&& visit) const {
     const auto count = hashes.size();
@@ -152,7 +156,7 @@ class memory_state final : public state {
   std::shared_ptr<const slot_tables> cleared_;
   std::uint64_t size_ = 0;
   entry_id applied_;
-  std::vector<std::uint64_t> hashes_;  ///< of the changes being made
+  std::vector<std::uint64_t> hashes_;  ///< Key hashes of the changes that are being applied.
 };
 
 }  // namespace

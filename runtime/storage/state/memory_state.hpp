@@ -1,8 +1,9 @@
 #pragma once
-/// The state kept in memory; restored from the change log at start.
+/// The in-memory implementation of a replica's key-value state. At startup, the state is rebuilt
+/// from a snapshot and the change log.
 ///
-/// Owns copies of keys and values, one allocation per record in one small table per slot.
-/// Keys and values of up to 4 GiB each.
+/// The state owns copies of all keys and values. Each record is one allocation, and each hash slot
+/// has its own small hash table. Keys and values may each be up to 4 GiB.
 
 #include "runtime/storage/state/state.hpp"
 
@@ -14,8 +15,8 @@ namespace understudy {
 
 std::unique_ptr<state> make_memory_state();
 
-/// The keys with these key_hash() are looked up next. What that will read is fetched now: one
-/// lookup after another would wait for memory each time. `in`: made by make_memory_state().
+/// Prefetches the records with these key_hash() values into the CPU cache, so that the cache misses
+/// of the following lookups overlap. `records` must have been created by make_memory_state().
 void prefetch_keys(const state& records, std::span<const std::uint64_t> hashes);
 
 }  // namespace understudy

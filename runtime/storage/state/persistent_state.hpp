@@ -1,9 +1,10 @@
 #pragma once
-/// What a state that lies on a disk offers beside its records: to be written out, so that a
-/// snapshot need not hold the records too, and to be read off its owner's thread.
+/// The additional interface of a replica state that is stored on disk. Such a state can be flushed,
+/// so that snapshots need not contain the records, and can be read from other threads through a
+/// cursor.
 ///
-/// Invariant: what is on the disk is what the state was after one entry, and the log has synced
-/// that entry (state::ready).
+/// Invariant: the data on disk equals the state after some log entry, and the change log has synced
+/// that entry (see state::prepare_apply()).
 
 #include <understudy/error.hpp>
 
@@ -18,20 +19,22 @@
 
 namespace understudy {
 
-/// Which records belong to a snapshot that has none: an engine's name, and the number that it gave
-/// them when they were made.
+/// Identifies the on-disk state that belongs to a snapshot without embedded records. The name
+/// consists of the state engine's name and the number that the state received at creation.
 struct store_name {
   std::string engine;
-  std::uint64_t number = 0;  ///< never 0
+  std::uint64_t number = 0;  ///< Never 0 for an existing state.
   friend bool operator==(const store_name&, const store_name&) = default;
 };
 
-/// All records as they were at one moment. Used by one thread at a time, any.
+/// Iterates over a point-in-time view of all records. Any thread may use the cursor, but only one
+/// thread at a time.
 class record_cursor {
  public:
   virtual ~record_cursor() = default;
-  /// Calls each(key, value) for the next ones, by slot, until they hold `bytes_max`; false: there
-  /// are no more. Errors: wrong_owner once the state is gone; corrupted; what the disk reports.
+  /// Calls visit(key, value) for the next records in slot order, until at least `bytes_max` bytes
+  /// were visited. Returns false if no records remain. Fails with `wrong_owner` if the state was
+  /// destroyed, or with `corrupted` or a disk error.
   virtual result<bool> read(
       std::size_t bytes_max,
       const std::function<void(std::string_view key, std::string_view value)>& visit) = 0;
@@ -41,11 +44,14 @@ class persistent_state {
  public:
   virtual ~persistent_state() = default;
   virtual const store_name& name() const = 0;
-  /// Asks for everything that is applied now to be written out, as soon as state::ready may.
+  /// Requests a flush of all applied entries. state::prepare_apply() starts the flush once the
+  /// change log has synced those entries.
   virtual void request_flush() = 0;
-  /// The entry up to which everything is durable; or why it never will be.
+  /// Returns the index of the last entry that is flushed to disk, or the error that prevents
+  /// flushing.
   virtual result<log_index> flushed_index() = 0;
-  /// Writes everything out, blocking: for a job that alone has the state.
+  /// Flushes all applied entries and blocks until the flush completes. The caller must have
+  /// exclusive access to the state.
   virtual status flush_and_wait() = 0;
   virtual std::unique_ptr<record_cursor> open_cursor() = 0;
 };

@@ -1,8 +1,9 @@
 #pragma once
-/// The bytes of a record, 8-byte aligned; or nothing, if there is no such record.
+/// The result of a record lookup: the record's bytes, 8-byte aligned, or no value if the record
+/// does not exist.
 ///
-/// A view of a record that is in memory, or a copy of one that was read from a disk. Valid while
-/// this object lives and the record is not changed.
+/// The object either points to a record in memory or owns a copy, such as a record that was read
+/// from disk. The bytes are valid while this object exists and the record is unchanged.
 
 #include <memory>
 #include <optional>
@@ -12,11 +13,11 @@ namespace understudy {
 
 class record_bytes {
  public:
-  /// There is no such record.
+  /// Represents a record that does not exist.
   record_bytes(std::nullopt_t) {}
-  /// Of memory that stays until the record is changed.
+  /// Refers to `bytes` without copying. The memory must stay valid until the record changes.
   record_bytes(std::string_view bytes) : bytes_(bytes.data() != nullptr ? bytes : empty_view()) {}
-  /// Holds the bytes: the first `size` of `own`.
+  /// Takes ownership of `buffer`, whose first `size` bytes are the record.
   record_bytes(std::unique_ptr<char[]> buffer, std::size_t size)
       : bytes_(buffer.get(), size), buffer_(std::move(buffer)) {}
 

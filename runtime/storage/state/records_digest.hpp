@@ -1,6 +1,7 @@
 #pragma once
-/// A number for what some records are: the same for the same keys with the same bytes, in the same
-/// order. Never 0. Tells whoever has seen them before whether they were written since.
+/// Computes an etag for a list of records, so that a client can detect whether the records have
+/// changed. The same keys and values in the same order yield the same digest. The digest is never
+/// 0.
 
 #include "runtime/storage/state/record_bytes.hpp"
 

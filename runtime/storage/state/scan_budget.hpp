@@ -1,10 +1,10 @@
 #pragma once
-/// Limits how many records one turn looks at. The node serves nobody else meanwhile, so a walk over
-/// all records is done in pieces.
+/// Limits the work that a scan of records does in one event loop iteration. The node serves no
+/// other request during a scan, so a full scan must be split into chunks.
 ///
-/// Counted in steps, not in time, so that a walk does the same on every machine and in simulation.
-/// One step is what a small record in memory costs, about 0.1 us. Large values count for more, and
-/// so do deleted records that a walk on a disk still passes.
+/// The budget counts steps instead of time, so that a scan is deterministic across machines and in
+/// simulation. One step is the cost of visiting a small record in memory, about 0.1 us. On disk,
+/// large values cost extra steps, and so do the tombstones that the scan skips.
 
 #include <algorithm>
 #include <cstddef>
@@ -13,21 +13,27 @@
 
 namespace understudy {
 
+/// The number of steps that one chunk of a scan may still take.
 class scan_budget {
  public:
-  static constexpr std::size_t default_steps = 4096;  ///< what others may have to wait for
+  /// Bounds how long a scan delays other requests.
+  static constexpr std::size_t default_steps = 4096;
 
+  /// Creates a budget of `steps` steps.
   explicit scan_budget(std::size_t steps = default_steps) : remaining_(steps) {}
 
+  /// Subtracts `steps` from the budget, down to a minimum of 0.
   void spend(std::size_t steps) { remaining_ -= std::min(remaining_, steps); }
-  /// The walk ends after its present slot. The function that is shown the records may call this.
+  /// Ends the scan after the current slot. The scan's visitor may call this function.
   void exhaust() { remaining_ = 0; }
+  /// Returns true if no steps are left.
   bool is_exhausted() const { return remaining_ == 0; }
 
  private:
   std::size_t remaining_;
 };
 
+/// Visits one record of a scan. The views are valid only during the call.
 using record_callback = std::function<void(std::string_view key, std::string_view value)>;
 
 }  // namespace understudy

@@ -13,7 +13,8 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t block_header_bytes = 8;
-constexpr std::size_t pooled_block_bytes_min = 4u << 20;  // from here on in memory that is kept
+// Blocks of at least this size come from pool_allocate().
+constexpr std::size_t pooled_block_bytes_min = 4u << 20;
 
 struct block_lengths {
   std::uint32_t key;
@@ -99,7 +100,8 @@ void slot_table::prefetch_buckets(std::uint64_t hash) const {
   prefetch(&blocks()[home_bucket(hash)]);
 }
 
-/// By its tag alone, so that no block is read.
+/// Returns the first block whose tag matches `hash`, or null. Compares no keys, so that no block is
+/// read.
 const std::byte* slot_table::find_by_tag(std::uint64_t hash) const {
   if (capacity_ == 0) return nullptr;
   auto bucket = home_bucket(hash);
@@ -120,7 +122,7 @@ void slot_table::prefetch_body(std::uint64_t hash) const {
   const auto bytes = block_header_bytes + key + value;
   for (std::size_t i = 1; i < lines_max && i * cache_line_bytes < bytes; ++i)
     prefetch(block + i * cache_line_bytes);
-  prefetch(block + bytes - 1);  // of a long one the key, at its end
+  prefetch(block + bytes - 1);  // The key is at the end of the block, which the loop may not reach.
 }
 
 void slot_table::prefetch_blocks() const {
@@ -138,7 +140,8 @@ bool slot_table::put(std::string_view key, std::uint64_t hash, std::string_view 
     if (lengths_of(blocks()[bucket]).value == value.size()) {
       value.copy(reinterpret_cast<char*>(blocks()[bucket] + block_header_bytes), value.size());
     } else {
-      auto* block = new_block(key, value);  // `key` may lie in the block that goes
+      // Allocate first, because `key` may point into the old block.
+      auto* block = new_block(key, value);
       free_block(std::exchange(blocks()[bucket], block));
     }
     return false;
@@ -154,7 +157,8 @@ bool slot_table::erase(std::string_view key, std::uint64_t hash) {
   if (hole == not_found) return false;
   free_block(std::exchange(blocks()[hole], nullptr));
   --count_;
-  // Moves up what was pushed past the hole, so that no lookup stops early.
+  // Backward-shift deletion: move displaced records into the hole, so that no probe sequence ends
+  // early.
   const auto mask = capacity_ - 1;
   for (auto bucket = (hole + 1) & mask; blocks()[bucket]; bucket = (bucket + 1) & mask) {
     auto preferred = home_bucket(key_hash(read(blocks()[bucket]).key));

@@ -1,11 +1,15 @@
 #pragma once
-/// The records of one slot: a small hash table of blocks, one allocation per record.
+/// A small hash table that holds the records of one hash slot, with one allocation (block) per
+/// record.
 ///
-/// A block is [key length u32][value length u32][value][key]; the value begins at 8 bytes into
-/// an allocation, so it is 8-byte aligned as Cap'n Proto wants it. Behind the pointers stands
-/// one byte of the hash for each, so that a lookup reads no block but the one it wants (once in 256
-/// cells otherwise). Open addressing, linear probing, at most 7/8 full, no tombstones.
-/// What a lookup costs is waiting for memory: whoever knows many keys says so ahead.
+/// A block has the layout [key length u32][value length u32][value][key]. The value starts at
+/// offset 8, which provides the 8-byte alignment that Cap'n Proto requires. The table uses open
+/// addressing with linear probing, a load factor of at most 7/8, and no tombstones. An array of
+/// tags follows the block pointers and holds one byte of each key's hash, so a lookup reads only 1
+/// in 256 of the non-matching blocks that it probes.
+///
+/// Cache misses dominate the cost of a lookup, so callers that know several keys in advance should
+/// use the prefetch functions.
 
 #include <cstddef>
 #include <cstdint>
@@ -14,8 +18,8 @@
 
 namespace understudy {
 
-/// Asks for a line of memory ahead of its use. Without the empty statement the compiler takes a
-/// function that only asks for memory for one without effect, and drops its calls.
+/// Prefetches a cache line. Without the empty asm statement, the compiler treats a function that
+/// only prefetches as free of side effects, and removes the calls to that function.
 inline void prefetch(const void* address) {
   __builtin_prefetch(address);
   asm volatile("");
@@ -33,23 +37,25 @@ class slot_table {
     std::string_view value;
   };
 
-  /// Null when there is none. `hash` is that of the key, the same in every call.
+  /// Returns the record's block, or null if the key is absent. `hash` must be key_hash(key).
   const std::byte* find(std::string_view key, std::uint64_t hash) const;
   static entry read(const std::byte* block);
 
-  /// The next thing that a lookup of this hash will read, once what is before it has come.
+  /// Prefetch the three stages of a lookup: the bucket, the block's header and the rest of the
+  /// block. Each stage reads the memory that the previous stage prefetched.
   void prefetch_buckets(std::uint64_t hash) const;
   void prefetch_header(std::uint64_t hash) const;
   void prefetch_body(std::uint64_t hash) const;
-  /// And of a walk.
+  /// Prefetch the two stages of a scan: the bucket array, then the blocks.
   void prefetch_buckets() const { prefetch(buckets_.get()); }
   void prefetch_blocks() const;
 
-  /// True when the key is new.
+  /// Inserts or replaces a record. Returns true if the key is new.
   bool put(std::string_view key, std::uint64_t hash, std::string_view value);
   bool erase(std::string_view key, std::uint64_t hash);
 
-  /// What each() costs, for a walk_budget: empty cells are cheap, but tables never shrink.
+  /// Returns the cost of for_each() in scan_budget steps. Empty buckets are cheap, but are counted
+  /// because a table never shrinks.
   std::size_t scan_cost() const { return count_ + capacity_ / 128; }
   template <class F>
   void for_each(F&& visit) const {
@@ -72,8 +78,9 @@ class slot_table {
   void grow();
   void release();
 
-  std::unique_ptr<std::byte*[]> buckets_;  ///< `capacity_` blocks, then as many tags
-  std::uint32_t capacity_ = 0;             ///< 0 or a power of two
+  /// `capacity_` block pointers, followed by as many tags.
+  std::unique_ptr<std::byte*[]> buckets_;
+  std::uint32_t capacity_ = 0;  ///< 0 or a power of two
   std::uint32_t count_ = 0;
 };
 

@@ -1,18 +1,21 @@
 #pragma once
-/// The records of one partition as a replica keeps them: key -> bytes. It holds committed changes
-/// only. A leader, which executes requests before they are committed, does so on an overlay.
+/// The key-value state machine of one replica of a partition. The state holds only committed
+/// changes. A leader executes requests on an overlay of uncommitted changes.
 ///
-/// It changes by whole entries of the change log. So after a crash a state on a disk
-/// (persistent_state.hpp) is exactly what it was after some entry. Keys are spread over slots by
-/// hash: a key never changes its slot, so a walk by slots sees every record that is there during
-/// the whole walk, whatever is written meanwhile. Not thread-safe: owned by one replica's store.
-/// Errors: state_failure, thrown when the disk below fails or holds damaged records; then the
-/// replica has to be opened anew. But disk_full of apply(): nothing has changed, and the same may
-/// be applied once ready() says so.
+/// Each change log entry is applied atomically, so after a crash an on-disk state (see
+/// persistent_state.hpp) equals the state after some entry. Keys are hashed to a fixed number of
+/// slots. A key never changes its slot, so an incremental scan by slot visits every record that
+/// exists throughout the scan, despite concurrent writes.
+///
+/// A state belongs to one replica's store and is not thread-safe. Methods throw state_failure if
+/// the disk fails or holds corrupted records, and the replica must then be reopened. The exception
+/// is `disk_full` from apply(): the state is unchanged, and the same entry may be applied again
+/// once prepare_apply() returns true.
 
 #include <understudy/error.hpp>
 
 #include "messages/ids.hpp"
+#include "runtime/storage/state/key_hash.hpp"
 #include "runtime/storage/state/record_bytes.hpp"
 #include "runtime/storage/state/scan_budget.hpp"
 
@@ -31,7 +34,8 @@ class persistent_state;
 
 enum class change_kind : unsigned char { put, erased, cleared };
 
-/// `cleared`: every record; it has neither key nor value.
+/// One change to a state. A change of kind `cleared` erases all records, and has neither key nor
+/// value.
 struct state_change {
   change_kind kind = change_kind::put;
   std::string_view key;
@@ -54,38 +58,38 @@ class state_failure : public std::runtime_error {
   failure error_;
 };
 
-/// Spreads keys over slots (low bits) and over a slot's cells (higher bits).
-std::uint64_t key_hash(std::string_view key);
-
 class state {
  public:
-  static constexpr std::uint32_t slot_count = 16384;
+  static constexpr std::uint32_t slot_count = slots_per_partition;
   static std::uint32_t slot_of(std::string_view key);
 
   virtual ~state() = default;
   virtual record_bytes get(std::string_view key) const = 0;
-  /// What one entry changes, in order. The changes may be views of this state's own bytes.
+  /// Applies the changes of one log entry, in order. The changes may point into this state's own
+  /// records.
   virtual void apply(std::span<const state_change> changes, const entry_id& entry) = 0;
-  /// The entry applied last.
+  /// Returns the id of the last applied entry.
   virtual entry_id applied() const = 0;
-  /// Whether the next entry may be applied. A state on a disk writes what it has in memory only
-  /// once the log has synced all of that, and says no while it waits for it. `synced`: up to which
-  /// entry the log is.
+  /// Returns true if the next entry may be applied. `synced` is the last index that the change log
+  /// has synced. An on-disk state may flush only entries that the log has synced, and returns false
+  /// while a flush is waiting for the log or for disk space.
   virtual bool prepare_apply(log_index synced) {
     (void)synced;
     return true;
   }
   virtual std::uint64_t size() const = 0;
   bool empty() const { return size() == 0; }
-  /// Calls f for the records of the slot `from` and of those after it, one whole slot at least,
-  /// until the budget is spent. Returns the slot to go on with; 0: there are no more.
-  /// Values are 8-byte aligned. `f` must not change the state.
+  /// Calls `visit` for the records in `first_slot` and the following slots, until the budget is
+  /// spent. Always visits whole slots, and at least one slot. Returns the slot at which to resume,
+  /// or 0 if the scan is complete. Values are 8-byte aligned. `visit` must not modify the state.
   virtual std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                              const record_callback& visit) const = 0;
-  /// Records that were cleared, if freeing them may take long: to be destroyed by a thread that
-  /// serves nobody. Null: there are none. What nobody takes is freed by the next clearing.
+  /// Returns ownership of the records that a clear removed, if freeing the records may be slow. The
+  /// caller should destroy the records on a background thread. Returns null if there are no such
+  /// records. Records that the caller never collects are freed by a later clear.
   virtual std::shared_ptr<const void> release_cleared() { return nullptr; }
-  /// Null: it lies in memory only, and is made again from a snapshot and the log.
+  /// Returns the interface for flushing, or null if the state exists only in memory and is rebuilt
+  /// from a snapshot and the log.
   virtual persistent_state* persistence() { return nullptr; }
 };
 

@@ -57,11 +57,11 @@ status remove_states_except(const state_location& location, std::uint64_t kept_n
 failure engine_mismatch_error(const state_location& location, const store_name& store,
                               std::string_view configured_engine) {
   return {errc::invalid_config,
-          location.directory + ": the records are kept by state = \"" + store.engine +
-              "\" and the service is configured with \"" + std::string{configured_engine} +
+          location.directory + ": the records were stored with state = \"" + store.engine +
+              "\", but the service is configured with \"" + std::string{configured_engine} +
               "\"; set state = \"" + store.engine +
-              "\" again, or empty this node's data directory, so that it is rebuilt from the "
-              "others"};
+              "\" again, or empty this node's data directory, so that the node is rebuilt from the "
+              "other replicas"};
 }
 
 }  // namespace understudy

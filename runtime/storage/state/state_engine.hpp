@@ -1,10 +1,12 @@
 #pragma once
-/// Makes the states of replicas: in memory, or on a disk (runtime/storage/rocks).
+/// A state engine is a factory for the key-value states of replicas, either in memory or on disk
+/// (runtime/storage/rocks).
 ///
-/// Each state on a disk has a directory of its own below the replica's `records` directory, named
-/// by its number. It counts only once a snapshot names it (store_name), so one that was being
-/// filled when its process died is never taken for whole: it is deleted at the next opening.
-/// Everything here blocks: for jobs of the executor and for opening.
+/// Each on-disk state has its own subdirectory in the replica's `records` directory, named after
+/// the state's number. A state becomes valid only when a snapshot references the state (see
+/// store_name). A state that was still being filled during a crash is therefore never mistaken for
+/// complete, and is deleted at the next startup. The I/O functions block, so call them only from
+/// executor jobs or during startup.
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/storage/state/persistent_state.hpp"
@@ -16,7 +18,7 @@
 
 namespace understudy {
 
-/// Where a replica keeps records.
+/// The disk and directory in which a replica stores its states.
 struct state_location {
   std::shared_ptr<disk> storage;
   std::string directory;
@@ -26,11 +28,11 @@ class state_engine {
  public:
   virtual ~state_engine() = default;
   virtual std::string_view name() const = 0;
-  /// An empty state. `number`: one that no other had in this place, not 0.
+  /// Creates an empty state. `number` must not be 0 and must never have been used in this location.
   virtual result<std::unique_ptr<state>> create(const state_location& location,
                                                 std::uint64_t number) const = 0;
-  /// The state that a snapshot names. Errors: invalid_config: another engine has it; not_found;
-  /// corrupted; newer_format; what the disk reports.
+  /// Opens the state that a snapshot references. Fails with `invalid_config` if another engine
+  /// created the state, or with `not_found`, `corrupted`, `newer_format` or a disk error.
   virtual result<std::unique_ptr<state>> open(const state_location& location,
                                               const store_name& store) const = 0;
 };
@@ -38,13 +40,14 @@ using engine_ptr = std::shared_ptr<const state_engine>;
 
 engine_ptr memory_engine();
 
-/// Of the state with this number: where an engine keeps it.
+/// Returns the directory of the state with this number.
 std::string state_directory(const state_location& location, std::uint64_t number);
-/// Deletes the state with this number, if one is there.
+/// Deletes the state with this number, if the state exists.
 status remove_state(const state_location& location, std::uint64_t number);
-/// Deletes every state in a place but that with the number `kept`; 0: all of them.
+/// Deletes all states in `location` except the state `kept_number`. If `kept_number` is 0, deletes
+/// all states.
 status remove_states_except(const state_location& location, std::uint64_t kept_number);
-/// The text of open() for a state that another engine has.
+/// Returns the error that state_engine::open() reports for a state that another engine created.
 failure engine_mismatch_error(const state_location& location, const store_name& store,
                               std::string_view configured_engine);
 

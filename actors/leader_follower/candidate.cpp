@@ -15,8 +15,9 @@ namespace {
 
 void campaign_after_lease(candidate_actor* self);
 
-/// Nobody won in time: asks again, at a moment that other candidates do not share. No longer in the
-/// leader's name: for that voters break a promise, and by then another leader may rely on it.
+/// Schedules another election attempt after a randomized delay, which makes split votes unlikely.
+/// The retry drops the leadership-transfer flag: the flag lets voters override a lease grant, and
+/// by the time of the retry a new leader may depend on that grant.
 void schedule_retry(candidate_actor* self) {
   const auto attempt = ++self->state.attempt;
   self->after(self->election_timeout() / 2, [self, attempt] {
@@ -52,23 +53,26 @@ void become_leader(candidate_actor* self) {
   self->store().lossy_election_epoch = self->epoch();
   self->transition_to(role::leader,
                       self->start_reason() +
-                          "; too many replicas have lost power, or were put back from a "
-                          "copy, at once: acknowledged writes that none of them has any "
-                          "more are lost");
+                          "; too many replicas lost power or were restored from backups at the "
+                          "same time: acknowledged writes that no replica still has are lost");
 }
 
-/// A vote does not outlive its attempt, however late this node is scheduled: the voter may have
-/// lost its disk since, and been admitted again (see recovery_state.hpp).
+/// Returns true if the votes were requested at most one minimum election timeout ago. Older votes
+/// must not count, even if this node was paused: a voter may have lost its disk and been readmitted
+/// since voting (see recovery_state.hpp).
 bool are_votes_current(candidate_actor* self) {
   const auto& requested_at = self->state.requested_at;
   return requested_at &&
          self->now() - *requested_at <= duration{self->node().timing.election_timeout_min};
 }
 
-/// Votes for itself in the next epoch; asks the others once that is durable, however long that
-/// takes: another vote would only wait behind this one. Who was asked to stand asks them at once,
-/// since clients wait. It does not lead before its own vote is durable either way: started anew, it
-/// would be elected in this epoch once more, with another log.
+/// Starts the vote phase: enters the next epoch and persists a vote for this node.
+///
+/// Normally the candidate requests votes once its own vote is durable. The write has no timeout,
+/// because the vote of a retry would only queue behind the pending write. During a leadership
+/// transfer, the candidate requests votes immediately, because clients are waiting. In both cases,
+/// the candidate must not lead before its own vote is durable. Otherwise the node could restart and
+/// win the same epoch a second time, with a different log.
 void campaign(candidate_actor* self) {
   auto& s = self->state;
   s.current_phase = candidate_state::phase::vote;
@@ -101,7 +105,7 @@ void start_pre_vote(candidate_actor* self) {
   quorum_loss_detector::poll_voters(self);
 }
 
-/// Not before what it has promised is over.
+/// Starts a pre-vote as soon as the read lease that this replica granted to a leader has expired.
 void campaign_after_lease(candidate_actor* self) {
   if (!self->has_granted_lease()) return start_pre_vote(self);
   self->after(self->store().lease_granted_until - self->now(), [self] {
@@ -113,15 +117,17 @@ void handle_vote_reply(candidate_actor* self, message::VoteReply::Reader reply,
                        const sender& from) {
   auto& s = self->state;
   if (from.epoch > self->epoch()) {
-    // Adopt the newer epoch. Otherwise a voter with a higher epoch and a shorter log refuses for
-    // ever.
+    // Adopt the newer epoch. Otherwise a voter with a higher epoch and a shorter log would reject
+    // this candidate forever.
     self->state.current_phase = candidate_state::phase::pre_vote;
     self->store_vote({from.epoch, {}}, [] {});
     return self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
   }
   const bool for_previous_disk = reply.getCandidateDiskId() != 0 &&
                                  reply.getCandidateDiskId() != self->store().recovery.disk_id;
-  if (for_previous_disk) return;  // that stood with another log, perhaps in this very epoch
+  // Ignore a vote requested before this node lost its disk. That election may have used the same
+  // epoch with a different log.
+  if (for_previous_disk) return;
   const bool in_pre_vote = s.current_phase == candidate_state::phase::pre_vote;
   const auto expected = in_pre_vote ? self->epoch().next() : self->epoch();
   if (!reply.getGranted() || reply.getPreVote() != in_pre_vote ||
@@ -143,7 +149,7 @@ void handle_submit(candidate_actor* self, const frame& f, const sender& from) {
 }  // namespace
 
 void candidate_state::check_invariants(const replica_store& store) const {
-  // Once it stands, its vote is its own and stays so for as long as it is candidate.
+  // In the vote phase, the log always records a vote for the current epoch.
   if (current_phase == phase::vote) ensure(!store.log->vote().candidate.is_none());
 }
 

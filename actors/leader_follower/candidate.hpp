@@ -1,14 +1,23 @@
 #pragma once
-/// Stands for election: asks first whether it would win (pre-vote, which changes nothing and
-/// so disturbs nobody), then votes for itself durably and asks for votes; who was asked to stand by
-/// its leader does both at once. It leads only once its own vote is durable.
+/// The Raft candidate role: the actor that runs a leader election for one replica. An "epoch" is
+/// Raft's term.
 ///
-/// Owns only its tally; epoch and vote are in the log. Receives VoteReply, VoteRequest,
-/// AppendRequest; sends VoteRequest. Clients' requests are answered as redirected,
-/// but for reads that a replica may answer whatever leads (follower_reads.hpp).
-/// Time: asks again after a random part of the election timeout while nobody wins; goes back to
-/// follower when a leader or a newer epoch shows.
-/// Source: Ongaro's thesis 3.4, 9.6; leadership transfer 3.10 (no pre-vote).
+/// An election has two phases. In the pre-vote phase, the candidate asks whether the voters would
+/// vote for this node. A pre-vote changes no epoch, so a node that cannot win does not disrupt the
+/// group. In the vote phase, the candidate enters a new epoch, persists a vote for itself and
+/// requests real votes. During a leadership transfer, the candidate skips the pre-vote and requests
+/// votes while its own vote is still being written.
+///
+/// If no candidate wins, the candidate retries after a randomized timeout. The candidate becomes a
+/// follower when a message arrives from a leader or carries a newer epoch.
+///
+/// Owns: the vote tally. The current epoch and vote are stored in the log.
+/// Receives: VoteReply, VoteRequest, AppendRequest, SnapshotChunk, RecoveryStateReply, SubmitBatch.
+/// Client requests are redirected, except for reads that any replica may serve
+/// (follower_reads.hpp).
+/// Sends: VoteRequest, RecoveryStateRequest.
+/// Invariant: a candidate becomes leader only after its own vote is durable.
+/// Source: Raft thesis (Ongaro 2014), 3.4 (elections), 3.10 (leadership transfer), 9.6 (pre-vote).
 
 #include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
@@ -23,14 +32,17 @@ struct candidate_state {
   enum class phase : unsigned char { pre_vote, vote };
   phase current_phase = phase::pre_vote;
   rules::vote_tally tally{std::vector<node_id>{}};
-  std::optional<time_point> requested_at;  ///< for the votes that are counted now
-  bool by_transfer = false;                ///< this attempt is what the leader asked for
-  bool own_vote_durable = false;           ///< voting: and so far nobody is led
+  std::optional<time_point> requested_at;  ///< When the votes in the current tally were requested.
+  /// True if the leader requested this election attempt (leadership transfer).
+  bool by_transfer = false;
+  bool own_vote_durable = false;  ///< True once the candidate's vote for itself is on disk.
   pending_reads reads;
-  std::uint64_t attempt = 0;  ///< tells a timer of an earlier attempt from the present one's
+  /// Counts election attempts, so that a retry timer from an earlier attempt is ignored.
+  std::uint64_t attempt = 0;
   quorum_loss_state quorum_loss;
 };
 
+/// Starts the election and returns the message handlers of the candidate role.
 caf::behavior candidate(candidate_actor* self);
 
 }  // namespace understudy

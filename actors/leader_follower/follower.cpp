@@ -32,15 +32,16 @@ void follow(follower_actor* self, node_id leader) {
   election_timer::on_leader_contact(self);
 }
 
-/// Takes over a newer epoch, and the vote that is cast in it, if any is yet; `then` as for
-/// store_vote().
+/// Enters a newer epoch and persists `new_vote`, which may name no candidate. Calls `on_done` when
+/// the vote is durable.
 void adopt_epoch(
     follower_actor* self, const vote& new_vote, std::function<void()> on_done = [] {}) {
   auto& s = self->state;
   election_timer::unquiesce(self);
   self->store_vote(new_vote, std::move(on_done));
   s.log_matched = false;
-  // The next leader counts its rounds from one: those of the former would confirm them unheard.
+  // The next leader numbers its heartbeat rounds from 1. Echoing a round number of the former
+  // leader would confirm rounds that this follower never received.
   if (!mutant(bug::read_confirmed_by_former_leader)) s.round = 0;
   self->announce_leader({});
 }
@@ -53,14 +54,16 @@ bool counts_for_quorum(follower_actor* self) {
   return self->store().recovery.counts_for_quorum();
 }
 
-/// The promise counts from when the request came, not from when it is answered.
+/// Grants the leader a read lease, if leases are enabled. The grant starts when the append request
+/// arrives, not when the follower replies.
 void grant_lease(follower_actor* self) {
   if (!self->group().acknowledge.read_lease) return;
   auto& until = self->store().lease_granted_until;
   until = std::max(until, self->now() + self->lease_grant_duration());
 }
 
-/// It has all that the leader has, committed and durable, and the leader's node is heard.
+/// Returns true if the follower can accept the leader's request to quiesce: the follower has made
+/// durable, committed and applied the leader's whole log, and the leader's node is alive.
 bool can_quiesce(follower_actor* self, const log_appender::append_request& content,
                  log_index verified) {
   const auto& store = self->store();
@@ -72,13 +75,14 @@ bool can_quiesce(follower_actor* self, const log_appender::append_request& conte
          store.recovery.counts_for_quorum() && election_timer::can_quiesce(self);
 }
 
-/// Writes the vote of the log that was set aside into the new log. A replica that forgets its vote
-/// may not vote again until a leader admits it: were a majority such replicas, no leader could be
-/// elected.
+/// Copies the vote from the quarantined log of a diverged replica into the new log. A replica that
+/// forgets its vote may not vote again until a leader readmits the replica. If a majority forgot
+/// their votes, no leader could be elected.
 void restore_salvaged_vote(follower_actor* self) {
   const auto salvaged = self->store().salvaged;
   if (!salvaged) return;
-  self->log().store_vote(salvaged->last_vote, nullptr);  // durable before the standing is
+  // The vote becomes durable before the recovery state.
+  self->log().store_vote(salvaged->last_vote, nullptr);
   auto next = self->store().recovery;
   next.votes_intact = salvaged->votes_intact;
   next.rolled_back = salvaged->rolled_back;
@@ -97,10 +101,11 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   auto content = log_appender::read_request(request, f);
   if (!content || is_restoring_vote(self)) return;
   const bool is_stale = from.epoch < self->epoch() && !mutant(bug::stale_epoch_append_accepted);
-  if (is_stale) {  // its sender leads no more; the reply's epoch tells it
+  // The sender is a deposed leader. The epoch in the rejection makes the sender step down.
+  if (is_stale) {
     coverage_mark(coverage_point::append_stale_epoch);
-    // Its round is one of that epoch: told in this one, it could confirm a round not sent yet when
-    // the same node leads again.
+    // Reply with round 0. The request's round number belongs to the old epoch. If the same node
+    // leads the current epoch, an echo could confirm a heartbeat round that has not been sent yet.
     return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
   }
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
@@ -113,8 +118,8 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   auto& s = self->state;
   election_timer::unquiesce(self);
   auto& store = self->store();
-  // The snapshot that is being installed would drop new entries, which the loss journal does not
-  // have.
+  // Reject entries during a snapshot installation. The installation would discard the entries
+  // without recording them in the loss journal.
   if (!content->entries.empty() && s.incoming_snapshot && s.incoming_snapshot->installing)
     return log_appender::send_rejection(self, from.node, store.log->last_index().next(),
                                         content->round, false);
@@ -142,7 +147,8 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   if (can_quiesce(self, *content, verified)) s.quiescent = true;
   if (mutant(bug::acknowledged_before_durable))
     return log_appender::send_ack(self, from.node, s.verified_index, content->round);
-  // New entries are acknowledged when they are durable; a beat at once with what is.
+  // New entries are acknowledged later, by on_durable(). A heartbeat is acknowledged immediately
+  // with the current durable index.
   if (store.log->durable_index() >= verified || content->entries.empty())
     log_appender::send_ack(self, from.node, log_appender::durable_match(self), content->round);
 }
@@ -192,12 +198,13 @@ void handle_vote_request(follower_actor* self, message::VoteRequest::Reader requ
   if (mutant(bug::vote_sent_before_durable)) send_vote_reply(self, ballot, false, true);
 }
 
-/// A client's frame goes to the leader as it is: the leader answers the client directly. What
-/// came from another node already is not passed on twice.
+/// Forwards a local client's frame unchanged to the leader, which replies directly to the client. A
+/// frame from another node is redirected instead, so that no frame is forwarded twice.
 void forward_to_leader(follower_actor* self, const frame& f, const sender& from) {
   const auto leader = self->leader();
   const bool is_local = from.node == self->node().id;
-  election_timer::unquiesce(self);  // a leader that lives beats when it gets this
+  // A live leader resumes heartbeats on receiving the forwarded frame.
+  election_timer::unquiesce(self);
   if (is_local && !leader.is_none() && self->node().send(leader, f) == errc::none) return;
   redirect(*self, f, from, is_local ? node_id{} : leader);
 }
@@ -208,7 +215,8 @@ typed_handler forwarding_handler(follower_actor* self) {
       [self](const frame& f, const sender& from) { forward_to_leader(self, f, from); });
 }
 
-/// One that was removed refuses also what it could pass on: it is told of no further leader.
+/// Serves or forwards a batch of client requests. A replica that was removed from the group rejects
+/// all local requests, because a removed replica no longer learns of leader changes.
 void handle_submit(follower_actor* self, const frame& f, const sender& from) {
   if (from.node == self->node().id && self->is_removed())
     return follower_reads::reject(self, f, from, message::Reason::NO_LEADER, self->removed_text());
@@ -217,7 +225,8 @@ void handle_submit(follower_actor* self, const frame& f, const sender& from) {
     forward_to_leader(self, f, from);
 }
 
-/// What the leader says is committed is so here, too, as far as this log is known to equal its.
+/// Advances the local commit index to the read index, but not beyond the part of the log that is
+/// known to match the leader's log. Then serves the reads that were waiting for the reply.
 void handle_read_index_reply(follower_actor* self, message::ReadIndexReply::Reader reply,
                              const sender& from) {
   auto& s = self->state;
@@ -231,7 +240,8 @@ void handle_read_index_reply(follower_actor* self, message::ReadIndexReply::Read
 void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk,
                            const sender& from) {
   if (is_restoring_vote(self)) return;
-  if (from.epoch < self->epoch())  // its sender leads no more; the reply's epoch tells it
+  // The sender is a deposed leader. The epoch in the rejection makes the sender step down.
+  if (from.epoch < self->epoch())
     return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
@@ -240,8 +250,9 @@ void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader 
     snapshot_receiver::handle_chunk(self, chunk, from);
 }
 
-/// The leader has seen that this replica has caught up. Its vote in this epoch may have been given
-/// before the disk was lost: now it is the leader's, who has won already. One that was kept stays.
+/// Handles the leader's confirmation that this recovering replica has caught up and counts toward
+/// quorums again. The replica may have voted in the current epoch before losing its disk. To rule
+/// out a second vote, the replica records a vote for the current leader, which has already won.
 void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, const sender& from) {
   auto& s = self->state;
   auto next = self->store().recovery;
@@ -249,14 +260,16 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
                        admitted.getDiskId() == next.disk_id && !next.counts_for_quorum();
   if (!applies || s.admission_pending || s.stopping) return;
   s.admission_pending = true;
-  // One that went back in time may have voted for another in this epoch.
+  // Keep an existing vote: a replica with a rolled-back disk may have voted for another candidate
+  // in this epoch.
   const bool has_voted = !self->log().vote().candidate.is_none();
   if (!next.votes_intact && !has_voted) self->log().store_vote({from.epoch, from.node}, nullptr);
   next.admit();
   persist_recovery_state(self, std::move(next), [self] {
     coverage_mark(coverage_point::admitted);
-    self->node().ports.log->write(self->group().partition_event_severity(),
-                                  self->node().name + " has caught up and counts again");
+    self->node().ports.log->write(
+        self->group().partition_event_severity(),
+        self->node().name + " has caught up and counts toward the quorum again");
   });
 }
 
@@ -268,7 +281,8 @@ void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader reques
   if (!from_leader && !mutant(bug::stale_timeout_now_accepted)) return;
   if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();
   self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
-  self->transition_to(role::candidate, self->name_of(from.node) + " handed over", {}, true);
+  self->transition_to(role::candidate, self->name_of(from.node) + " transferred leadership", {},
+                      true);
 }
 
 }  // namespace

@@ -1,14 +1,19 @@
 #pragma once
-/// Keeps the leader's log on its own disk, applies what is committed, votes, and passes
-/// clients' requests to the leader. Stands for election when it hears no leader.
+/// The Raft follower role: the actor that copies the leader's log to the local disk, applies
+/// committed entries, votes in elections and forwards client requests to the leader.
 ///
-/// Receives: AppendRequest, VoteRequest, LeadNow, StatusRequest; SubmitBatch and OpenSession, which
-/// it passes on as they are, but for reads that it may answer (follower_reads.hpp); ReadPointReply;
-/// member_changed from the heartbeat monitor.
-/// Sends: AppendReply (once what it acknowledges is durable), VoteReply (once the vote is durable).
-/// Time: a leader must be heard within a random election timeout in [min, 2 min]. Its own
-/// pauses do not count as the leader's silence.
-/// Source: Ongaro's thesis 3.3-3.6, 9.6.
+/// The follower becomes a candidate if no message from a leader arrives within the election
+/// timeout, which is randomized between the configured minimum and twice that minimum. Time during
+/// which the local process was paused does not count toward the timeout (election_timer.hpp).
+///
+/// Receives: AppendRequest, SnapshotChunk, VoteRequest, TimeoutNow, Admitted, ReadIndexReply,
+/// StatusRequest, and node_status_changed from the heartbeat monitor. SubmitBatch, OpenSession and
+/// ConfChangeRequest are forwarded unchanged to the leader, except for reads that the follower may
+/// serve locally (follower_reads.hpp).
+/// Sends: AppendReply, VoteReply, SnapshotReply, ReadIndex.
+/// Invariant: the follower acknowledges an entry or grants a vote only after the entry or vote is
+/// durable.
+/// Source: Raft thesis (Ongaro 2014), 3.3 to 3.6 and 9.6.
 
 #include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/leader_follower/role_actor.hpp"
@@ -22,31 +27,46 @@ struct follower_state {
   static constexpr role role_kind = role::follower;
   void check_invariants(const replica_store& store) const;
 
+  /// True while the heartbeat monitor suspects that the leader's node has failed.
   bool leader_suspected = false;
   std::string suspicion_reason;
-  time_point last_contact;        ///< the leader, or the start of this role
-  time_point election_deadline;   ///< stands when it passes in silence
-  bool timer_armed = false;       ///< for the deadline
-  bool quiescent = false;         ///< it has agreed to hear no beats, see quiescence.hpp
-  std::set<node_id> alive_nodes;  ///< nodes, by the heartbeat monitor
-  /// What the leader's last append request let us verify, acknowledged as it becomes durable.
+  time_point last_contact;  ///< When the last leader message arrived, or the role started.
+  /// When the follower campaigns unless a leader message arrives first.
+  time_point election_deadline;
+  bool timer_armed = false;  ///< True while a timer for `election_deadline` is pending.
+  /// True if the follower expects no leader heartbeats because the group is idle (quiescence.hpp).
+  bool quiescent = false;
+  std::set<node_id> alive_nodes;  ///< The nodes that the heartbeat monitor reports as alive.
+  /// The highest index up to which the local log is known to match the current leader's log. The
+  /// follower acknowledges entries up to this index as the entries become durable.
   log_index verified_index;
+  /// The newest heartbeat round received from the current leader, echoed in acknowledgements.
   std::uint64_t round = 0;
+  /// True once an append from the current leader has passed the log consistency check.
   bool log_matched = false;
   bool stopping = false;
-  std::optional<rules::snapshot_download> incoming_snapshot;  ///< a snapshot
+  /// The snapshot being received, if any.
+  std::optional<rules::snapshot_download> incoming_snapshot;
   pending_reads reads;
   time_point started_at;
+  /// True once the follower has begun to persist its readmission to the quorum (message Admitted).
   bool admission_pending = false;
   bool witness_flag_pending =
-      false;  ///< its directory is being marked as that of a witness, or of none
-  bool witness_mismatch_reported = false;  ///< which it is not, and that was reported
-  bool rollback_pending = false;           ///< its disk lacks what it has had, which is being noted
-  bool diverged = false;    ///< the leader lacks what is committed here, see lost_write_tracker.hpp
-  bool journaling = false;  ///< a tail is on its way into the loss journal
+      false;  ///< True while the witness flag of the data directory is being written.
+  /// True once the follower has logged that the leader expects a full replica, but the data
+  /// directory belongs to a witness.
+  bool witness_mismatch_reported = false;
+  /// True while a detected disk rollback is being persisted in the recovery state.
+  bool rollback_pending = false;
+  /// True if the leader lacks entries that this replica has committed (truncation_journal.hpp).
+  bool diverged = false;
+  /// True while entries that are about to be truncated are being written to the loss journal.
+  bool journaling = false;
+  /// Callbacks to run when the pending write to the loss journal completes.
   std::vector<std::function<void(bool journaled)>> journal_waiters;
 };
 
+/// Starts the election timer and returns the message handlers of the follower role.
 caf::behavior follower(follower_actor* self);
 
 }  // namespace understudy

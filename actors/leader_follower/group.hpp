@@ -1,5 +1,6 @@
 #pragma once
-/// The replicas of one partition of one service, as each of them sees it. Immutable.
+/// The immutable settings of a Raft group, which consists of the replicas of one partition of one
+/// service. Every replica holds its own copy of the settings.
 
 #include <understudy/service.hpp>
 
@@ -20,28 +21,37 @@
 
 namespace understudy {
 
+/// Size and rate limits of one Raft group.
 struct group_limits {
-  std::size_t window_bytes = 4u << 20;        ///< to one follower without its acknowledgement
-  std::size_t append_bytes = 1u << 20;        ///< entries in one append request
-  std::size_t uncommitted_bytes = 64u << 20;  ///< beyond it requests are refused as overloaded
-  /// A snapshot is taken after this many bytes of entries, and after no fewer than the last one
-  /// has.
+  std::size_t window_bytes = 4u << 20;  ///< Maximum unacknowledged bytes in flight to one follower.
+  std::size_t append_bytes = 1u << 20;  ///< Maximum bytes of entries in one append request.
+  /// Maximum bytes of uncommitted entries. Beyond this limit, the leader rejects requests as
+  /// overloaded.
+  std::size_t uncommitted_bytes = 64u << 20;
+  /// Bytes of applied entries that trigger a snapshot. If the previous snapshot is larger, the size
+  /// of that snapshot is the threshold instead.
   std::uint64_t snapshot_bytes = 128u << 20;
-  std::uint64_t snapshot_rate = 64u << 20;  ///< bytes a second, written or sent to one follower
-  std::size_t snapshot_chunk_bytes = 256u << 10;  ///< written, or sent, at a time
-  std::size_t snapshot_transfers_max = 1;         ///< snapshots that a leader sends at once
-  log_retention retention{};                      ///< entries kept although a snapshot covers them
+  /// Bytes per second at which a snapshot is written, or sent to one follower.
+  std::uint64_t snapshot_rate = 64u << 20;
+  /// Bytes of a snapshot that are written or sent in one step.
+  std::size_t snapshot_chunk_bytes = 256u << 10;
+  /// Maximum number of snapshots that a leader sends concurrently.
+  std::size_t snapshot_transfers_max = 1;
+  /// How much of the log to keep even though a snapshot covers the entries.
+  log_retention retention{};
   log_options log{};
-  std::uint64_t loss_journal_bytes = 64u << 20;  ///< of the loss journal
-  std::size_t frame_bytes = 64u << 20;           ///< the longest frame that links carry
-  /// An entry, or a message of answers, that has so much is ended, and the next one begun.
+  std::uint64_t loss_journal_bytes = 64u << 20;  ///< Maximum size of the loss journal.
+  std::size_t frame_bytes = 64u << 20;  ///< Maximum size of a frame on a link between nodes.
+  /// Size at which the leader closes a log entry or a reply message and starts the next.
   std::size_t entry_bytes = 16u << 20;
 
-  /// What one request may change and answer: behind all else of an entry it still fits a frame.
+  /// Returns the maximum combined size of one request's changes and reply. A request of this size
+  /// still fits in a frame when added to a nearly full entry.
   std::size_t request_changes_bytes() const { return frame_bytes / 8 * 5; }
 };
 
-/// A partition's share of the limits of a whole service, and no less than it needs.
+/// Divides the limits of a whole service among `partitions` partitions. Each per-partition limit
+/// has a lower bound, so that a partition can still operate.
 inline group_limits partition_limits(group_limits limits, std::uint32_t partitions) {
   if (partitions <= 1) return limits;
   const auto share = [partitions](auto total, std::uint64_t minimum) {
@@ -57,44 +67,51 @@ inline group_limits partition_limits(group_limits limits, std::uint32_t partitio
   return limits;
 }
 
-/// When clients are answered, unless their request says otherwise.
+/// Determines when the leader replies to a client. A request may override `mode`.
 struct acknowledge_policy {
   acknowledgement mode = acknowledgement::quorum;
-  /// A follower that lacks an entry for longer is not waited for with `all`.
+  /// Maximum lag of an in-sync follower. With acknowledgement `all`, the leader stops waiting for a
+  /// follower that lags longer.
   duration in_sync_lag = std::chrono::seconds{1};
-  /// Reads are answered by the leader's lease, without asking anybody, if clocks run faster or
-  /// slower than time by no more than that; see lease.hpp.
+  /// Enables lease reads: the leader serves reads without a heartbeat round to confirm its
+  /// leadership. Safe only if no clock drifts from real time by more than `clock_drift_ppm`
+  /// (lease.hpp).
   bool read_lease = false;
   std::uint32_t clock_drift_ppm = 10'000;
 };
 
 struct group {
   understudy::service service;
-  partition_id partition = {};  ///< of the service
-  std::string name = {};        ///< "kv", or "kv/5": see group_name()
-  std::string directory = {};   ///< of the change log, on the node's disk
+  partition_id partition = {};  ///< The partition of `service` that the group stores.
+  std::string name = {};        ///< For example "kv" or "kv/5"; see group_name().
+  std::string directory = {};   ///< The directory of the change log on the node's disk.
   actor_key replica = {};
-  caf::actor monitor = {};  ///< heartbeat monitor of this node; may be null in tests
+  caf::actor monitor = {};  ///< This node's heartbeat monitor. May be null in tests.
   group_limits limits = {};
   acknowledge_policy acknowledge{};
-  engine_ptr engine = memory_engine();            ///< of the state
-  std::vector<node_id> witnesses = {};            ///< of the founders
-  rules::priority_map priorities = {};            ///< to lead, by this node's configuration file
-  std::map<node_id, std::string> addresses = {};  ///< of nodes, by the same
-  bool existing = false;                          ///< it is never founded: it has data
-  bool is_only_service = true;                    ///< the program has no other service
+  engine_ptr engine = memory_engine();  ///< The storage engine that holds the records.
+  std::vector<node_id> witnesses = {};  ///< The initial members that are witnesses.
+  /// Leader election priorities from this node's configuration file.
+  rules::priority_map priorities = {};
+  /// Node addresses from this node's configuration file.
+  std::map<node_id, std::string> addresses = {};
+  /// If true, the group is expected to have data and never bootstraps as an empty group.
+  bool existing = false;
+  bool is_only_service = true;  ///< True if the program runs no other service.
 
-  /// Of its metrics, with more.
+  /// Returns the metric labels of the group, merged with `extra`.
   metrics::labels labels(metrics::labels extra = {}) const {
     return group_labels(service.name(), partition, std::move(extra));
   }
   unsigned priority(node_id node) const { return rules::priority_of(node, priorities); }
-  /// Of what each partition goes through by itself, such as a new leader. With many partitions such
-  /// events would flood what people read.
+  /// Returns the log severity for events that occur in each partition independently, such as a
+  /// leader change. With several partitions, the severity is lowered to avoid flooding the
+  /// operator's log.
   severity partition_event_severity() const {
     return partition.is_sole() ? severity::event : severity::info;
   }
-  /// Of what all partitions of a node find at the same time: the first one tells people.
+  /// Returns the log severity for conditions that all partitions of a node detect at the same time.
+  /// Only partition 0 logs such a condition as an operator event.
   severity node_event_severity() const {
     return partition.index == 0 ? severity::event : severity::info;
   }

@@ -27,8 +27,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Reads that any replica might answer: local ones by what is committed here, others linearizably,
-/// which is new enough for all. One that has begun may know of less as committed than others do.
+/// Serves reads whose policy allows any replica to reply. Local reads use the committed state, if
+/// that state is recent enough. All other reads are served linearizably, which satisfies every
+/// staleness bound. The committed state alone would not suffice, because a new leader's commit
+/// index may lag behind the commit index of its followers.
 void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const sender& from) {
   auto& s = self->state;
   const auto& store = self->store();
@@ -51,7 +53,9 @@ void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const 
              acknowledgement::quorum});
 }
 
-/// What was acknowledged before the question is committed, or of an epoch before this one's.
+/// Replies to a follower's ReadIndex request once the leadership is confirmed (Raft thesis, 6.4).
+/// Every previously committed write is at or below the commit index or belongs to an earlier epoch,
+/// so the read index is at least the index of this epoch's first entry.
 void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, const sender& from) {
   const auto commit = self->store().commit;
   const auto index = std::max(commit, self->state.epoch_start_index);
@@ -84,14 +88,15 @@ void handle_submit_batch(leader_actor* self, message::SubmitBatch::Reader batch,
 void handle_open_session(leader_actor* self, message::OpenSession::Reader request,
                          const sender& from) {
   const auto limits = commit_pipeline::current_limits(self);
-  if (limits.stopping || limits.is_overloaded()) return;  // its client asks again
+  if (limits.stopping || limits.is_overloaded()) return;  // The client will retry.
   commit_pipeline::enqueue_reply(self,
                                  self->state.batch->open_session(request, from, self->epoch(),
                                                                  self->log().last_index().next()));
 }
 
-/// One that is in force already is answered when it is committed and this leadership confirmed,
-/// too.
+/// Evaluates a membership change and proposes the change if allowed. If the change is already in
+/// effect, the reply still waits until the configuration is committed and the leadership is
+/// confirmed.
 void handle_conf_change(leader_actor* self, conf_change_request request) {
   const auto decision = conf_change::evaluate(self, request);
   if (conf_change::needs_confirmation(self, request, decision)) {
@@ -101,8 +106,8 @@ void handle_conf_change(leader_actor* self, conf_change_request request) {
   const auto reply_frame = conf_change::make_reply(self, request, decision);
   if (decision.verdict == conf_change_verdict::propose) {
     auto& batch = *self->state.batch;
-    if (!batch.empty())
-      commit_pipeline::propose(self, batch.seal());  // it counts on the next index
+    // The open batch has already reserved the next log index.
+    if (!batch.empty()) commit_pipeline::propose(self, batch.seal());
     entry_content content;
     content.created_ms = self->group_time_ms();
     content.leader = self->node().id;
@@ -144,8 +149,9 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
   leadership_transfer::resume(self);
 }
 
-/// This node was at work, or not scheduled, for so long. What others and its disk did meanwhile it
-/// has not seen yet: that is no silence of theirs.
+/// Shifts the leader's timeouts by `pause`, the time for which this node was busy or not scheduled.
+/// The leader could not process follower replies or disk completions during the pause, so the pause
+/// must not count against the followers or the disk.
 void discount_local_pause(leader_actor* self, duration pause) {
   auto& s = self->state;
   const auto now = self->now();
@@ -162,14 +168,14 @@ void schedule_heartbeat(leader_actor* self) {
     const duration quorum_timeout = 2 * self->node().timing.election_timeout_min;
     if (!replicator::has_quorum_contact(self, quorum_timeout)) {
       coverage_mark(coverage_point::quorum_lost);
-      return self->transition_to(role::follower, "a majority was not heard for " +
+      return self->transition_to(role::follower, "no contact with a majority for " +
                                                      std::to_string(quorum_timeout / 1ms) + " ms");
     }
     auto& s = self->state;
     if (!leadership_transfer::tick(self)) return;
     leader_balancer::tick(self);
     for (auto& f : s.followers) {
-      f.paused_for_space = false;  // try again whether it has space now
+      f.paused_for_space = false;  // Retry, in case the follower has freed disk space.
       if (replicator::time_since_contact(self, f) > quorum_timeout) f.reset_inflight();
     }
     conf_change::erase_removed_followers(self, quorum_timeout);
@@ -190,7 +196,7 @@ std::optional<periodic_task_result> run_periodic_task(leader_actor* self,
   if (self->is_ending()) return std::nullopt;
   const auto limits = commit_pipeline::current_limits(self);
   if (limits.is_overloaded() || limits.disk_full || limits.stopping)
-    return periodic_task_result{};  // no time for it
+    return periodic_task_result{};  // Skip this run of the task.
   auto& batch = *self->state.batch;
   auto outcome = batch.run_periodic_task(periodic, self->log().last_index().next(), limits);
   if (!batch.empty()) {
@@ -221,13 +227,15 @@ std::vector<typed_handler> leader_handlers(leader_actor* self) {
       on<message::OpenSession>(std::bind_front(handle_open_session, self)),
       on<message::TransferRequest>(std::bind_front(handle_transfer_request, self)),
       on<message::SnapshotReply>(std::bind_front(snapshot_sender::handle_reply, self)),
-      recovery_state_handler(self),  // whoever asks needs a leader that does not rest
+      // Listed here so that a RecoveryStateRequest unquiesces the leader.
+      recovery_state_handler(self),
   };
   std::ranges::move(rival_handlers(self), std::back_inserter(handlers));
   return handlers;
 }
 
-/// What it had forgotten and was committed would have cost it the election.
+/// Marks a newly elected leader as fully recovered. A replica that had forgotten committed entries
+/// could not have won the election.
 void finish_recovery(leader_actor* self) {
   auto next = self->store().recovery;
   if (next.counts_for_quorum()) return;
@@ -255,8 +263,9 @@ void init_leader_state(leader_actor* self) {
   s.epoch_start_index = self->log().last_index().next();
 }
 
-/// An entry of this epoch, so that what earlier leaders left can be committed (3.6.2). The first of
-/// all writes down who founded the group.
+/// Returns the no-op entry that starts an epoch. Committing this entry also commits the entries of
+/// earlier epochs (Raft thesis, 3.6.2). The group's very first entry additionally records the
+/// initial members.
 entry_content make_epoch_start_entry(leader_actor* self) {
   entry_content content;
   content.created_ms = self->group_time_ms();
@@ -278,7 +287,7 @@ void leader_state::check_invariants(const replica_store& store) const {
   ensure(rounds.confirmed <= rounds.last_sent, rounds.confirmed, rounds.last_sent);
   ensure(linger.released_index <= last, linger.released_index.value, last.value);
   ensure(epoch_start_index <= last.next(), epoch_start_index.value, last.value);
-  // Of those that this leader has proposed after its first entry.
+  // At most one membership change proposed by this leader may be uncommitted.
   const auto changes = store.configurations.count_after(std::max(store.commit, epoch_start_index));
   ensure(changes <= 1, changes, store.commit.value);
   ensure(changes == 0 || store.commit >= epoch_start_index, store.commit.value,
@@ -289,7 +298,7 @@ caf::behavior leader(leader_actor* self) {
   init_leader_state(self);
   self->attach_log([self] {
     commit_pipeline::flush_batch(self);
-    // Who never leads is told only now.
+    // Witnesses and priority-0 nodes receive entries only after the entries are durable.
     if (!self->is_ending()) replicator::send_missing_entries(self);
   });
   self->announce_leader(self->node().id);

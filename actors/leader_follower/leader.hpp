@@ -1,24 +1,30 @@
 #pragma once
-/// Executes clients' requests, appends what they changed to the log, replicates the log, and
-/// answers once as many disks have it as was asked for.
+/// The Raft leader role: the actor that executes client requests, appends the resulting record
+/// changes to the log, replicates the log and replies once the requested number of replicas have
+/// stored the changes. The log contains the effects of requests, not the requests themselves.
 ///
-/// Receives: SubmitBatch, OpenSession, ReadPoint, AppendReply, SnapshotReply, VoteRequest,
-/// AppendRequest (of another leader), TransferRequest, MembersRequest.
-/// Sends: AppendRequest (pipelined, within a window of bytes per follower; empty ones as sign of
-/// life), SnapshotChunk, Admitted, ReplyBatch, and LeadNow when it hands over.
+/// - Group commit: requests that arrive together share one log entry, one append and one reply
+///   message per client (commit_pipeline.hpp).
+/// - Reads add no log entry. The leader replies after a majority has acknowledged a heartbeat sent
+///   after the read arrived (read index), or without a heartbeat while the leader holds a lease
+///   (lease.hpp).
+/// - A request with acknowledgement `async` needs only the leader's disk. After a stall or pause,
+///   the leader treats such requests as `quorum` until a majority has confirmed the leadership
+///   again.
+/// - The leader steps down on seeing a newer epoch (Raft term), or after the maximum election
+///   timeout without contact to a majority (check quorum).
 ///
-/// - What arrives in one turn becomes one entry, one append, and one answer for each client that
-///   asked. When a turn ends, and when followers get its entry: commit_pipeline.hpp.
-/// - Reads need no entry. They are answered once a majority has confirmed this leadership since
-///   (read index), or at once while a majority has promised not to replace it (lease.hpp).
-/// - A request with `async` asks for this leader's word alone. After a long piece of work, or a
-///   pause, that word counts for nothing until a majority has confirmed this leadership.
-/// - It retires when a newer epoch shows, or when a majority was not heard for the longest election
-///   timeout.
+/// Receives: SubmitBatch, OpenSession, ReadIndex, AppendReply, SnapshotReply, VoteRequest,
+/// AppendRequest (from a rival leader), TransferRequest, ConfChangeRequest.
+/// Sends: AppendRequest (pipelined within a byte window per follower; empty as a heartbeat),
+/// SnapshotChunk, Admitted, ReplyBatch, TimeoutNow.
 ///
-/// Invariants: commit never exceeds what a majority has durably; only entries of this epoch are
-/// committed by counting; answers of one mode leave in the order of their gates.
-/// Source: Ongaro's thesis 3.5, 3.6, 3.10, 6.2, 6.4, 10.2.
+/// Invariants:
+/// - The commit index never exceeds the index that is durable on a majority.
+/// - Only entries of the current epoch are committed by counting replicas.
+/// - Replies in the same reply queue are sent in order (commit_rules.hpp).
+///
+/// Source: Raft thesis (Ongaro 2014), 3.5, 3.6, 3.10, 6.2, 6.4 and 10.2.
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/leader_follower/election/leadership_transfer.hpp"
@@ -39,11 +45,11 @@ struct leader_state {
   static constexpr role role_kind = role::leader;
   void check_invariants(const replica_store& store) const;
 
-  /// Null: it is no follower.
+  /// Returns the replication progress of `node`, or null if the leader does not track that node.
   follower_progress* find(node_id node);
 
   time_point started_at;
-  log_index epoch_start_index;  ///< the entry that began this leadership
+  log_index epoch_start_index;  ///< The index of the first entry that this leader appended.
   std::vector<follower_progress> followers;
   heartbeat_rounds rounds;
 
@@ -63,8 +69,10 @@ struct leader_state {
   quiescence_state quiescence;
 };
 
+/// Appends the first entry of the epoch, starts heartbeats and returns the message handlers of the
+/// leader role.
 caf::behavior leader(leader_actor* self);
-/// Beats now, and from now on.
+/// Sends a heartbeat to all followers now and schedules periodic heartbeats.
 void start_heartbeats(leader_actor* self);
 
 }  // namespace understudy

@@ -15,13 +15,13 @@ namespace understudy {
 
 namespace {
 
-/// A file or directory beside the log's.
+/// Returns the path of `name` in the parent directory of the log directory.
 std::string sibling_path(const std::string& log_directory, const char* name) {
   const auto parent = parent_of(log_directory);
   return parent.empty() ? name : parent + "/" + name;
 }
 
-/// Of mutants: "kv/partitions/5/log" -> "kv".
+/// Returns the service's top directory: "kv/partitions/5/log" -> "kv". Used only by mutants.
 std::string service_directory_of(const std::string& log_directory) {
   return log_directory.substr(0, log_directory.find('/'));
 }
@@ -56,7 +56,8 @@ class store_loader {
   }
 
  private:
-  /// True: the log begins anew after the snapshot.
+  /// Initializes the store from `snapshot`. Returns true if the log was reset to start after the
+  /// snapshot, in which case there are no entries to replay.
   bool restore_snapshot(loaded_snapshot snapshot) {
     auto& store = *store_;
     auto& log = *store.log;
@@ -67,10 +68,12 @@ class store_loader {
     const auto& info = snapshot.info;
     store.applied =
         mutant(bug::fuzzy_snapshot_skips_replay) ? info.consistent_index : info.id.index;
-    // What lies on the disk by itself was committed.
+    // Every entry that a disk-based engine has already applied was committed.
     store.consistent_index = std::max(info.consistent_index, store.state->applied().index);
     store.commit = std::max({store.commit, store.applied, store.state->applied().index});
-    // That of a leader says nothing of what the log here holds after it.
+    // The consistent index of a local snapshot was committed in this log. For a snapshot received
+    // from a leader, the local entries after the snapshot index may differ from the leader's
+    // entries.
     if (!info.installed) store.commit = std::max(store.commit, store.consistent_index);
     if (info.installed) resolve_covered_losses();
     if (snapshot.use != rules::snapshot_use::resets_log) return false;
@@ -81,8 +84,9 @@ class store_loader {
     return true;
   }
 
-  /// What an installed snapshot said of losses may not have been written before a crash, and no
-  /// entry of the log here says it again.
+  /// Re-evaluates the open losses in the loss journal against an installed snapshot. A crash may
+  /// have lost the journal updates made during the installation, and log replay cannot repeat the
+  /// updates, because the log does not contain the entries that the snapshot covers.
   void resolve_covered_losses() {
     auto& store = *store_;
     if (!store.losses || !store.losses->has_open_losses()) return;
@@ -112,7 +116,7 @@ class store_loader {
     auto restored = log.replay(store.applied.next(), last, [&](const log_entry& entry) {
       store.track_metadata(entry);
       if (entry.index > store.commit) return store.unapplied.push_back(entry);
-      (void)store.state->prepare_apply(last);  // what was read is synced
+      (void)store.state->prepare_apply(last);  // All replayed entries are already synced.
       store.apply(entry);
     });
     if (restored && last >= log.first_index())
@@ -130,7 +134,9 @@ class store_loader {
   std::unique_ptr<replica_store> store_ = std::make_unique<replica_store>();
 };
 
-/// Decides by what is there, and what is not, what this replica may say of its past.
+/// Opens the store and determines the replica's recovery state from the files that are present,
+/// missing, copied or corrupted. The recovery state decides whether the replica may vote and count
+/// toward quorums.
 class startup_recovery {
  public:
   startup_recovery(const ports& node_ports, const std::string& directory,
@@ -155,7 +161,8 @@ class startup_recovery {
     if (recovery) limits_.log.tail_state = unsynced_tail_of(*recovery);
     if (recovery && recovery->diverged) {
       auto old_log = scan_log(*ports_.disk, directory_);
-      auto rebuilt = rebuild(directory_ + ": the leader lacked what was committed here", true);
+      auto rebuilt =
+          rebuild(directory_ + ": the leader lacked entries that this replica had committed", true);
       if (rebuilt && old_log)
         (*rebuilt)->salvaged = {old_log->vote, recovery->votes_intact, recovery->rolled_back};
       return rebuilt;
@@ -166,7 +173,8 @@ class startup_recovery {
     if (!opened) return opened;
     auto copied = is_log_copied(*ports_.disk, directory_);
     if (!copied) return copied.error();
-    // No newcomer takes an entry: only an older standing says that this is one.
+    // A replica in the `fresh` state accepts no entries. A `fresh` state file next to a non-empty
+    // log must therefore be older than the log.
     const bool recovery_is_stale =
         recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
                                            !(*opened)->log->last_index().is_none()));
@@ -174,12 +182,14 @@ class startup_recovery {
     const bool empty = (*opened)->log->disk_bytes() == 0 && (*opened)->applied.is_none();
     if (!recovery) return initialize(std::move(*opened), empty);
     if (recovery->can_vote() && empty && !mutant(bug::votes_after_disk_loss))
-      return rebuild(directory_ + ": the change log is gone", false);
+      return rebuild(directory_ + ": the change log is missing", false);
     return resume(std::move(*opened), std::move(*recovery));
   }
 
  private:
-  /// What the replica's last run may have told and not synced.
+  /// Returns what happened to entries that the previous incarnation may have acknowledged without
+  /// syncing: none exist, the entries are still in the page cache (same boot), or a reboot lost
+  /// them.
   unsynced_tail unsynced_tail_of(const understudy::recovery_state& previous) const {
     if (previous.boot_id == 0) return unsynced_tail::none;
     const auto boot_id = ports_.disk->boot_id();
@@ -187,7 +197,9 @@ class startup_recovery {
                                                        : unsynced_tail::lost;
   }
 
-  /// What was found is synced now; what comes is marked before any of it is told.
+  /// Updates an existing recovery state after a possible power loss or rollback. The log on disk is
+  /// synced at this point. The current boot id is persisted before the replica can acknowledge any
+  /// further unsynced entry.
   result<std::unique_ptr<replica_store>> resume(std::unique_ptr<replica_store> store,
                                                 understudy::recovery_state recovery) {
     const bool lost_unsynced =
@@ -205,21 +217,22 @@ class startup_recovery {
       ports_.log->write(severity::event,
                         directory_ +
                             ": the machine went down before everything was synced (durability = "
-                            "\"interval\"): this replica counts again once it has caught up");
+                            "\"interval\"): this replica rejoins the quorum after catching up");
     }
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, recovery); !stored)
       return stored.error();
     return with_recovery_state(std::move(store), std::move(recovery));
   }
 
-  /// A backup was put back, or another replica's files were copied here.
+  /// Marks the replica as rolled back because the files are a restored backup or a copy from
+  /// another replica.
   void mark_rolled_back(understudy::recovery_state& recovery) {
     coverage_mark(coverage_point::disk_rolled_back);
     recovery.mark_rolled_back(new_disk_id());
     ports_.log->write(severity::event,
                       directory_ +
-                          ": these files are a copy, and may be older than what this replica has "
-                          "acknowledged: it counts again once it has caught up");
+                          ": these files are a copy and may lack writes that this replica has "
+                          "acknowledged: the replica rejoins the quorum after catching up");
   }
 
   result<std::unique_ptr<replica_store>> open() {
@@ -239,8 +252,8 @@ class startup_recovery {
     return store;
   }
 
-  /// Creates the standing file of a directory that has none. The directory is new if `empty` is
-  /// true; otherwise only the standing file was lost.
+  /// Creates the recovery state file in a directory that has none. If `empty` is true, the
+  /// directory is new. Otherwise only the recovery state file was lost.
   result<std::unique_ptr<replica_store>> initialize(std::unique_ptr<replica_store> store,
                                                     bool empty) {
     understudy::recovery_state initial{.kind = empty ? recovery_kind::fresh : recovery_kind::member,
@@ -254,7 +267,9 @@ class startup_recovery {
     return with_recovery_state(std::move(store), std::move(initial));
   }
 
-  /// It votes for nobody before anything of the old is touched.
+  /// Restarts the replica in the `recovering` state, to be rebuilt from the leader. If `quarantine`
+  /// is true, moves the old log and snapshots aside. The non-voting state is persisted before any
+  /// old file is touched.
   result<std::unique_ptr<replica_store>> rebuild(const std::string& reason, bool quarantine) {
     coverage_mark(coverage_point::data_corrupted);
     understudy::recovery_state next{.kind = recovery_kind::recovering,
@@ -267,7 +282,8 @@ class startup_recovery {
     ports_.log->write(
         severity::event,
         "data is damaged and will be rebuilt from the other replicas" +
-            std::string{quarantine ? "; the old is kept under names ending in .damaged" : ""} +
+            std::string{quarantine ? "; the old files are kept under names ending in .damaged"
+                                   : ""} +
             ": " + reason);
     if (quarantine)
       for (const auto& name : {directory_, snapshot_directory(directory_)})
@@ -287,8 +303,9 @@ class startup_recovery {
   group_limits limits_;
   const state_engine& engine_;
   std::string recovery_path_;
-  std::uint64_t boot_id_ = 0;       ///< of the standings that are stored now
-  bool maybe_rolled_back_ = false;  ///< what is here may be from an earlier time
+  /// The boot id to store in the recovery state; 0 if every entry is synced.
+  std::uint64_t boot_id_ = 0;
+  bool maybe_rolled_back_ = false;  ///< True if the files may be an older copy.
 };
 
 }  // namespace

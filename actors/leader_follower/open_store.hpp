@@ -1,28 +1,33 @@
 #pragma once
-/// Opens a replica's store: the newest usable snapshot, and the log after it. Blocks: a job for the
-/// executor.
+/// Startup recovery of a Raft replica: loads the newest usable snapshot from disk and replays the
+/// log entries that follow the snapshot.
 ///
-/// A damaged snapshot is reported and left out: the one before it serves as long as the log reaches
-/// back to it. Errors: corrupted when nothing that is there gives back all that this replica has
-/// acknowledged; newer_format; what the disk reports.
+/// A corrupted snapshot is logged and skipped. The previous snapshot is used instead, provided that
+/// the log reaches back to that snapshot. If the files cannot restore everything that the replica
+/// has acknowledged, the files are quarantined and the replica starts empty in the `recovering`
+/// state (recovery_state.hpp).
 
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/store.hpp"
 
 namespace understudy {
 
+/// Opens the store whose change log is in `directory`. Blocks on disk I/O, so call this function
+/// from an executor job. Errors: corrupted if the store cannot be opened even after quarantine,
+/// newer_format, and disk errors.
 result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
                                                   const std::string& directory,
                                                   const group_limits& limits = {},
                                                   const engine_ptr& engine = memory_engine());
 
-/// "lists/log" -> "lists/snapshots".
+/// Returns the snapshot directory next to the log: "lists/log" -> "lists/snapshots".
 std::string snapshot_directory(const std::string& log_directory);
-/// "lists/log" -> "lists/records", where an engine keeps them.
+/// Returns the directory in which a disk-based engine stores records: "lists/log" ->
+/// "lists/records".
 std::string record_directory(const std::string& log_directory);
-/// "lists/log" -> "lists/standing".
+/// Returns the path of the recovery state file: "lists/log" -> "lists/standing".
 std::string recovery_state_file(const std::string& log_directory);
-/// "lists/log" -> "lists/losses".
+/// Returns the directory of the loss journal: "lists/log" -> "lists/losses".
 std::string loss_directory(const std::string& log_directory);
 
 }  // namespace understudy

@@ -18,7 +18,7 @@ namespace understudy {
 
 std::string_view name_of(role r) {
   switch (r) {
-    case role::bootstrap: return "newcomer";
+    case role::bootstrap: return "bootstrap";
     case role::follower: return "follower";
     case role::candidate: return "candidate";
     case role::leader: return "leader";
@@ -29,9 +29,10 @@ std::string_view name_of(role r) {
 namespace {
 
 constexpr int vote_latency_factor =
-    4;  ///< times of a vote's way to the disk that an election is given
+    4;  ///< The election timeout is extended by this multiple of the time needed to persist a vote.
 
-/// Who began the group: as was written down then; else whom the configuration file names.
+/// Returns the group's initial members as recorded at bootstrap. Without such a record, returns the
+/// nodes in the configuration file.
 group_configuration initial_configuration(const node_context& node, const group& spec,
                                           const recovery_state& recovery) {
   std::vector<group_member> members;
@@ -47,7 +48,7 @@ group_configuration initial_configuration(const node_context& node, const group&
   return {{}, std::move(members)};
 }
 
-/// Whether the members of a group send each other such messages.
+/// Returns true if `type` is a message type that the members of a Raft group exchange.
 bool is_group_message(std::uint64_t type) {
   static const std::array types{
       capnp::typeId<message::VoteRequest>(),        capnp::typeId<message::VoteReply>(),
@@ -95,7 +96,7 @@ bool role_base::is_removed() const {
 
 std::string role_base::removed_text() const {
   return node().name + " was removed from " + group_->name +
-         ": ask another node, and stop this one or add it again";
+         ": send requests to another node, and stop this node or add it again";
 }
 
 bool role_base::has_granted_lease() const {
@@ -116,7 +117,8 @@ void role_base::attach_log(std::function<void()> on_durable) {
 }
 
 void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) {
-  // Epochs that a candidate skips are no elections in vain, after which everybody waits longer.
+  // Epochs that a candidate skips are not failed elections and must not increase the election
+  // backoff.
   if (new_vote.epoch > epoch())
     store_->last_leader_epoch.value += new_vote.epoch.value - epoch().next().value;
   log().store_vote(new_vote, [this, started_at = now(), on_done = std::move(on_done)] {
@@ -133,12 +135,13 @@ void role_base::transition_to(role next, std::string reason, frame pending, bool
   drain_pending(transition_->pending);
   attach_log([this] { finish_when_idle(); });
   node().registry->cancel_redirect(group_->replica,
-                                   handle());  // what is the seat's own goes there again
-  // The rest comes from there and is dropped, and its client asks again: kept for as long as the
-  // disk may take, a request could be executed after its answer had been given and lost.
+                                   handle());  // Route frames to the supervisor again.
+  // Drop the frames that still arrive; clients will retry. If a request were queued for as long as
+  // the disk may take, the request could be executed after its reply had been sent and lost.
   become(
       serve({}, {[](const node_status_changed&) {}, [](stop_request) {}}, [this](const frame& f) {
-        // The rival would ask again, but only after a while, in which nobody leads.
+        // Keep vote requests for the next role. The candidate would retry only after a timeout,
+        // during which the group would have no leader.
         const bool is_vote_request = f.type() == capnp::typeId<message::VoteRequest>();
         if (!is_vote_request || !transition_ || transition_->next != role::follower)
           return report_dropped(node(), f, "no_actor");
@@ -157,11 +160,12 @@ void role_base::release_store() {
 
 void role_base::finish_when_idle() {
   if (!transition_ || store_holds_ > 0) return;
-  // A full disk would make it wait for ever; what waits then is dropped by opening the log anew.
+  // A log on a full disk never becomes idle. In that case the role ends without returning the
+  // store, and reopening the log discards the pending writes.
   if (!log().is_idle() && !log().is_full()) return;
   auto ended = std::move(*transition_);
   transition_.reset();
-  stop_inspection(*this);  // before the store goes: what is looked at has one
+  stop_inspection(*this);  // Must precede the move: an inspected role needs its store.
   if (log().is_idle())
     ended.store = std::make_shared<std::unique_ptr<replica_store>>(std::move(store_));
   post(args_.supervisor, std::move(ended));
@@ -170,7 +174,7 @@ void role_base::finish_when_idle() {
 
 void role_base::maintain_state() {
   if (store_->snapshots) store_->snapshots->advance();
-  // Freeing millions of records takes its time: not on this thread.
+  // Free cleared records on a background thread, because freeing millions of records is slow.
   if (auto cleared = store_->state->release_cleared())
     node().ports.executor->run(
         lane::idle, [cleared = std::move(cleared)]() mutable { cleared.reset(); }, handle(),
@@ -198,13 +202,14 @@ void role_base::attach_loss_journal() {
 caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   if (store_->snapshots) store_->snapshots->attach(handle(), *store_, group_->limits);
   attach_loss_journal();
-  // What is the seat's own goes back to it: frames for the seat come straight to its role.
+  // Frames addressed to the supervisor are delivered directly to the role. Pass back the frames
+  // that the supervisor handles.
   table.add(on_frame<message::WatchLeader>(
       [supervisor = args_.supervisor](const frame& f, const understudy::sender&) {
         post(supervisor, f);
       }));
   table.add(recovery_state_handler(this));
-  table.add(transfer_rejection_handler(this));  // unless the role has taken it already
+  table.add(transfer_rejection_handler(this));  // Has no effect if the role has its own handler.
   table.add(on<message::StatusRequest>(
       [this, add_status = std::move(hooks.on_status)](auto, const understudy::sender& from) {
         (void)send_frame<message::ServiceStatus>(
@@ -221,7 +226,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
                 },
                 [this, on_stop = std::move(hooks.on_stop)](stop_request) {
                   if (on_stop) return on_stop();
-                  transition_to(role::follower, "the node stops");
+                  transition_to(role::follower, "the node is shutting down");
                 }},
                [this](const frame& f) {
                  if (!is_group_message(f.type())) report_dropped(node(), f, "unknown_type");
@@ -229,7 +234,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
 }
 
 replica_view role_base::view() const {
-  // One that ends answers nobody, however long it waits for its disk.
+  // A role that is ending serves no requests, however long the role waits for the disk.
   const auto role_name = ending_ ? std::string_view{"ending"} : understudy::name_of(role_);
   const auto& members = configuration();
   return {group_->name,
@@ -260,7 +265,8 @@ std::optional<std::int64_t> role_base::entry_time_ms(log_index index) const {
 
 std::uint64_t role_base::state_digest() const {
   std::uint64_t sum = 0;
-  scan_budget unlimited{SIZE_MAX};  // of a simulation: nobody waits
+  // Only simulations call this function, so a full scan is acceptable.
+  scan_budget unlimited{SIZE_MAX};
   store_->state->scan(0, unlimited, [&sum](std::string_view key, std::string_view value) {
     sum += key_hash(key) * 31 ^ key_hash(value);
   });
@@ -308,13 +314,14 @@ void role_base::fill_members(message::ServiceStatus::Builder status) const {
   if (is_removed())
     status.setReason(removed_text());
   else if (current.find(node().id) == nullptr)
-    status.setReason(node().name + " is no member of the group: add it with `members add`");
+    status.setReason(node().name + " is not a member of the group: add it with `members add`");
   else if (is_waiting)
     status.setReason(current.index().is_none()
-                         ? "no leader sends the log. If " + node().name +
-                               " is new, add it with `members add`; else start the other nodes"
-                         : "no leader sends " + node().name +
-                               " what its disk has lost: start the other nodes");
+                         ? "no leader is replicating to this node. If " + node().name +
+                               " is new, add it with `members add`; otherwise start the other nodes"
+                         : node().name +
+                               " has lost data and needs a leader to recover: start the "
+                               "other nodes");
 }
 
 void role_base::fill_status(message::ServiceStatus::Builder status) {

@@ -1,9 +1,12 @@
 #pragma once
-/// Base of follower, candidate and leader: a replica's actor that owns the store while it
-/// lives, speaks under its seat's address and ends by retire().
+/// The common base of the Raft role actors: bootstrap, follower, candidate and leader.
 ///
-/// A role whose handler throws (a broken invariant, a failed disk) ends with an error; its store
-/// dies with it and the replica is opened anew from the disk.
+/// A role actor owns the replica's store for the actor's lifetime and sends messages from the
+/// address of the role supervisor. A role ends by calling transition_to(), which returns the store
+/// to the supervisor.
+///
+/// If a message handler throws (a broken invariant or a disk failure), the role actor exits with an
+/// error. The in-memory store is then destroyed, and the replica is reopened from disk.
 
 #include <understudy/actor.hpp>
 
@@ -20,21 +23,22 @@
 
 namespace understudy {
 
-/// What a role is started with.
+/// The arguments with which the supervisor starts a role actor.
 struct role_args {
   node_ptr node;
   group_ptr group;
   caf::actor supervisor;
   std::shared_ptr<std::unique_ptr<replica_store>> store;
-  std::string reason;     ///< why the role before it ended
-  bool transfer = false;  ///< candidate: the leader asked for this election
+  std::string reason;  ///< Why the previous role ended.
+  /// For a candidate: true if the leader requested the election (leadership transfer).
+  bool transfer = false;
 };
 
-/// What a role does beside handling frames. Each may be null.
+/// Optional callbacks of a role for events other than frames. Each callback may be null.
 struct role_hooks {
   std::function<void(const node_status_changed&)> on_node_status = {};
-  std::function<void()> on_stop = {};  ///< null: it ends at once
-  /// Adds to the status what only this role knows.
+  std::function<void()> on_stop = {};  ///< Called on shutdown. If null, the role ends immediately.
+  /// Adds role-specific fields to a status reply.
   std::function<void(message::ServiceStatus::Builder)> on_status = {};
 };
 
@@ -43,8 +47,8 @@ class role_base : public node_actor, public inspectable {
   role_base(caf::actor_config& config, role_args args, role kind);
   ~role_base() override;
 
-  /// The store's log, the seat and the monitor hold this actor: a role that was killed lets go of
-  /// them here.
+  /// Releases the store, the supervisor and the heartbeat monitor. All three hold references to
+  /// this actor, so a killed role would otherwise leak through a reference cycle.
   void on_exit() override;
 
   replica_store& store() { return *store_; }
@@ -55,44 +59,47 @@ class role_base : public node_actor, public inspectable {
   const std::string& start_reason() const { return args_.reason; }
   bool started_by_transfer() const { return args_.transfer; }
   bool is_ending() const { return ending_; }
-  /// As announced last; none: nobody is known to lead.
+  /// Returns the leader last passed to announce_leader(), or none if no leader is known.
   node_id leader() const { return leader_; }
   bool is_leader() const { return leader_ == node().id; }
-  /// The members of the group, as this replica's log has it.
+  /// Returns the latest group configuration in this replica's log, whether committed or not.
   const understudy::group_configuration& configuration() const {
     return store_->configurations.latest();
   }
-  /// This node was removed from the group, and knows it: it no longer gets what is written. One
-  /// that was never added has nothing that could be out of date.
+  /// Returns true if this node's removal from the group is committed, so the replica receives no
+  /// more writes. Returns false for a node that was never added, because such a node has no stale
+  /// data.
   bool is_removed() const;
   std::string removed_text() const;
-  /// Lets links and monitor know where members are whose address is in the log. To be called when
-  /// another configuration may be in force.
+  /// Sends the member addresses in the current configuration to the link manager and the heartbeat
+  /// monitor. Call whenever the configuration may have changed.
   void publish_member_addresses();
-  /// A node's name, also of one that the configuration file does not have.
+  /// Returns the name of `node`, even for a member that the configuration file does not list.
   std::string name_of(node_id node) const;
   rules::log_position log_end() const {
     return {store_->log->last_epoch(), store_->log->last_index()};
   }
 
-  /// What time it is in the group; see group_clock.hpp.
+  /// Returns the group's replicated clock in milliseconds since 1970 (group_clock.hpp).
   std::int64_t group_time_ms() { return store_->clock.now_ms(*node().ports.clock, *node().clocks); }
 
-  /// How long it promises not to vote, each time.
+  /// Returns how long each read lease grant prevents this replica from voting.
   duration lease_grant_duration() const { return node().timing.election_timeout_min; }
-  /// It has promised not to vote, and the time is not over.
+  /// Returns true while a read lease grant prevents this replica from voting.
   bool has_granted_lease() const;
 
-  /// A time in [min, 2 min], so that two candidates seldom stand at once; several times as long
-  /// after elections that nobody won, and longer by far than votes take.
+  /// Returns a randomized election timeout between the configured minimum and twice that minimum
+  /// (Raft thesis, 3.4). The timeout backs off exponentially after failed elections and is extended
+  /// by a multiple of the measured time to persist a vote.
   duration election_timeout();
-  /// `durable`: more of the log is. A log that fails ends this role.
+  /// Subscribes this role to the log. Calls `on_durable` whenever the durable index advances. A log
+  /// failure terminates the role.
   void attach_log(std::function<void()> on_durable = [] {});
-  /// As change_log::store_vote(), and notes how long it takes.
+  /// Persists the vote like change_log::store_vote() and measures the latency of the write.
   void store_vote(const vote& new_vote, std::function<void()> on_done);
 
-  /// Sends to the same group's seat on another node, in this role's epoch. Votes and answers do not
-  /// wait until a large value is through.
+  /// Sends a message in the current epoch to this group's replica on node `to`. The message may
+  /// overtake large frames on the link, so that large values do not delay votes and replies.
   template <class Body, class Fill>
   void send_to(node_id to, Fill&& fill, std::size_t words_hint = 16) {
     (void)node().send(
@@ -105,31 +112,34 @@ class role_base : public node_actor, public inspectable {
       if (other != node().id) (void)node().send(other, f);
   }
 
-  /// Of a frame to the same group's seat on another node.
+  /// Returns the envelope for a frame addressed to this group's replica on another node.
   envelope replica_envelope(bool overtakes = false) const {
     return {0, {node().id, group_->replica}, group_->replica, epoch(), overtakes};
   }
 
-  /// The store stays here until release_store() was called as often: what is on its way to the disk
-  /// belongs to it.
+  /// Delays the end of the role until a matching call to release_store(). Use while a disk write
+  /// that will update the store is in progress.
   void hold_store() { ++store_holds_; }
   void release_store();
 
-  /// Ends this role: hands the store back once nothing waits for the disk, then quits.
-  /// `pending`: a frame that the next role should handle first.
+  /// Ends this role and asks the supervisor to start the role `next`. Waits for pending disk
+  /// writes, returns the store to the supervisor and quits. The next role handles the frame
+  /// `pending` first.
   void transition_to(role next, std::string reason, frame pending = {}, bool transfer = false);
 
-  /// To be called when something was applied or became durable.
+  /// Runs snapshot and memory maintenance. Call after entries were applied or became durable.
   void maintain_state();
 
-  /// Tells the seat who leads, or why nobody does; it tells the clients on this node.
+  /// Reports the current leader to the supervisor, which notifies the clients on this node. If
+  /// `leader` is none, `reason` may explain why the group has no leader.
   void announce_leader(node_id leader, std::string reason = {});
 
-  /// The behavior of a role: its own handlers, and what every role answers. A message of the group
-  /// that the role has no handler for is dropped: whoever waits for an answer asks again.
+  /// Returns the actor behavior that combines the handlers in `table` with the handlers common to
+  /// all roles. A Raft message without a handler is dropped silently, because the sender will
+  /// retry.
   caf::behavior serve_role(dispatch_table table, role_hooks hooks = {});
 
-  // -- inspected
+  // -- Implementation of `inspectable`, used by the simulator's checks.
   replica_view view() const override;
   std::optional<std::uint64_t> entry_digest(log_index index) const override;
   std::optional<std::int64_t> entry_time_ms(log_index index) const override;
@@ -137,8 +147,8 @@ class role_base : public node_actor, public inspectable {
   std::uint64_t record_bytes() const override;
 
  private:
-  /// Adds the frames that the role has kept and the next one had better handle. What it was loading
-  /// is given up.
+  /// Moves queued frames that the next role should handle into `out`, and abandons any snapshot
+  /// download.
   virtual void drain_pending(std::vector<frame>& out) { (void)out; }
   void finish_when_idle();
   void attach_loss_journal();
@@ -156,8 +166,9 @@ class role_base : public node_actor, public inspectable {
   unsigned store_holds_ = 0;
 };
 
-/// A role with its state, which dies with the role. State::is says which role it is;
-/// state.check_invariants(store) throws when the two contradict each other.
+/// A role actor with role-specific state, which is destroyed when the role ends. State::role_kind
+/// identifies the role. State::check_invariants(store) must throw if the state contradicts the
+/// store.
 template <class State>
 class role_actor final : public role_base {
  public:

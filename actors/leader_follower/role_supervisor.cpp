@@ -42,7 +42,7 @@ void role_supervisor::on_exit() {
   node().registry->remove(loading_key(group_->replica), handle());
   update_leader_gauge(false);
   if (role_) caf::anon_send_exit(role_, caf::exit_reason::kill);
-  role_ = nullptr;  // it holds its seat
+  role_ = nullptr;  // Break the reference cycle: the role references the supervisor.
   pending_transition_.reset();
   stash_.clear();
   closing_store_.reset();
@@ -90,13 +90,14 @@ void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> sto
   const bool fresh = (*store)->recovery.kind == recovery_kind::fresh;
   (*store)->opened_at = now();
   (*store)->incarnation = node().ports.random->next() | 1;
-  // If a majority of the disks went back in time, nobody remembers which epochs there were since.
-  // A second leader of one of these epochs would write other entries under the same index and
-  // epoch.
+  // Skip a random number of epochs in the next election. If a majority of the disks were rolled
+  // back, no replica remembers the epochs used since. A second leader in a reused epoch would write
+  // different entries under the same index and epoch.
   if (!(*store)->epoch().is_none())
     (*store)->epochs_to_skip = (*store)->incarnation >> 1 & epochs_skipped_max;
   (*store)->last_leader_epoch = (*store)->epoch();
-  // A restart forgets the lease promise, and whether there was one: assume the longest.
+  // Lease grants are not persisted. Assume that the replica granted a full lease just before the
+  // restart.
   if (!fresh && !mutant(bug::lease_grant_lost_on_restart))
     (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
   start_role(fresh ? role::bootstrap : role::follower,
@@ -109,7 +110,7 @@ void role_supervisor::start_role(role next, store_box store, std::string reason,
   current_role_ = next;
   node().ports.log->write(
       severity::info, "role_started",
-      {{"service", group_->name}, {"role", to_string(next)}, {"why", args.reason}});
+      {{"service", group_->name}, {"role", to_string(next)}, {"reason", args.reason}});
   switch (next) {
     case role::bootstrap:
       role_ = system().spawn<bootstrap_actor>(std::move(args), bootstrap);
@@ -136,19 +137,20 @@ void role_supervisor::start_role(role next, store_box store, std::string reason,
 void role_supervisor::on_role_ended(const role_ended& ended) {
   if (!is_stopping() && !is_valid_transition(current_role_, ended.next))
     return fail("no transition from " + to_string(current_role_) + " to " + to_string(ended.next));
-  // Whoever listens must not take this node for the leader until the next role hears of one.
+  // Notify local clients that this node no longer leads, before the next role learns of a new
+  // leader.
   if (current_role_ == role::leader) on_leader_update({{}, leader_.epoch});
   pending_transition_ = ended;
 }
 
-// A role is replaced only once it is down: until then the store could still be in use.
+// Starts the next role only after the previous role actor has exited, because the previous role
+// could still use the store until then.
 void role_supervisor::on_role_down(const caf::down_msg& down) {
   if (!role_ || down.source != role_.address()) return;
   role_ = nullptr;
   if (!pending_transition_ || !pending_transition_->store) {
     if (is_stopping()) return quit();
-    if (pending_transition_)
-      return fail("the replica is opened anew: " + pending_transition_->reason);
+    if (pending_transition_) return fail("reopening the replica: " + pending_transition_->reason);
     node().ports.log->write(severity::error, "role_crashed",
                             {{"service", group_->name},
                              {"role", to_string(current_role_)},
@@ -167,11 +169,11 @@ void role_supervisor::stop_role() {
     post(role_, stop_request{});
   else if (pending_transition_)
     quit();
-  // else: the store is being opened; opened() ends the seat
+  // Otherwise the store is still being opened, and on_store_opened() will stop the supervisor.
 }
 
-/// Notes that everything is synced, so that the next start need not mistrust it. If that cannot be
-/// noted, it does mistrust it, which costs time and is safe.
+/// Syncs the log and records a clean shutdown, so that the next start does not have to assume lost
+/// entries. If recording fails, the next start may go through recovery, which is slower but safe.
 void role_supervisor::close_store(std::unique_ptr<replica_store> store) {
   if (!store || store->recovery.boot_id == 0) return quit();
   closing_store_ = std::move(store);
@@ -204,7 +206,7 @@ void role_supervisor::update_leader_gauge(bool is_leader) {
   if (is_leader == std::exchange(is_leader_, is_leader) || !node().metrics) return;
   node()
       .metrics
-      ->make_gauge("understudy_groups_led", "Groups of the service that this node leads",
+      ->make_gauge("understudy_leader_partitions", "Partitions of the service that this node leads",
                    {{"service", group_->service.name()}})
       .add(is_leader ? 1 : -1);
 }

@@ -1,13 +1,17 @@
 #pragma once
-/// A replica's stable address: holds exactly one role actor on one store, and starts the
-/// next when a role retires.
+/// The long-lived actor that represents one Raft replica on a node. The supervisor runs one role
+/// actor (bootstrap, follower, candidate or leader) at a time and starts the next role when a role
+/// ends.
 ///
-/// Owns the store between two roles. What is addressed to the group on this node goes straight to
-/// the role; while none is there it comes to the seat, which keeps a bounded number of frames.
-/// Answers WatchLeader itself (clients of this node hear who leads). Errors: a role that crashes,
-/// or a store that cannot be opened, ends the seat with an error: its supervisor starts it anew,
-/// from what the disk holds, with backoff. On user_shutdown the role winds down first (a leader
-/// hands over), then the seat syncs what was not and ends.
+/// The supervisor owns the replica's store between two roles. Frames for the replica are routed
+/// directly to the current role. Between roles, the supervisor queues a bounded number of frames.
+///
+/// Receives: role_ended and leader_update from the role; WatchLeader from local clients.
+/// Sends: LeaderChanged to local clients; stop_request to the role.
+///
+/// If a role crashes or the store cannot be opened, the supervisor exits with an error. The parent
+/// supervisor then restarts the replica from disk, with backoff. On user_shutdown, the role stops
+/// first (a leader transfers leadership), and then the supervisor syncs the log and exits.
 
 #include <understudy/actor.hpp>
 
@@ -19,8 +23,10 @@
 
 namespace understudy {
 
-/// Starts the group's seat on the node: opens the store, then begins as follower. Name, directory
-/// and seat follow from service and partition; the limits are given as those of the whole service.
+/// Starts the replica of a group on `node`. The replica opens its store and starts as a follower,
+/// or in the bootstrap role if the data directory is empty. The name, directory and replica key in
+/// `spec` are derived from the service and partition. `spec.limits` are the limits of the whole
+/// service.
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group spec);
 
 class role_supervisor final : public node_actor {
@@ -53,7 +59,7 @@ class role_supervisor final : public node_actor {
   std::deque<frame> stash_;
   leader_watchers watchers_{*this};
   leader_update leader_;
-  bool is_leader_ = false;  ///< as it is counted
+  bool is_leader_ = false;  ///< True if the leader gauge currently counts this replica.
   std::unique_ptr<replica_store> closing_store_;
 };
 

@@ -1,17 +1,19 @@
 #pragma once
-/// What a replica can be, and why it changes. A role never turns into another: it
-/// reports `retired` to its seat and ends; the seat checks the edge here and starts the
-/// next role on the same store.
+/// The roles of a Raft replica and the transitions between the roles.
 ///
-///              group is founded, or exists already
-///   newcomer ------+
-///                  v
-///              stands (no leader heard)          wins a majority
-///   follower ---------------------------> candidate ------------> leader
-///      ^                                     |                      |
-///      +-------------------------------------+----------------------+
-///                  a leader or a newer epoch is heard, quorum lost, leadership handed over
-/// Source: Ongaro's thesis, figure 3.3.
+/// Each role is a separate actor. To change roles, the actor sends `role_ended` to the role
+/// supervisor and exits. The supervisor validates the transition and starts the next role on the
+/// same store.
+///
+///   bootstrap
+///       | the group is bootstrapped, or already exists
+///       v        election timeout                 majority of votes
+///   follower ----------------------> candidate --------------------> leader
+///       ^                                |                              |
+///       +--------------------------------+------------------------------+
+///        another leader or newer epoch seen, quorum lost, leadership transferred
+///
+/// Source: Raft thesis (Ongaro 2014), figure 3.3.
 
 #include "messages/frame.hpp"
 
@@ -28,8 +30,8 @@ inline std::string to_string(role r) {
   return std::string{name_of(r)};
 }
 
-/// Whether a role may be followed by another. Every role may also crash; then the replica is
-/// opened anew and begins as follower.
+/// Returns true if the role `to` may follow the role `from`. Independently of these transitions,
+/// any role may crash, after which the replica is reopened from disk.
 constexpr bool is_valid_transition(role from, role to) {
   switch (from) {
     case role::bootstrap: return to == role::follower;
@@ -48,23 +50,28 @@ using follower_actor = role_actor<struct follower_state>;
 using candidate_actor = role_actor<struct candidate_state>;
 using leader_actor = role_actor<struct leader_state>;
 
-/// A role's last word to its seat.
+/// The final message from a role actor to the supervisor. Returns the store and names the next
+/// role.
 struct role_ended {
   role next;
-  std::string reason;     ///< plain words: "a was not heard for 412 ms"
-  bool transfer = false;  ///< to candidate: the leader asked for it, stand without asking first
-  std::vector<frame> pending;  ///< what made it retire, and reads that wait; for the next role
+  std::string reason;  ///< Human-readable cause of the transition.
+  /// If true, the next role is a candidate in a leadership transfer and skips the pre-vote.
+  bool transfer = false;
+  /// Frames for the next role: the frame that caused the transition, and waiting reads.
+  std::vector<frame> pending;
   std::shared_ptr<std::unique_ptr<replica_store>> store;
 };
 
-/// A role tells its seat who leads, for the clients on this node.
+/// Message by which a role reports the current leader to the supervisor, for the clients on this
+/// node.
 struct leader_update {
-  node_id leader;  ///< 0: none known
+  node_id leader;  ///< The leader, or 0 if no leader is known.
   understudy::epoch epoch;
-  std::string reason = {};  ///< none is, for people
+  std::string reason = {};  ///< Human-readable explanation of why there is no leader.
 };
 
-/// The seat asks its role to end in order: a leader hands over first.
+/// Message by which the supervisor asks the role to shut down gracefully. A leader first transfers
+/// leadership.
 struct stop_request {};
 
 }  // namespace understudy

@@ -21,12 +21,13 @@ state_change view_of(message::Change::Reader change) {
   return {change_kind::cleared, {}, {}};
 }
 
-/// What was given up here may be committed after all.
+/// Updates the loss journal for a committed entry. A write that this replica truncated may have
+/// survived on another replica, or the client may have retried the write.
 void resolve_losses(loss_journal& losses, const log_entry& entry,
                     message::LogEntry::Reader content) {
   losses.on_entry_survived(entry.epoch, entry.index);
   const auto outcomes = content.getOutcomes();
-  std::vector<bool> changed(outcomes.size(), false);  // a retry asks for the same mode
+  std::vector<bool> changed(outcomes.size(), false);  // A retry uses the same acknowledgement mode.
   for (auto request : content.getAsyncRequests())
     if (request.getOutcomeIndex() < changed.size()) changed[request.getOutcomeIndex()] = true;
   for (unsigned i = 0; i < outcomes.size(); ++i)
@@ -61,7 +62,8 @@ void replica_store::apply(const log_entry& entry) {
   ensure(entry.index == applied.next(), entry.index.value, applied.value);
   entry_reader opened_at{entry};
   auto content = opened_at.get();
-  // Records on a disk may be ahead of the snapshot that the store was opened from.
+  // A disk-based engine may already contain entries beyond the snapshot from which the store was
+  // opened.
   if (entry.index > state->applied().index) {
     changes_.clear();
     for (auto change : content.getChanges()) changes_.push_back(view_of(change));

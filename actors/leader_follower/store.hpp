@@ -1,11 +1,13 @@
 #pragma once
-/// What one replica keeps: its change log, the state and sessions made of the committed entries,
-/// and the entries not yet committed. Owned by exactly one role at a time; moves from role to role
-/// through the seat.
+/// The data of one Raft replica: the change log, the state machine (records and client sessions)
+/// built from committed entries, and the entries that are not applied yet. Exactly one role actor
+/// owns the store at a time. The role supervisor passes the store from one role to the next.
 ///
-/// Invariants: applied <= commit <= log.last_index(); `waiting` holds exactly the entries in
-/// (applied, log.last_index()]; the state is exact once applied >= complete (see
-/// runtime/storage/snapshot/snapshot_format.hpp).
+/// Invariants:
+/// - applied <= commit <= log->last_index().
+/// - `unapplied` holds exactly the entries in (applied, log->last_index()].
+/// - A state loaded from a fuzzy snapshot is consistent once applied >= consistent_index
+///   (runtime/storage/snapshot/snapshot_format.hpp).
 
 #include "actors/leader_follower/reads/staleness_bound.hpp"
 #include "actors/leader_follower/recovery/epoch_history.hpp"
@@ -34,49 +36,62 @@ struct replica_store {
   std::unique_ptr<change_log> log;
   std::unique_ptr<understudy::state> state;
   client_sessions sessions;
-  rejected_requests rejected;  ///< not replicated
-  staleness_bound staleness;   ///< not replicated
-  group_clock clock;           ///< counts on between what entries and leaders tell
+  rejected_requests rejected;  ///< Recently rejected requests. Not replicated.
+  staleness_bound staleness;   ///< How recent the local state is known to be. Not replicated.
+  group_clock clock;           ///< The group's time, extrapolated between updates from the leader.
   epoch_history history;
-  configuration_history configurations;  ///< by the log, down to its newest entry
-  durable_marks marks;                   ///< the same
-  std::uint64_t incarnation = 0;         ///< another one each time that the store is opened
-  std::uint64_t epochs_to_skip = 0;      ///< epochs left out before the next that it stands for
-  std::unique_ptr<loss_journal> losses;  ///< null in tests of rules
+  /// Group configurations in the log, including uncommitted configurations.
+  configuration_history configurations;
+  durable_marks marks;            ///< The newest rollback detection mark of each node in the log.
+  std::uint64_t incarnation = 0;  ///< Random id that changes each time the store is opened.
+  std::uint64_t epochs_to_skip = 0;  ///< Number of epochs to skip in this replica's next election.
+  std::unique_ptr<loss_journal> losses;  ///< The loss journal. Null in unit tests of the rules.
   log_index commit;
   log_index applied;
   std::deque<log_entry> unapplied;
   time_point opened_at{};
-  understudy::epoch last_leader_epoch;     ///< from here on elections in vain are counted
-  duration vote_sync_latency{};            ///< to be durable, the last one since it knew a leader
-  understudy::epoch pinned_epoch;          ///< own epoch that an operator asked for
-  time_point lease_granted_until{};        ///< until then no vote for anybody: see lease.hpp
-  understudy::epoch lossy_election_epoch;  ///< newest own epoch that too few sure voters gave
-  log_index consistent_index;              ///< of the snapshot that the state was loaded from
-  std::uint64_t bytes_since_snapshot = 0;  ///< of applied entries
-  std::unique_ptr<understudy::snapshot_manager> snapshots;  ///< null in tests of rules
+  /// The last epoch with a known leader. Later epochs count as failed elections for the election
+  /// backoff.
+  understudy::epoch last_leader_epoch;
+  /// Time taken to persist the latest vote. Reset when a leader becomes known.
+  duration vote_sync_latency{};
+  /// The epoch in which an operator chose this node as leader. Disables leader balancing for that
+  /// epoch.
+  understudy::epoch pinned_epoch;
+  /// End of the read lease grant, before which this replica does not vote (lease.hpp).
+  time_point lease_granted_until{};
+  /// The latest epoch that this replica won without a majority of voters with intact logs.
+  understudy::epoch lossy_election_epoch;
+  /// The index at which the state loaded from a fuzzy snapshot becomes consistent.
+  log_index consistent_index;
+  std::uint64_t bytes_since_snapshot = 0;  ///< Bytes of entries applied since the last snapshot.
+  std::unique_ptr<understudy::snapshot_manager> snapshots;  ///< Null in unit tests of the rules.
   understudy::recovery_state recovery;
-  /// What the log that was set aside said of votes. The follower writes it into the new log before
-  /// it answers anything. Otherwise the replica could vote twice in one epoch.
+  /// The vote recovered from the quarantined log of a diverged replica. The follower writes the
+  /// vote into the new log before replying to a leader. Otherwise the replica could vote twice in
+  /// one epoch.
   struct salvaged_vote {
     understudy::vote last_vote;
     bool votes_intact;
     bool rolled_back;
   };
   std::optional<salvaged_vote> salvaged;
-  bool last_vote_intact = false;  ///< the vote of the log set aside is in this one
-  std::string recovery_path;      ///< empty in tests of rules
+  bool last_vote_intact = false;  ///< True once the salvaged vote is stored in the new log.
+  /// Path of the recovery state file. Empty in unit tests of the rules.
+  std::string recovery_path;
 
   understudy::epoch epoch() const { return log->vote().epoch; }
-  /// That this replica stands for next.
+  /// Returns the epoch that this replica will use for its next election.
   understudy::epoch next_epoch() const { return {epoch().value + 1 + epochs_to_skip}; }
 
-  /// Appends to the log and to `waiting`.
+  /// Appends `entry` to the log and to `unapplied`.
   void append(const log_entry& entry);
-  /// Removes entries after `last` (never committed ones). True: a change of members is undone.
+  /// Removes the entries after `last`, none of which may be committed. Returns true if the
+  /// truncation reverted a membership change.
   bool truncate_after(log_index last);
-  /// Applies committed entries to state and sessions, as far as the state is ready for them; calls
-  /// each(entry) before it is dropped.
+  /// Advances the commit index to `index` and applies committed entries to the records and
+  /// sessions, as far as the storage engine can accept entries. Calls on_applied(entry) for each
+  /// applied entry.
   template <class OnApplied>
   void commit_up_to(log_index index, OnApplied&& on_applied) {
     commit = std::max(commit, index);
@@ -90,19 +105,23 @@ struct replica_store {
     commit_up_to(index, [](const log_entry&) {});
   }
   void apply(const log_entry& entry);
-  /// Members and marks of an entry that is in the log already, when the store is opened.
+  /// Records the group configuration and the rollback detection marks that `entry` contains, if
+  /// any. The entry must already be in the log.
   void track_metadata(const log_entry& entry);
-  /// Goes on from a snapshot that a leader sent; the log begins anew after it.
+  /// Replaces the state with a snapshot received from the leader and resets the log to start after
+  /// the snapshot.
   void install(loaded_snapshot& snapshot);
-  /// Says of losses what the snapshot tells that the state was replaced by.
+  /// Re-evaluates the open losses in the loss journal after a snapshot has replaced the state.
   void resolve_losses_from_snapshot();
   void check_invariants() const;
 
  private:
-  /// False: the disk of the records has just become full, and nothing has changed.
+  /// Applies `entry`. Returns false without changing the state if the storage engine's disk is
+  /// full.
   bool try_apply(const log_entry& entry);
 
-  std::vector<state_change> changes_;  ///< of the entry being applied
+  /// Scratch buffer for the changes of the entry being applied.
+  std::vector<state_change> changes_;
 };
 
 }  // namespace understudy

@@ -47,7 +47,7 @@ acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch,
     case message::Acknowledge::QUORUM: return acknowledgement::quorum;
     case message::Acknowledge::ALL: return acknowledgement::all;
   }
-  return acknowledgement::all;  // a newer program's, that may promise more
+  return acknowledgement::all;  // Treat an unknown mode from a newer version as the strongest mode.
 }
 
 void send_leader_changed(node_actor& self, const address& client, const leader_notice& info) {

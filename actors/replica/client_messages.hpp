@@ -1,5 +1,5 @@
 #pragma once
-/// What the seats of all patterns say to their clients.
+/// Helpers for the messages that replicas send to clients, shared by all replication patterns.
 
 #include "actors/replica/reply_cache.hpp"
 #include "messages/handlers.hpp"
@@ -15,39 +15,42 @@ namespace understudy {
 
 class node_actor;
 
-/// SessionOpened, from `seat`.
+/// Returns a SessionOpened frame from `replica` to `client`.
 frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
                           std::uint64_t nonce, session_id session);
-/// Opens a session that lives in that table, and tells its client.
+/// Opens a session in `cache` and sends SessionOpened to the client.
 void open_session(node_actor& self, reply_cache& cache, message::OpenSession::Reader request,
                   const sender& client);
 
-/// Answers one request of a batch.
+/// Sends the client a ReplyBatch that contains the reply to one request.
 void send_single_reply(node_actor& self, const address& client, session_id session,
                        request_sequence sequence, const reply_cache::cached_reply& reply);
 
-/// When a batch is answered: as its client says, else as usual.
+/// Returns the acknowledgement mode that `batch` requests, or `default_mode` if the batch requests
+/// none.
 acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch,
                                    acknowledgement default_mode);
 
-/// Who executes the requests of a node's clients, as they are told: see message::LeaderChanged.
+/// The contents of message::LeaderChanged, which tells a local client where to send requests.
 struct leader_notice {
-  node_id leader = {};  ///< none: nobody yet
+  node_id leader = {};  ///< The node that executes requests, or none if unknown.
   understudy::epoch epoch = {};
-  std::string reason = {};  ///< nobody does
-  /// The one before did not die, so the client's requests may go to any number of others.
+  std::string reason = {};  ///< If there is no leader: a human-readable explanation.
+  /// True if the previous leader did not crash. The client then does not suspect its pending
+  /// requests of causing a crash, and may resend the requests to any number of nodes.
   bool graceful = false;
   std::vector<node_id> replicas = {};
 };
 
 void send_leader_changed(node_actor& self, const address& client, const leader_notice& info);
 
-/// The clients on this node that want to hear of every change.
+/// The local clients that have subscribed to leader changes.
 class leader_watchers {
  public:
   explicit leader_watchers(node_actor& self) : self_(self) {}
 
-  /// Tells it at once.
+  /// Subscribes `client` and immediately sends the current leader `info`. Ignores remote clients,
+  /// and new clients beyond a fixed limit.
   void add(const sender& client, const leader_notice& info);
   void notify(const leader_notice& info) const;
 

@@ -30,8 +30,8 @@ failure corrupted_count_file(const std::string& path) {
   return {errc::corrupted, path + ": is damaged; it has to hold the number of partitions"};
 }
 
-/// The number that a line begins with, which is then taken from `text`; nullopt: it is no such
-/// line.
+/// Parses a line that consists of a number and removes the line from `text`. Returns nullopt if
+/// `text` does not start with such a line.
 std::optional<std::uint32_t> consume_number_line(std::string_view& text) {
   std::uint32_t number = 0;
   const auto [end, parse_error] = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -54,7 +54,7 @@ result<std::uint32_t> decode_count(std::string_view text, const std::string& pat
   return *count;
 }
 
-/// nullopt: there is no such file.
+/// Reads the partition count file. Returns nullopt if the file does not exist.
 result<std::optional<std::uint32_t>> read_count(disk& storage, const std::string& path) {
   auto text = read_whole_file(storage, path, 64);
   if (!text && text.error().code == errc::not_found) return std::optional<std::uint32_t>{};
@@ -127,7 +127,7 @@ status ensure_partition_count(disk& storage, const std::string& service, std::ui
                        partition_count_text(*stored_count) + ", and the configuration has " +
                        std::to_string(count) + ": the number never changes; set service." +
                        service + ".partitions = " + std::to_string(*stored_count) +
-                       ", or begin with empty data directories on all nodes"};
+                       ", or start with empty data directories on all nodes"};
   return count == 1 ? status{done{}} : write_count(storage, data_directory, count);
 }
 

@@ -1,11 +1,13 @@
 #pragma once
-/// Where a partition's replica keeps its files, and how many partitions a data directory was made
-/// for, which never changes.
+/// The directory layout of a service's partitions, and the stored partition count, which never
+/// changes for a data directory.
 ///
-/// A service with one partition has its files directly in "kv/".
-/// One with more has "kv/partitions/count", two lines, its format and how many, and a directory for
-/// each beside it. Errors: invalid_config when the directory was made for another number;
-/// corrupted; newer_format; what the disk reports.
+/// A service "kv" with one partition stores its files directly in "kv/". A service with several
+/// partitions has one directory per partition in "kv/partitions/". The file "kv/partitions/count"
+/// has two lines: the format version and the partition count.
+///
+/// Errors: invalid_config if the directory was created with a different partition count, corrupted,
+/// newer_format, and disk errors.
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/service/partition.hpp"
@@ -15,20 +17,22 @@
 
 namespace understudy {
 
-/// Of the change log: "kv/log", or "kv/partitions/5/log".
+/// Returns the directory of a partition's change log, for example "kv/log" or
+/// "kv/partitions/5/log".
 std::string log_directory_of(const std::string& service, const partition_id& partition);
 
-/// The loss journals of a service in a data directory, whatever its partitions. Empty: the
-/// directory has nothing of the service.
+/// Returns the loss journal directories of all partitions of `service`, or an empty list if the
+/// disk has no data of the service.
 result<std::vector<std::string>> loss_directories(disk& storage, const std::string& service);
 
-/// Makes the number durable in a directory that has no data of the service, and compares it with
-/// that of one that has. Blocks: a job for the executor, or before anything runs. `directory`: of
-/// the service's files, if not one of its name.
+/// Persists the partition count if the service has no data yet, and otherwise checks `count`
+/// against the stored count. `directory` defaults to the service name. Blocks on disk I/O, so call
+/// this function from an executor job or during startup.
 status ensure_partition_count(disk& storage, const std::string& service, std::uint32_t count,
                               const std::string& directory = {});
 
-/// For how many partitions a service's directory was made; 0: it has no data.
+/// Returns the partition count with which a service's directory was created, or 0 if the directory
+/// has no data.
 result<std::uint32_t> stored_partition_count(disk& storage, const std::string& directory);
 
 }  // namespace understudy

@@ -11,7 +11,7 @@ struct scheduled_task {
   const service::periodic_task& definition;
   std::string group;
   std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run;
-  std::string last_error = {};  ///< to the log, the last time
+  std::string last_error = {};  ///< The error text of the previous run, to avoid logging repeats.
 };
 
 void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled,
@@ -21,7 +21,7 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
     if (!outcome) return;
     auto reason = outcome->error ? outcome->error->text : std::string{};
     if (!reason.empty() && reason != scheduled->last_error)
-      self.node().ports.log->write(severity::error, self.node().name + ": the upkeep of " +
+      self.node().ports.log->write(severity::error, self.node().name + ": a periodic task of " +
                                                         scheduled->group +
                                                         " failed and changed nothing: " + reason);
     scheduled->last_error = std::move(reason);

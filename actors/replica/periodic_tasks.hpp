@@ -1,5 +1,6 @@
 #pragma once
-/// The upkeep of a service, run where its pattern says.
+/// Schedules the periodic tasks of a service, such as expiring keys. The replication pattern
+/// decides on which replica the tasks run.
 
 #include <understudy/actor.hpp>
 
@@ -11,9 +12,10 @@
 
 namespace understudy {
 
-/// Calls `run` for each upkeep of the service at its interval, and soon again while there is more
-/// to do. nullopt: never again. What is refused is logged, once while the reason stays the same.
-/// `of` lives as long as the actor; `group`: its name for people.
+/// Calls `run` for each periodic task of `svc` at the task's interval, or sooner while the task
+/// reports more work. If `run` returns nullopt, the task is not scheduled again. A failure is
+/// logged once until the error text changes. `svc` must outlive the actor. `group` is the name used
+/// in log messages.
 void start_periodic_tasks(
     node_actor& self, const service& svc, const std::string& group,
     std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run);

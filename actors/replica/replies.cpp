@@ -19,8 +19,8 @@ void fill_reply(message::Reply::Builder reply, const request_reply& from) {
   reply.setEntryId(from.entry);
 }
 
-/// More than so much goes in messages of its own: small answers do not wait until a large one is
-/// through.
+/// Replies beyond this size are split into several frames, so that a large reply does not delay
+/// small replies.
 constexpr std::size_t message_bytes_max = 256u << 10;
 
 std::size_t encoded_size(const request_reply& reply) {
@@ -51,7 +51,7 @@ frame encode_reply_batch(const address& replica, const sender& to, understudy::e
 }  // namespace
 
 std::string replica_acks_text(std::size_t acks, std::size_t needed) {
-  return std::to_string(acks) + " of " + std::to_string(needed) + " owners have it on their disks";
+  return std::to_string(acks) + " of " + std::to_string(needed) + " replicas have stored the write";
 }
 
 std::vector<frame> encode_replies(const address& replica, const sender& to, understudy::epoch epoch,

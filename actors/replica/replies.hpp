@@ -1,6 +1,6 @@
 #pragma once
-/// Answers to a client's batch, and the frames that carry them: for seats of every pattern. No
-/// actor, no I/O.
+/// Replies to client requests and the encoding of replies as ReplyBatch frames, shared by all
+/// replication patterns. This module has no actor and does no I/O.
 
 #include "messages/frame.hpp"
 #include "messages/handlers.hpp"
@@ -14,48 +14,54 @@
 
 namespace understudy {
 
+/// The reply to one request, before encoding.
 struct request_reply {
   request_sequence sequence;
   message::Outcome outcome = message::Outcome::DONE;
   message::Reason reason = message::Reason::NONE;
   std::string text;
   std::string body;
-  /// The body, where an entry or the session table holds it until the answers are encoded.
+  /// If not null, replaces `body` with a reply stored in a log entry or the session table. Must
+  /// stay valid until the reply is encoded.
   const std::string* body_ref = nullptr;
-  /// What must be committed before it may be told; nullopt: everything executed so far.
+  /// The index that must be committed before the reply is sent. nullopt means all writes executed
+  /// so far.
   std::optional<log_index> required_commit = {};
-  std::uint64_t etag = 0;   ///< see message::Reply
-  std::uint64_t entry = 0;  ///< the same
+  std::uint64_t etag = 0;   ///< See message::Reply::etag.
+  std::uint64_t entry = 0;  ///< See message::Reply::entryId.
 
   const std::string& bytes() const { return body_ref != nullptr ? *body_ref : body; }
 };
 
-/// Why the rest of a batch is refused when the answers of the first ones fill too many messages.
+/// The rejection text for the remaining requests of a batch whose replies have reached the size
+/// limit.
 inline constexpr const char* replies_too_large_text =
-    "the answers to what was asked at once are too long: ask for less at a time";
+    "the replies to this batch are too large: send fewer requests at a time";
 
-/// Why a request that says of itself that it only reads is refused.
+/// The rejection text for a request that was sent as a read but may change records.
 inline constexpr const char* not_a_read_text =
     "this request may change something: leave out `reads`";
 
-/// Why one is refused whose name was used before, for something else.
+/// The rejection text for a request whose idempotency key was already used for a different request.
 inline constexpr const char* idempotency_conflict_text =
-    "another request was executed under the same Idempotency-Key";
+    "a different request was executed under the same Idempotency-Key";
 
-/// "1 of 2 owners have it on their disks": why the outcome of a write is unknown.
+/// Returns the text that explains an unknown write outcome: only `acks` of the `needed` replicas
+/// have stored the write.
 std::string replica_acks_text(std::size_t acks, std::size_t needed);
 
+/// The fields of a ReplyBatch that apply to all replies in the batch.
 struct reply_batch_header {
   session_id session;
-  log_index index;                    ///< what they have seen or done is in the log up to here
-  std::optional<duration> age;        ///< of reads; see message::ReplyBatch
-  std::string_view seen_vector = {};  ///< see message::ReplyBatch
-  std::size_t durable_replicas = 0;   ///< the same
+  log_index index;  ///< The log index that covers everything that the requests read or wrote.
+  std::optional<duration> age;        ///< The staleness of reads; see message::ReplyBatch.
+  std::string_view seen_vector = {};  ///< See message::ReplyBatch::seenVector.
+  std::size_t durable_replicas = 0;   ///< See message::ReplyBatch::acksRequired.
 };
 
-/// A ReplyBatch from `seat` to who sent the batch; or several, of about `bytes_max` each, when
-/// there is more to tell. The first has all that is no outcome: clients count what refused them by
-/// frame.
+/// Encodes `replies` as one ReplyBatch frame from `replica` to `to`, or as several frames of about
+/// `bytes_max` bytes each. The first frame contains all replies whose outcome is not `done`,
+/// because clients count rejections per frame.
 std::vector<frame> encode_replies(const address& replica, const sender& to, understudy::epoch epoch,
                                   const reply_batch_header& header,
                                   const std::vector<request_reply>& replies, std::size_t bytes_max);

@@ -46,7 +46,8 @@ reply_cache::verdict reply_cache::check(session_id id, request_sequence sequence
     case request_state::fresh: return {true};
     case request_state::completed: return {false, find(id, sequence)};
     case request_state::unknown_session: return {false, &session_expired};
-    // Not refused: it is not remembered, and a copy that comes later could be executed after all.
+    // Drop the request instead of rejecting. A full session cannot cache the rejection, so a later
+    // duplicate could still be executed.
     case request_state::session_full:
     case request_state::in_flight:
     case request_state::stale: break;
@@ -99,7 +100,8 @@ void reply_cache::evict(session_id id) {
   sessions_.erase(it);
 }
 
-// A session that alone is too large goes as well: better refused than executed twice.
+// Evicts sessions until the cache fits, evicting `keep` last. Even `keep` is evicted if too large,
+// because rejecting a request is safer than executing the request twice.
 void reply_cache::evict_to_fit(session_id keep) {
   while (bytes_ > limits_.bytes_max) {
     auto oldest = lru_.front();

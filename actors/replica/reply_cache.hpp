@@ -1,13 +1,17 @@
 #pragma once
-/// What clients were answered, so that a request that comes twice is executed once: for whoever
-/// executes or passes on requests that no replicated session table remembers.
+/// An in-memory reply cache that deduplicates client retries, for actors that execute or forward
+/// requests without a replicated session table. The cache has no actor or clock and does no I/O.
 ///
-/// Owns sessions and, in each, the requests that are under way and the answers that the client
-/// may still ask for again (from its first open sequence on). A session lives in this table only:
-/// one of a former table, or one forgotten for want of room, is not known, and its requests must be
-/// refused. Bounded in sessions, in requests of a session and in bytes of answers; beyond that the
-/// session used longest ago is forgotten as a whole, never an answer of one that goes on. Pure: no
-/// actor, no clock. Source: Ongaro's thesis 6.3.
+/// For each session, the cache tracks the in-flight requests and the replies that the client may
+/// still ask for, starting at the session's first open sequence number. Sessions exist only in this
+/// cache. A session from before a restart, or an evicted session, is unknown, and the caller must
+/// reject that session's requests.
+///
+/// The cache limits the number of sessions, the requests per session and the total reply bytes.
+/// Eviction removes the least recently used session as a whole, never a single reply of a live
+/// session.
+///
+/// Source: Raft thesis (Ongaro 2014), 6.3.
 
 #include "messages/ids.hpp"
 
@@ -26,8 +30,8 @@ class reply_cache {
  public:
   struct bounds {
     std::size_t sessions_max = 16'384;
-    std::size_t requests_max = 100'000;  ///< of one session, under way or kept
-    std::size_t bytes_max = 64u << 20;   ///< of kept answers
+    std::size_t requests_max = 100'000;  ///< Maximum in-flight and cached requests per session.
+    std::size_t bytes_max = 64u << 20;   ///< Maximum total size of the cached replies.
   };
   struct cached_reply {
     message::Outcome outcome = message::Outcome::DONE;
@@ -36,39 +40,41 @@ class reply_cache {
     std::string body;
   };
   enum class request_state {
-    fresh,            ///< not seen before: execute it
-    in_flight,        ///< begun and not ended: its answer will come
-    completed,        ///< see find()
-    stale,            ///< its client has its outcome: drop it
-    session_full,     ///< the session has too many: drop it
-    unknown_session,  ///< refuse it
+    fresh,            ///< The request is new and should be executed.
+    in_flight,        ///< The request has started, and the reply will follow.
+    completed,        ///< The reply is cached; see find().
+    stale,            ///< The client already has the reply, so drop the request.
+    session_full,     ///< The session has too many requests, so drop the request.
+    unknown_session,  ///< The session is unknown, so reject the request.
   };
 
-  /// `first`: number of the first session; chosen by chance, so that no two tables share one.
+  /// `first_session` is the id of the first session. Choose the id randomly, so that different
+  /// caches do not issue the same session ids.
   explicit reply_cache(std::uint64_t first_session) : reply_cache(first_session, bounds{}) {}
   reply_cache(std::uint64_t first_session, bounds limits)
       : limits_(limits), next_session_(first_session) {}
 
   session_id open();
   bool contains(session_id session) const { return sessions_.contains(session); }
-  /// The client waits for no outcome below `first_open` any more.
+  /// Discards the session's requests below `first_open`, for which the client no longer waits.
   void advance(session_id session, request_sequence first_open);
 
   request_state state_of(session_id session, request_sequence sequence) const;
-  /// What to do with a request that has come: execute it, or answer with what is known, or neither:
-  /// its client asks again, or has its outcome.
+  /// How to handle an incoming request: execute the request, send the `cached` reply, or, if
+  /// neither field is set, drop the request. After a drop, the client either retries or already has
+  /// the reply.
   struct verdict {
     bool should_execute = false;
     const cached_reply* cached = nullptr;
   };
   verdict check(session_id session, request_sequence sequence) const;
-  /// Null unless answered.
+  /// Returns the cached reply, or null if the request has not completed.
   const cached_reply* find(session_id session, request_sequence sequence) const;
-  /// For a fresh one: from now on it is under way.
+  /// Marks a new request as in flight.
   void start(session_id session, request_sequence sequence);
-  /// Keeps the answer to one that is fresh or under way. No effect when the session is gone.
+  /// Caches the reply to a new or in-flight request. Does nothing if the session was evicted.
   void complete(session_id session, request_sequence sequence, cached_reply reply);
-  /// For one under way of which nothing has to be remembered.
+  /// Removes an in-flight request whose reply need not be cached.
   void drop(session_id session, request_sequence sequence);
 
   std::size_t sessions() const { return sessions_.size(); }
@@ -95,11 +101,11 @@ class reply_cache {
   bounds limits_;
   std::uint64_t next_session_;
   std::unordered_map<session_id, session> sessions_;
-  std::list<session_id> lru_;  ///< the one used longest ago first
+  std::list<session_id> lru_;  ///< Least recently used first.
   std::size_t bytes_ = 0;
 };
 
-/// The answer to a request that is certainly not executed.
+/// Returns a rejection, which guarantees to the client that the request was not executed.
 inline reply_cache::cached_reply rejected_reply(message::Reason reason, std::string text) {
   return {message::Outcome::REJECTED, reason, std::move(text), {}};
 }

@@ -13,14 +13,14 @@ std::string waiting_for_nodes_text(const std::vector<std::string>& missing,
 
 std::string no_data_text(const std::string& service) {
   return "no node has any data of " + service +
-         ": put the data directories back, or take existing = true out of the configuration to "
-         "begin an empty one";
+         ": restore the data directories, or remove existing = true from the configuration to "
+         "start empty";
 }
 
 std::string starts_empty_text(const std::string& service) {
   return service +
-         " begins empty, as no node has any data of it. If it had some before, stop the nodes and "
-         "put their data directories back; existing = true in [cluster] prevents this";
+         " begins empty, because no node has data for it. If the service had data before, stop the "
+         "nodes and restore their data directories; existing = true in [cluster] prevents this";
 }
 
 void fill_settings(message::ServiceStatus::Builder out, const std::string& service,
@@ -59,7 +59,9 @@ void update_loss_metrics(metrics& registry, const metrics::labels& base_labels,
   for (const auto kind : {loss_kind::ACKNOWLEDGED, loss_kind::UNACKNOWLEDGED}) {
     auto labels = base_labels;
     labels.emplace("kind", to_string(kind));
-    registry.make_gauge("understudy_losses", "What is lost, by this node's loss journal", labels)
+    registry
+        .make_gauge("understudy_lost_writes",
+                    "Writes that this node's loss journal currently lists as lost", labels)
         .set(static_cast<double>(losses.lost_count(kind)));
   }
 }

@@ -1,5 +1,6 @@
 #pragma once
-/// What every replica's status and metrics say, whatever its pattern.
+/// Status fields, metrics and operator messages that the replicas of all replication patterns
+/// share.
 
 #include "runtime/metrics.hpp"
 #include "runtime/service/acknowledgement.hpp"
@@ -14,26 +15,31 @@
 
 namespace understudy {
 
-/// What is said of a service that has no data yet. `missing`: nodes that were not reached, by name.
+/// Returns the status text for a service that is waiting for the nodes named in `missing` before
+/// starting.
 std::string waiting_for_nodes_text(
     const std::vector<std::string>& missing,
     const std::string& reason = "a new cluster begins once all nodes were reached");
-/// `existing = true`: it never begins empty.
+/// Returns the status text for a service that has no data on any node, when `existing = true`
+/// forbids starting empty.
 std::string no_data_text(const std::string& service);
+/// Returns the log message for a service that starts without data.
 std::string starts_empty_text(const std::string& service);
 
-/// `sync_interval`: 0: each entry is synced before it counts.
+/// Adds the service's settings to the status `out`. A `sync_interval` of 0 means that every entry
+/// is synced before being acknowledged.
 void fill_settings(message::ServiceStatus::Builder out, const std::string& service,
                    const partition_id& partition, acknowledgement default_mode,
                    duration sync_interval);
-/// `losses`: may be null.
+/// Adds log and loss journal statistics to the status `out`. `losses` may be null.
 void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log,
                       const loss_journal* losses);
 
-/// Of a group's metrics, with more.
+/// Returns the metric labels of one partition of a service, merged with `extra`.
 metrics::labels group_labels(const std::string& service, const partition_id& partition,
                              metrics::labels extra = {});
-/// How much is lost now, by kind. `of`: the group's labels.
+/// Sets the lost-write gauges, one per kind of loss, from the loss journal. `base_labels` are the
+/// partition's labels.
 void update_loss_metrics(metrics& registry, const metrics::labels& base_labels,
                          const loss_journal& losses);
 

@@ -1,7 +1,8 @@
 #pragma once
-/// What is kept of one session's requests, in the order of their sequences. That is the order of
-/// their coming but for retries, so most are added at the end and leave from the front. Small while
-/// it holds little: a group has many sessions.
+/// A map from a session's request sequence numbers to values, stored as a sorted vector. Apart from
+/// retries, requests arrive in sequence order, so most insertions are at the back and most removals
+/// at the front. A nearly empty map uses little memory, which matters because a group has many
+/// sessions.
 
 #include "messages/ids.hpp"
 
@@ -21,20 +22,20 @@ class sequence_map {
   std::size_t size() const { return static_cast<std::size_t>(end() - begin()); }
   auto begin() const { return items_.begin() + head_; }
   auto end() const { return items_.end(); }
-  /// Whether it is above all that are here.
+  /// Returns true if `sequence` is greater than every key in the map.
   bool is_newest(request_sequence sequence) const {
     return empty() || items_.back().first < sequence;
   }
 
-  /// There is one.
+  /// Returns the value with the highest sequence number. The map must not be empty.
   T& newest() { return items_.back().second; }
-  /// Null: it is not here.
+  /// Returns the value for `sequence`, or null if there is no such value.
   const T* find(request_sequence sequence) const {
     if (is_newest(sequence)) return nullptr;
     const auto& found = items_[lower_bound_index(sequence)];
     return found.first == sequence ? &found.second : nullptr;
   }
-  /// In place of what was there.
+  /// Inserts or replaces the value for `sequence`.
   void put(request_sequence sequence, T value) {
     if (is_newest(sequence)) {
       items_.emplace_back(sequence, std::move(value));
@@ -61,7 +62,7 @@ class sequence_map {
   void clear() { drop_until(static_cast<std::ptrdiff_t>(items_.size())); }
 
  private:
-  /// Of the first that is not below: there is one.
+  /// Returns the position of the first key that is not less than `sequence`. Such a key must exist.
   std::size_t lower_bound_index(request_sequence sequence) const {
     if (begin()->first >= sequence) return static_cast<std::size_t>(head_);
     const auto pos = std::lower_bound(
@@ -69,7 +70,8 @@ class sequence_map {
         [](const auto& each, request_sequence target) { return each.first < target; });
     return static_cast<std::size_t>(pos - items_.begin());
   }
-  /// What is left moves to the front once it is no more than what went before it.
+  /// Removes the items before position `end`. Compacts the vector once the removed prefix is at
+  /// least as long as the remaining items.
   void drop_until(std::ptrdiff_t end) {
     for (; head_ < end; ++head_) items_[static_cast<std::size_t>(head_)].second = T{};
     const auto remaining = static_cast<std::ptrdiff_t>(items_.size()) - head_;
@@ -79,7 +81,7 @@ class sequence_map {
   }
 
   std::vector<std::pair<request_sequence, T>> items_;
-  std::ptrdiff_t head_ = 0;  ///< so many at the front are no more
+  std::ptrdiff_t head_ = 0;  ///< The number of removed items at the front of `items_`.
 };
 
 }  // namespace understudy

@@ -1,5 +1,5 @@
 #pragma once
-/// How much longer a large request may take: both its client and who executes it wait so much more.
+/// The extra time that both clients and replicas add to their timeouts for a large request.
 
 #include "runtime/ports/clock.hpp"
 
@@ -8,8 +8,9 @@
 
 namespace understudy {
 
-/// What a link of 2 MB/s takes to carry so much. A request is not sent again, nor given up, for
-/// being long: copies of it would fill the same link.
+/// Returns the time to send `bytes` over a 2 MB/s link. Extending timeouts by this time prevents a
+/// request from being retried or abandoned only because of its size. Retries would congest the same
+/// link.
 constexpr duration transfer_time(std::size_t bytes) {
   return std::chrono::nanoseconds{500} * static_cast<std::int64_t>(bytes);
 }

@@ -15,19 +15,20 @@ using namespace std::chrono_literals;
 
 void arm_timer(follower_actor* self);
 
-/// A leader that was silent for less is there.
+/// Returns how long after the last contact the leader still counts as alive.
 duration leader_timeout(follower_actor* self) {
   return self->node().timing.election_timeout_min;
 }
 
-/// When the leader has spoken, or was at a long piece of work and could not.
+/// Returns the time of the leader's last message or of the last busy heartbeat from the leader's
+/// node, whichever is later.
 time_point last_sign_of_life(follower_actor* self) {
   const auto& s = self->state;
   if (s.leader_suspected || mutant(bug::busy_leader_suspected)) return s.last_contact;
   return std::max(s.last_contact, self->node().ports.busy_heartbeat->last_busy_at(self->leader()));
 }
 
-/// By how much a node that is up and has a higher priority goes first.
+/// Returns the extra election delay that lets a live node with a higher priority campaign first.
 duration priority_delay(follower_actor* self) {
   return leader_balancer::priority_campaign_delay(*self, [self](node_id node) {
     const auto& s = self->state;
@@ -40,7 +41,8 @@ void on_timer(follower_actor* self, time_point due) {
   s.timer_armed = false;
   if (self->is_ending() || s.stopping || s.quiescent) return;
   const auto now = self->now();
-  // Fired late: this node was not scheduled, so the silence may be its own. Listen again.
+  // The timer fired late, so this node was paused and may have unprocessed leader messages. Restart
+  // the timeout.
   if (now - due > 3 * duration{self->node().timing.heartbeat}) {
     coverage_mark(coverage_point::election_timer_late);
     s.election_deadline = now + self->election_timeout();
@@ -52,12 +54,12 @@ void on_timer(follower_actor* self, time_point due) {
     s.election_deadline = busy_at + self->election_timeout();
   }
   if (now < s.election_deadline + priority_delay(self)) return arm_timer(self);
-  if (!can_campaign(self)) {  // it can only wait for a leader
+  if (!can_campaign(self)) {  // Keep waiting for a leader.
     s.election_deadline = now + self->election_timeout();
     return arm_timer(self);
   }
   auto reason = self->leader().is_none() ? std::string{"no leader was known"}
-                                         : self->name_of(self->leader()) + " was not heard for " +
+                                         : self->name_of(self->leader()) + " was unreachable for " +
                                                std::to_string((now - s.last_contact) / 1ms) + " ms";
   if (s.leader_suspected && !s.suspicion_reason.empty()) reason = s.suspicion_reason;
   if (!self->configuration().is_voter(self->node().id))
@@ -101,8 +103,9 @@ bool is_leader_alive(follower_actor* self, node_id requester) {
   return self->now() - last_sign_of_life(self) < leader_timeout(self);
 }
 
-/// A learner, and who is no member, gives its vote to whoever asks: it may not know yet that it is
-/// a voter. But it does not ask itself. Nor does a witness, and who has priority 0.
+/// Learners, non-members, witnesses and nodes with priority 0 never campaign. Learners and
+/// non-members still grant votes, because such a node may not have received the entry that made the
+/// node a voter (Raft thesis, 4.1).
 bool can_campaign(follower_actor* self) {
   const auto& store = self->store();
   const bool is_electable =
@@ -112,9 +115,9 @@ bool can_campaign(follower_actor* self) {
          store.configurations.can_campaign(self->node().id, store.commit);
 }
 
-/// Suspicion by the heartbeat monitor comes before the election timeout: stand soon, after a
-/// short random wait that keeps two followers from standing at the same moment; later while one of
-/// higher priority is up.
+/// The heartbeat monitor usually detects a failed leader before the election timeout expires. The
+/// follower then campaigns after a short random delay, which avoids split votes. The delay is
+/// longer while a node with a higher priority is alive.
 void on_node_status(follower_actor* self, const node_status_changed& change) {
   auto& s = self->state;
   if (change.state == node_state::alive)
@@ -122,7 +125,7 @@ void on_node_status(follower_actor* self, const node_status_changed& change) {
   else
     s.alive_nodes.erase(change.node);
   if (change.node != self->leader() || self->leader().is_none()) return;
-  unquiesce(self);  // suspected, or restarted and no leader any more
+  unquiesce(self);  // The leader's node is suspected or has restarted.
   s.leader_suspected = change.state == node_state::suspected;
   if (!s.leader_suspected) return;
   s.suspicion_reason = self->name_of(self->leader()) + " " + change.reason;

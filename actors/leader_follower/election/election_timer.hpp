@@ -1,36 +1,45 @@
 #pragma once
-/// How a follower listens to its leader, and when it stands: after the leader's silence, or when
-/// the heartbeat monitor suspects the leader's node. A leader whose node is at one long piece of
-/// work is not silent (runtime/ports/busy_heartbeat.hpp). Works on the follower's state.
+/// The follower's election timer, which decides when a Raft follower becomes a candidate (Raft
+/// thesis, 3.4). The functions operate on follower_state.
 ///
-/// A follower that rests (see quiescence.hpp) hears no beats: then the monitor alone speaks for the
-/// leader.
+/// A follower campaigns when the election timeout passes without a message from the leader, or
+/// earlier if the heartbeat monitor suspects the leader's node. A leader whose node is busy with
+/// one long task still counts as alive (runtime/ports/busy_heartbeat.hpp).
+///
+/// A quiescent follower (quiescence.hpp) receives no leader heartbeats and relies only on the
+/// heartbeat monitor to detect a leader failure.
 
 #include "actors/leader_follower/follower.hpp"
 
 namespace understudy::election_timer {
 
-/// Begins to listen; for the beginning of the role.
+/// Starts the election timer and subscribes to the heartbeat monitor. Call when the follower role
+/// starts.
 void start(follower_actor* self);
 
-/// Another one may win: it gets the time for that.
+/// Restarts the election timeout after granting a vote, to give the candidate time to win.
 void reset(follower_actor* self);
 
-/// The leader has spoken.
+/// Records that a message from the leader arrived, and restarts the election timeout.
 void on_leader_contact(follower_actor* self);
 
-/// Whether another one had better not stand: `asker` is the one that asks. A leader that asks
-/// whether it would be elected leads no more.
+/// Returns true if the current leader appears alive, in which case the follower rejects the
+/// pre-vote from `requester` (Raft thesis, 9.6). For a quiescent follower, a pre-vote request from
+/// the leader itself shows that the leader has stepped down.
 bool is_leader_alive(follower_actor* self, node_id requester);
 
+/// Returns true if this replica is allowed to become a candidate.
 bool can_campaign(follower_actor* self);
 
-/// What the monitor says of a node.
+/// Handles a node status change from the heartbeat monitor. Schedules an early election if the
+/// leader's node is suspected.
 void on_node_status(follower_actor* self, const node_status_changed& change);
 
-/// Whether the leader's node is held for alive, so that its beats may end.
+/// Returns true if the heartbeat monitor reports the leader's node as alive, so that the follower
+/// can do without leader heartbeats.
 bool can_quiesce(follower_actor* self);
-/// Beats are listened for again.
+/// Leaves the quiescent state and restarts the election timer. Does nothing if the follower is not
+/// quiescent.
 void unquiesce(follower_actor* self);
 
 }  // namespace understudy::election_timer

@@ -11,7 +11,7 @@ namespace understudy::rules {
 
 namespace {
 
-/// Appends the order among equals.
+/// Appends nodes of equal priority to `out`, in the permutation that the partition number selects.
 void append_rotated(std::uint32_t partition, std::vector<node_id> same_priority,
                     std::vector<node_id>& out) {
   std::ranges::sort(same_priority);
@@ -65,7 +65,7 @@ namespace understudy::leader_balancer {
 
 namespace {
 
-constexpr int backoff_timeouts_min = 10;  // of elections
+constexpr int backoff_timeouts_min = 10;  // In election timeouts.
 constexpr int backoff_timeouts_max = 640;
 constexpr std::uint32_t stagger_steps = 64;
 
@@ -80,7 +80,8 @@ bool is_eligible(leader_actor* self, node_id node) {
          self->now() - f->last_contact < election_timeout_min(*self);
 }
 
-/// Partitions that wait for the same node do not move at once.
+/// Returns the backoff plus a per-partition offset, so that partitions with the same preferred node
+/// do not all move at once.
 duration transfer_delay(leader_actor* self, const balancer_state& balancer) {
   const auto step = self->group().partition.index % stagger_steps;
   return balancer.backoff + step * duration{self->node().timing.leader_heartbeat};
@@ -101,7 +102,8 @@ void tick(leader_actor* self) {
   auto preferred = rules::preferred_leader(
       partition.index, self->configuration().voters(),
       [self](node_id node) { return is_eligible(self, node); }, priorities);
-  // One partition need not be spread: among equals whoever leads stays.
+  // A single partition needs no balancing, so the current leader stays unless another node has a
+  // higher priority.
   if (partition.is_sole() &&
       self->group().priority(preferred) == self->group().priority(local_node) &&
       is_eligible(self, local_node))
@@ -114,7 +116,8 @@ void tick(leader_actor* self) {
   balancer.eligible_since = self->now();
   balancer.backoff =
       std::min(2 * balancer.backoff, backoff_timeouts_max * election_timeout_min(*self));
-  (void)leadership_transfer::start_to(self, preferred, false);  // it says itself why not
+  // A rejected transfer is retried after the backoff.
+  (void)leadership_transfer::start_to(self, preferred, false);
 }
 
 void pin_leader(leader_actor* self) {

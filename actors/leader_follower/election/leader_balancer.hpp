@@ -1,21 +1,23 @@
 #pragma once
-/// Who should lead a partition, so that the nodes lead about as many each; and the leader that lets
-/// that node lead.
+/// Leader balancing: chooses a preferred leader for each partition, so that all nodes lead about
+/// the same number of partitions, and transfers leadership to the preferred leader.
 ///
-/// Each partition has an order of the voters in which they are to lead it: the first ones take
-/// turns from partition to partition, among the partitions with the same first one the second ones
-/// do, and so on. So leaders are within one of even while all voters live, and those of a node that
-/// is gone are spread over the others. Every node comes to the same answer from the same members.
-/// Priorities come first: that order holds among the nodes of the same priority, those of a higher
-/// one lead if they can, and those of priority 0 never do. A group of one partition has no order
-/// among equals: whoever was elected stays.
+/// Each partition has a preference order of the voters, which every node computes identically from
+/// the membership. The first choice rotates from partition to partition. Among partitions with the
+/// same first choice, the second choice rotates, and so on. Leader counts therefore differ by at
+/// most one while all voters are alive, and the partitions of a failed node spread over the
+/// remaining nodes.
 ///
-/// A leader hands over once that node has been fit to lead for a while without a break: heard, in
-/// sync, with space on its disk. So a node that comes back and goes again moves nothing, and
-/// partitions move one after another. When that node did not take over, the next attempt waits
-/// twice as long: each refuses requests for up to an election timeout, and at the usual pace a node
-/// that cannot take over would cost the clients a tenth of their time. A leader that an operator
-/// chose stays.
+/// Election priorities take precedence: the rotation only orders nodes of equal priority, and nodes
+/// with priority 0 never lead. A service with a single partition does not move leadership between
+/// nodes of equal priority.
+///
+/// The leader starts a transfer only after the preferred node has been continuously eligible
+/// (reachable, in sync and with free disk space) for a while, so a flapping node causes no
+/// transfers. Transfers of different partitions are staggered. After a failed transfer, the delay
+/// doubles, because each attempt blocks requests for up to one election timeout. Without this
+/// backoff, a node that cannot take over would make the partition unavailable 10% of the time. A
+/// leader chosen by an operator is never moved.
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/ids.hpp"
@@ -33,49 +35,54 @@ namespace rules {
 constexpr unsigned default_priority = 1;
 constexpr unsigned priority_max = 100;
 
-/// Of the nodes that have another than the usual one, 0 to priority_max.
+/// Election priorities from 0 to priority_max. Nodes that are not listed have default_priority.
 using priority_map = std::map<node_id, unsigned>;
 
 unsigned priority_of(node_id node, const priority_map& priorities);
 
-/// `voters`: in any order. Those of priority 0 are not in it.
+/// Returns the voters in order of preference as leader of `partition`, omitting voters with
+/// priority 0. The order of `voters` does not affect the result.
 std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<node_id>& voters,
                                   const priority_map& priorities = {});
 
-/// The first in that order that is fit to lead; 0: none is.
+/// Returns the first eligible voter in leader_order(), or 0 if no voter is eligible.
 node_id preferred_leader(std::uint32_t partition, const std::vector<node_id>& voters,
                          const std::function<bool(node_id)>& is_eligible,
                          const priority_map& priorities = {});
 
-/// Whether one of them that is up has a higher priority than `own`.
+/// Returns true if a live voter has a higher priority than `self`.
 bool is_outranked(node_id self, const std::vector<node_id>& voters,
                   const std::function<bool(node_id)>& is_up, const priority_map& priorities);
 
 }  // namespace rules
 
-/// Who should lead this partition.
+/// The leader's state for balancing one partition.
 struct balancer_state {
-  node_id preferred;          ///< it has been fit to lead
-  time_point eligible_since;  ///< since then, or since it was asked the last time
-  duration backoff;           ///< until it is asked
+  node_id preferred;  ///< The most preferred node that is currently eligible to lead.
+  /// When `preferred` became eligible, or the time of the last transfer attempt.
+  time_point eligible_since;
+  duration backoff;  ///< Delay from `eligible_since` to the next transfer attempt.
 };
 
 namespace leader_balancer {
 
-/// Whether it is not all the same who leads.
+/// Returns true if the group has a preferred leader: the service has several partitions, or
+/// priorities are configured.
 bool is_enabled(const role_base& self);
 
-/// To be called at each beat.
+/// Starts a leadership transfer to the preferred node if a transfer is due. Call on every
+/// heartbeat.
 void tick(leader_actor* self);
 
-/// An operator wants this node to lead, which does: it stays.
+/// Disables balancing for the current epoch, because an operator chose the current leader.
 void pin_leader(leader_actor* self);
 
-/// How much later than usual a follower stands for the first time, so that the first leader of
-/// each partition is the one that should be.
+/// Returns the extra delay before a follower campaigns in a new group. The delay is zero for the
+/// preferred leader, so that the preferred leader wins the partition's first election.
 duration initial_campaign_delay(const role_base& self);
 
-/// How much later a follower stands, each time, than one of higher priority that is up.
+/// Returns the extra delay before a follower campaigns while a voter with a higher priority is
+/// alive, or zero if there is no such voter.
 duration priority_campaign_delay(const role_base& self, const std::function<bool(node_id)>& is_up);
 
 }  // namespace leader_balancer

@@ -14,7 +14,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Election timeouts. Longer than what disks take now and then; see docs/leader-follower.md.
+/// Number of election timeouts without progress after which the leader's disk counts as stalled.
+/// Chosen to exceed the occasional latency spikes of healthy disks; see docs/leader-follower.md.
 constexpr int disk_stall_timeouts = 10;
 
 bool can_lead(leader_actor* self, const follower_progress& f) {
@@ -31,8 +32,8 @@ void send_timeout_now(leader_actor* self, const transfer_attempt& attempt) {
   });
 }
 
-/// Asks one follower that has everything to stand at once; until one has, waits. Only one: two
-/// would take each other's votes.
+/// Sends TimeoutNow to the most preferred follower that has the whole log, if there is such a
+/// follower. Only one follower is chosen, because two candidates would split the vote.
 void pick_successor(leader_actor* self) {
   auto& attempt = *self->state.transfer;
   if (!self->state.batch->empty() || !attempt.successor.is_none()) return;
@@ -46,12 +47,14 @@ void pick_successor(leader_actor* self) {
       self->group().priorities);
   if (next.is_none()) return;
   attempt.successor = next;
-  self->state.rounds.lease_revoked = true;  // for good: what is sent now may come late
+  // Permanent for this epoch: the TimeoutNow may arrive late.
+  self->state.rounds.lease_revoked = true;
   coverage_mark(coverage_point::timeout_now_sent);
   send_timeout_now(self, attempt);
 }
 
-/// LeadNow may have been lost, or the one that was asked is gone.
+/// Resends TimeoutNow in case the message was lost, or picks another successor if the chosen
+/// follower has stopped replying.
 void retry(leader_actor* self) {
   auto& attempt = *self->state.transfer;
   const duration timeout = self->node().timing.election_timeout_min;
@@ -65,11 +68,12 @@ void retry(leader_actor* self) {
 void start(leader_actor* self, node_id target, duration timeout, bool pinned = false) {
   self->state.transfer = transfer_attempt{target, self->now() + timeout, {}, pinned};
   append_linger::flush(self);
-  commit_pipeline::schedule_flush(self);  // what a busy disk keeps open must be in the log
+  commit_pipeline::schedule_flush(self);  // Append a batch that was kept open for a busy disk.
   pick_successor(self);
 }
 
-/// This disk has no space while that of a follower, which has everything, does: it had better lead.
+/// Returns true if the leader's disk is full and a caught-up follower with free space could lead
+/// instead.
 bool should_yield_for_disk_space(leader_actor* self) {
   if (!self->log().is_full()) return false;
   const auto& followers = self->state.followers;
@@ -77,8 +81,8 @@ bool should_yield_for_disk_space(leader_actor* self) {
                      [&](const follower_progress& f) { return can_lead(self, f); });
 }
 
-/// This disk has done nothing for long, although it should. Others go on with theirs. (One that is
-/// full answers.)
+/// Returns true if the leader's disk has pending writes but has made no progress for
+/// disk_stall_timeouts election timeouts. A full disk does not count as stalled.
 bool detect_disk_stall(leader_actor* self) {
   auto& s = self->state;
   const auto& log = self->log();
@@ -95,9 +99,9 @@ void report_disk_stall(leader_actor* self) {
   coverage_mark(coverage_point::disk_stalled);
   self->node().ports.log->write(
       severity::event,
-      "the disk of " + self->node().name + " has not answered for " +
+      "the disk of " + self->node().name + " has been stalled for " +
           std::to_string((self->now() - self->state.local_disk.advanced_at) / 1ms) +
-          " ms: another node is to lead");
+          " ms: transferring leadership to another node");
 }
 
 }  // namespace
@@ -105,7 +109,7 @@ void report_disk_stall(leader_actor* self) {
 void start_to_any(leader_actor* self) {
   auto& s = self->state;
   if (self->configuration().voter_count() < 2)
-    return self->transition_to(role::follower, "the node stops");
+    return self->transition_to(role::follower, "the node is shutting down");
   if (s.transfer && s.transfer->target.is_none()) return;
   start(self, {}, 2 * duration{self->node().timing.election_timeout_min});
 }
@@ -113,27 +117,28 @@ void start_to_any(leader_actor* self) {
 std::string start_to(leader_actor* self, node_id target, bool pinned) {
   auto& s = self->state;
   const auto name = self->name_of(target);
-  if (target == self->node().id) return name + " leads already";
+  if (target == self->node().id) return name + " is already the leader";
   if (s.transfer)
-    return s.transfer->target == target ? "" : "the leader is handing over to another node already";
+    return s.transfer->target == target ? ""
+                                        : "a leadership transfer to another node is in progress";
   const auto* f = s.find(target);
-  if (f == nullptr) return name + " is no member of this group";
+  if (f == nullptr) return name + " is not a member of this group";
   if (!f->is_voter) return name + " does not vote in this group: promote it first";
-  if (f->witness) return name + " is a witness: it has no records to lead with";
+  if (f->witness) return name + " is a witness: it stores no records and cannot lead";
   if (self->group().priority(target) == 0 && !mutant(bug::transfer_to_priority_zero))
     return name + " has priority = 0 in the configuration file: it never leads";
   if (f->recovering) return name + " has lost its disk and has not caught up yet";
   if (f->disk_full) return "the disk of " + name + " is full";
   const duration timeout = self->node().timing.election_timeout_min;
   if (self->now() - std::max(f->last_contact, s.started_at) > timeout)
-    return name + " is not heard";
+    return name + " is unreachable";
   if (!f->sync.in_sync)
     return name + " lacks entries (" +
            std::to_string(self->log().last_index().value - f->match.value) +
            "): try again when it has caught up";
   self->node().ports.log->write(
       self->group().partition_event_severity(),
-      self->node().name + " hands over " + self->group().name + " to " + name);
+      self->node().name + " transfers leadership of " + self->group().name + " to " + name);
   start(self, target, timeout, pinned);
   return {};
 }
@@ -147,16 +152,17 @@ bool tick(leader_actor* self) {
   if (s.transfer && self->now() > s.transfer->deadline) {
     const auto target = s.transfer->target;
     if (target.is_none()) {
-      self->transition_to(role::follower, "nobody took over in time");
+      self->transition_to(role::follower, "the leadership transfer timed out");
       return false;
     }
-    // It may still win, if it was asked: then its newer epoch ends this leadership.
+    // If the target received TimeoutNow, the target may still win. The newer epoch would then make
+    // this leader step down.
     coverage_mark(coverage_point::leadership_transfer_aborted);
     s.transfer.reset();
     self->node().ports.log->write(self->group().partition_event_severity(),
                                   self->name_of(target) + " did not take over " +
                                       self->group().name + " in time: " + self->node().name +
-                                      " goes on leading");
+                                      " remains the leader");
   }
   if (s.transfer) retry(self);
   const bool is_stalled = detect_disk_stall(self) && self->configuration().voter_count() > 1;
@@ -181,7 +187,7 @@ void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string
 
 typed_handler transfer_rejection_handler(role_base* self) {
   return on<message::TransferRequest>([self](auto request, const sender& from) {
-    send_transfer_reply(self, request.getNonce(), self->node().name + " does not lead", from);
+    send_transfer_reply(self, request.getNonce(), self->node().name + " is not the leader", from);
   });
 }
 

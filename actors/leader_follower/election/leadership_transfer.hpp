@@ -1,11 +1,14 @@
 #pragma once
-/// The leader lets another lead: when its node stops, when its disk is full, or when an operator
-/// asks.
+/// Raft leadership transfer: the leader makes a follower the new leader without waiting for an
+/// election timeout. A transfer starts on shutdown, when the leader's disk is full or stalled, for
+/// leader balancing, or at an operator's request.
 ///
-/// New requests are refused, certainly not executed, until one follower that has every entry was
-/// told to stand at once. When nobody has taken over in time, a leader that stops or whose disk is
-/// full retires; one that was asked to hand over to a certain node goes on leading.
-/// Source: Ongaro's thesis 3.10.
+/// During a transfer, the leader redirects new requests without executing them. Once a follower has
+/// the whole log, the leader sends TimeoutNow, and the follower campaigns immediately. If a
+/// transfer to any follower times out, the leader steps down. If a transfer to a specific node
+/// times out, the leader continues to lead.
+///
+/// Source: Raft thesis (Ongaro 2014), 3.10.
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"
@@ -15,34 +18,40 @@
 
 namespace understudy {
 
+/// A leadership transfer in progress.
 struct transfer_attempt {
-  node_id target;  ///< none: anyone
+  node_id target;  ///< The requested new leader, or none if any follower will do.
   time_point deadline;
-  node_id successor;    ///< that was asked to lead
-  bool pinned = false;  ///< by an operator
+  node_id successor;    ///< The follower that was sent TimeoutNow, or none so far.
+  bool pinned = false;  ///< True if an operator requested the transfer.
 };
 
-/// What the leader's own disk does.
+/// The progress of the leader's own disk, used to detect a stalled disk.
 struct disk_progress {
-  log_index durable_index;  ///< durable by
-  time_point advanced_at;   ///< then, and nothing since
+  log_index durable_index;  ///< The durable index at the last check.
+  time_point advanced_at;   ///< When the disk last made progress or had no pending writes.
 };
 
-/// `why`: the leadership is not handed over; empty: it is begun.
+/// Replies to a TransferRequest. `reason` explains why the transfer was rejected, and is empty if
+/// the transfer has started.
 void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
                          const sender& to);
-/// For every role but the leader.
+/// Returns the handler with which all roles except the leader reject a TransferRequest.
 typed_handler transfer_rejection_handler(role_base* self);
 
 namespace leadership_transfer {
 
-/// To whoever has everything; it retires if nobody takes over.
+/// Starts a transfer to any fully caught-up follower. The leader steps down if no follower takes
+/// over in time.
 void start_to_any(leader_actor* self);
-/// Why that node cannot be handed over to; empty: it is begun. `chosen`: by an operator.
+/// Starts a transfer to `target`. Returns the reason for rejecting the transfer, or an empty string
+/// if the transfer has started. `pinned` is true if an operator chose the target.
 std::string start_to(leader_actor* self, node_id target, bool pinned);
-/// To be called when a follower has answered.
+/// Sends TimeoutNow if a pending transfer now has a caught-up successor. Call after each append
+/// reply.
 void resume(leader_actor* self);
-/// To be called at each beat. False: the leader has retired.
+/// Retries or times out a pending transfer, and starts a transfer if the leader's disk is full or
+/// stalled. Call on every heartbeat. Returns false if the leader has stepped down.
 bool tick(leader_actor* self);
 
 }  // namespace leadership_transfer

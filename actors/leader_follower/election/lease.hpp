@@ -1,12 +1,17 @@
 #pragma once
-/// The leader's lease: its right to answer reads without asking anybody. Pure.
+/// Leader leases, which let a Raft leader serve linearizable reads without a heartbeat round for
+/// each read. This header contains only data structures and arithmetic, without I/O.
 ///
-/// A voter that has an append request of its leader promises not to vote for anybody else, and not
-/// to stand, for some time by its own clock. So a leader that a majority has promised that cannot
-/// have been replaced until the first of those promises may be over; counted from when it sent the
-/// request, and made shorter by how far two clocks may run apart. Only the rates of clocks count,
-/// not what they show. A leader that asks another to lead has no lease any more: that one's voters
-/// are asked to break their promise. Source: Ongaro's thesis 6.4.1.
+/// On receiving an append request, a voter grants a lease: the voter will neither vote nor campaign
+/// for a fixed time, measured on the voter's clock. While the leader holds unexpired grants from a
+/// majority, no other leader can be elected. The leader measures each grant from the time at which
+/// the request was sent, and shortens the grant by the maximum clock drift. Safety therefore
+/// depends only on clock rates, not on synchronized clocks.
+///
+/// A leadership transfer revokes the lease, because voters ignore lease grants in a transfer
+/// election.
+///
+/// Source: Raft thesis (Ongaro 2014), 6.4.1.
 
 #include "runtime/ports/clock.hpp"
 
@@ -17,26 +22,27 @@
 
 namespace understudy {
 
-/// How long a promise that was made for `promise` by another node's clock lasts for sure by this
-/// one's, if neither runs faster or slower than time by more than `drift_ppm` (below 10^6). Of at
-/// most two hours.
+/// Returns how long a lease grant is guaranteed to last on the local clock, if the grant lasts
+/// `grant` on the grantor's clock and neither clock drifts from real time by more than `drift_ppm`.
+/// Requires `drift_ppm` < 1,000,000 and `grant` of at most two hours.
 constexpr duration lease_duration(duration grant, std::uint32_t drift_ppm) {
   constexpr std::int64_t million = 1'000'000;
   return grant * (million - drift_ppm) / (million + drift_ppm);
 }
 
-/// When rounds were sent, of the last seconds: to a millisecond, and never later than it was.
+/// The send times of the heartbeat rounds of the last few seconds. Times have a resolution of one
+/// millisecond and are never later than the true send time.
 class round_send_times {
  public:
-  /// In order.
+  /// Records that `round` was sent at `now`. Rounds must be recorded in increasing order.
   void record(std::uint64_t round, time_point now) {
     if (!entries_.empty() && now - entries_.back().time < std::chrono::milliseconds{1}) return;
     entries_.push_back({round, now});
     if (entries_.size() > entries_max) entries_.pop_front();
   }
-  /// nullopt: too long ago.
+  /// Returns a lower bound on the send time of `round`, or nullopt if the round is too old.
   std::optional<time_point> sent_at(std::uint64_t round) const {
-    // One of the newest, mostly.
+    // Search backwards, because the round is usually recent.
     const auto it = std::find_if(entries_.rbegin(), entries_.rend(),
                                  [round](const entry& each) { return each.round <= round; });
     return it == entries_.rend() ? std::nullopt : std::optional{it->time};
@@ -48,18 +54,22 @@ class round_send_times {
     time_point time;
   };
   static constexpr std::size_t entries_max = 4096;
-  std::deque<entry> entries_;  ///< by round
+  std::deque<entry> entries_;  ///< Sorted by round.
 };
 
-/// A leader's rounds: each begins with a beat. What a majority has answered to is confirmed.
+/// The leader's heartbeat rounds. Each heartbeat broadcast starts a numbered round, and followers
+/// echo the number. A round acknowledged by a majority is "confirmed", which proves that the node
+/// was still leader when the round was sent (Raft thesis, 6.4).
 struct heartbeat_rounds {
-  std::uint64_t last_sent = 0;          ///< sent
-  std::uint64_t confirmed = 0;          ///< the newest that is
-  std::uint64_t first_after_pause = 0;  ///< it was away before this one, and may have been replaced
-  time_point last_sent_at;              ///< when the newest was sent
+  std::uint64_t last_sent = 0;  ///< The newest round sent.
+  std::uint64_t confirmed = 0;  ///< The newest round acknowledged by a majority.
+  /// The first round sent after the leader's latest pause, during which another leader may have
+  /// been elected.
+  std::uint64_t first_after_pause = 0;
+  time_point last_sent_at;  ///< When the round `last_sent` was sent.
   round_send_times send_times;
-  bool requested = false;      ///< a read waits for one that was not sent yet
-  bool lease_revoked = false;  ///< another one was asked to lead
+  bool requested = false;  ///< True if a read is waiting for a round that has not been sent yet.
+  bool lease_revoked = false;  ///< True once the leader has sent TimeoutNow in this epoch.
 };
 
 }  // namespace understudy

@@ -23,7 +23,7 @@ void send_vote_reply(role_base* self, const rules::ballot& ballot, bool pre_vote
 
 namespace {
 
-/// Another one asks for votes.
+/// Handles a vote or pre-vote request that a candidate or leader receives from another candidate.
 void handle_rival_candidate(role_base* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   auto request = opened.body<message::VoteRequest>();
@@ -35,18 +35,19 @@ void handle_rival_candidate(role_base* self, const frame& f, const sender& from)
             rules::should_grant_pre_vote(self->epoch(), self->log_end(), false, ballot));
   if (ballot.epoch > self->epoch())
     return self->transition_to(role::follower,
-                               self->name_of(from.node) + " stands in a newer epoch", f);
+                               self->name_of(from.node) + " campaigns in a newer epoch", f);
   send_vote_reply(self, ballot, false, false);
 }
 
-/// Another one acts as leader.
+/// Handles an append request or snapshot chunk that a candidate or leader receives from another
+/// leader.
 void handle_rival_leader(role_base* self, const frame& f, const sender& from) {
   if (from.epoch == self->epoch() && self->is_leader())
     return self->node().ports.log->write(
         severity::error, "second_leader_in_epoch",
         {{"epoch", from.epoch.value}, {"other", self->name_of(from.node)}});
   if (from.epoch >= self->epoch())
-    return self->transition_to(role::follower, self->name_of(from.node) + " leads", f);
+    return self->transition_to(role::follower, self->name_of(from.node) + " is the leader", f);
   self->send_to<message::AppendReply>(from.node, [&](message::AppendReply::Builder reply) {
     reply.setRejected(true);
     reply.setRejectHint(self->log().last_index().next().value);

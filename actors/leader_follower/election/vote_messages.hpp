@@ -1,6 +1,7 @@
 #pragma once
-/// Votes as messages: what a replica is asked, what it answers, and what a candidate or a leader
-/// does when another one stands or leads beside it. Who gets a vote: rules::grants_vote().
+/// Message handling for Raft elections that several roles share: decoding vote requests, sending
+/// vote replies, and the reaction of a candidate or leader to a rival. The rules for granting a
+/// vote are in voting_rules.hpp.
 
 #include "actors/leader_follower/role_actor.hpp"
 
@@ -8,14 +9,15 @@
 
 namespace understudy {
 
-/// A pre-vote is asked in the candidate's present epoch for the one after it.
+/// Decodes a vote request. A pre-vote request carries the candidate's current epoch, so the
+/// returned ballot is for the following epoch.
 rules::ballot read_ballot(message::VoteRequest::Reader request, const sender& from);
 
 void send_vote_reply(role_base* self, const rules::ballot& ballot, bool pre_vote, bool granted);
 
-/// What a candidate and a leader do with another one's VoteRequest, AppendRequest and
-/// SnapshotChunk: they give way to a newer epoch, and tell the sender of an older one that there is
-/// a newer one.
+/// Returns the handlers with which a candidate or leader processes a rival's VoteRequest,
+/// AppendRequest and SnapshotChunk. A newer epoch makes the role step down to follower. A message
+/// from an older epoch is rejected with the current epoch.
 std::vector<typed_handler> rival_handlers(role_base* self);
 
 }  // namespace understudy

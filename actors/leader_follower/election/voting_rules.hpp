@@ -1,8 +1,11 @@
 #pragma once
-/// Who gets a vote, and how many votes elect. Pure. Source: Ongaro's thesis 3.4, 3.6.1, 9.6.
+/// The rules of Raft elections as pure functions: when a replica grants a vote, and how many votes
+/// elect a leader.
 ///
-/// Which nodes are voters: membership/membership.hpp. Which replica must not vote for now, as its
-/// disk may have forgotten something: disk/standing.hpp.
+/// membership/configuration.hpp defines which nodes are voters. recovery/recovery_state.hpp defines
+/// when a replica must not vote because of possible data loss.
+///
+/// Source: Raft thesis (Ongaro 2014), 3.4, 3.6.1 and 9.6.
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "messages/ids.hpp"
@@ -15,42 +18,50 @@
 
 namespace understudy::rules {
 
-/// Where a log ends; the one that is behind never leads the one that is ahead (3.6.1).
+/// The epoch and index of a log entry. Comparing the positions of two last entries shows which log
+/// is more up to date (election restriction, Raft thesis, 3.6.1).
 struct log_position {
   understudy::epoch epoch;
   log_index index;
   friend constexpr auto operator<=>(const log_position&, const log_position&) = default;
 };
 
+/// The contents of a vote or pre-vote request.
 struct ballot {
-  understudy::epoch epoch;  ///< that the candidate stands for
+  understudy::epoch epoch;  ///< The epoch that the candidate wants to lead.
   node_id candidate;
   log_position last_log;
-  std::uint64_t disk_id = 0;  ///< the candidate's
+  std::uint64_t disk_id = 0;  ///< The id of the candidate's data directory.
 };
 
-/// A real vote: one per epoch, only for a log at least as new as one's own. `own` is the
-/// durable vote; a ballot of a newer epoch is judged as if no vote was cast in it yet.
+/// Returns true if the replica may vote for `request`. A replica votes for at most one candidate
+/// per epoch, and only if the candidate's log is at least as up to date as `last_log`.
+/// `current_vote` is the replica's stored vote, which does not restrict a ballot of a newer epoch.
 bool should_grant_vote(const vote& current_vote, const log_position& last_log,
                        const ballot& request);
 
-/// A pre-vote: changes nothing; refused while a leader is heard (9.6).
+/// Returns true if the replica may grant a pre-vote. A pre-vote changes no state and is rejected
+/// while the current leader is alive (Raft thesis, 9.6).
 bool should_grant_pre_vote(understudy::epoch current_epoch, const log_position& last_log,
                            bool leader_alive, const ballot& request);
 
-/// How many times longer than usual a replica waits before it asks for votes (again): 1, and twice
-/// as many with each epoch in a row in which it saw nobody lead, up to 8. Votes count for a bounded
-/// time, and take longer the more groups vote at once: all at the same pace, none would ever win.
+/// Returns the multiplier for the election timeout: 1, doubling with each further consecutive epoch
+/// without a leader, up to 8. Votes expire after a fixed time, and persisting a vote takes longer
+/// when many groups hold elections at once. Without backoff, every such election could time out.
 unsigned election_backoff(understudy::epoch current_epoch, understudy::epoch last_leader_epoch);
 
-/// Votes of one election. A voter that is unsure may have forgotten entries that were committed
-/// with its acknowledgement. So the sure ones must be a majority by themselves, which has a member
-/// of every other majority, also of one in the configuration before or after this one; or all
-/// members vote, and the winner has whatever any of them still has.
+/// Counts the votes of one election.
+///
+/// An "uncertain" voter may have lost entries that were committed with that voter's
+/// acknowledgement, for example in a power failure. A candidate therefore wins in one of two ways:
+/// - The certain voters alone form a majority. That majority intersects every other majority,
+///   including the majorities of the previous and the next configuration.
+/// - All voters grant their vote. The winner's log is then at least as up to date as every
+///   surviving log.
 class vote_tally {
  public:
   explicit vote_tally(std::vector<node_id> voters) : voters_(std::move(voters)) {}
-  /// Counts each voter once, and nobody else; true once that is enough.
+  /// Records a vote, ignoring duplicates and non-voters. Returns true if the candidate has won.
   bool grant(node_id from, bool certain = true) {
     if (std::find(voters_.begin(), voters_.end(), from) != voters_.end()) {
       granted_.insert(from);

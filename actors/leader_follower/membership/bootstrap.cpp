@@ -15,8 +15,8 @@ using namespace std::chrono_literals;
 
 constexpr duration warning_interval = 3s;
 
-/// Why the group does not begin. Either it is new, or all its disks are missing, which looks the
-/// same from here.
+/// Returns the reason why the group has not bootstrapped yet. A new group is indistinguishable from
+/// a group that has lost all disks.
 std::string describe_wait(bootstrap_actor* self) {
   std::vector<std::string> missing;
   for (const auto& member : self->node().nodes)
@@ -26,7 +26,8 @@ std::string describe_wait(bootstrap_actor* self) {
                          : waiting_for_nodes_text(missing);
 }
 
-/// All members find the same: the first of them tells people.
+/// Logs that the group starts empty. Every member reaches this point, so only the first configured
+/// node logs an operator event.
 void report_bootstrap(bootstrap_actor* self) {
   const auto& node = self->node();
   node.ports.log->write(
@@ -41,8 +42,8 @@ void finish_bootstrap(bootstrap_actor* self, recovery_kind kind,
   next.kind = kind;
   next.initial_members = std::move(initial_members);
   persist_recovery_state(self, std::move(next), [self, kind] {
-    self->transition_to(role::follower, kind == recovery_kind::member ? "the group is founded"
-                                                                      : "the group exists already");
+    self->transition_to(role::follower, kind == recovery_kind::member ? "the group was bootstrapped"
+                                                                      : "the group already exists");
   });
 }
 
@@ -59,7 +60,7 @@ void try_decide(bootstrap_actor* self) {
       self->node().ports.log->write(self->group().node_event_severity(),
                                     self->node().name +
                                         " has an empty data directory although the group exists: "
-                                        "it votes for nobody until it "
+                                        "it does not vote until it "
                                         "has caught up. If it is new, add it with `members add`");
       return finish_bootstrap(self, recovery_kind::recovering, {});
     case rules::bootstrap_decision::bootstrap:
@@ -103,7 +104,7 @@ void poll_members(bootstrap_actor* self) {
 void handle_recovery_state_reply(bootstrap_actor* self, message::RecoveryStateReply::Reader reply,
                                  const sender& from) {
   if (reply.getRequesterDiskId() != self->store().recovery.disk_id)
-    return;  // sent to a directory that is no more
+    return;  // The reply is addressed to a previous data directory of this node.
   if (auto peer_state = read_recovery_state(reply)) {
     self->state.peer_states[from.node] = std::move(*peer_state);
     try_decide(self);

@@ -1,11 +1,18 @@
 #pragma once
-/// A replica on an empty directory that does not know yet whether its group exists: asks the other
-/// members, votes for nobody and takes nothing.
+/// The bootstrap role of a Raft replica that starts with an empty data directory. The replica
+/// cannot know whether the group is new or the local disk was lost, so the role polls the other
+/// nodes. Meanwhile the replica neither votes nor accepts entries, and client requests are
+/// redirected.
 ///
-/// Ends as follower: as a member when all members were found fresh (they found the group together;
-/// a first start waits until each of them has been reached) or when another counted this very
-/// directory among the founders; else recovering. Receives StandingReply; sends StandingQuery until
-/// it knows. Clients' requests are answered as redirected.
+/// The replica becomes a follower with one of these results:
+/// - All configured nodes have empty directories. The nodes bootstrap a new group as full members.
+///   The first start of a cluster therefore waits until every node is reachable.
+/// - Another node lists this data directory among the initial members. The replica joins as a full
+///   member.
+/// - Otherwise the group already exists, and the replica starts as `recovering`
+///   (recovery_state.hpp).
+///
+/// Sends: RecoveryStateRequest, repeatedly. Receives: RecoveryStateReply.
 
 #include "actors/leader_follower/role_actor.hpp"
 
@@ -18,7 +25,7 @@ struct bootstrap_state {
   std::map<node_id, recovery_state> peer_states;
   bool decided = false;
   time_point last_warning_at;
-  std::string wait_reason;  ///< for whom or what, as the seat was told
+  std::string wait_reason;  ///< Why bootstrap is waiting, as last reported to the supervisor.
 };
 
 using bootstrap_actor = role_actor<bootstrap_state>;

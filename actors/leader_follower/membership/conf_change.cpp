@@ -78,14 +78,16 @@ conf_change_decision evaluate(leader_actor* self, const conf_change_request& req
   conf_change_decision decision;
   if (!request.change)
     decision = {conf_change_verdict::rejected,
-                "the leader runs an older program that does not know this change: update it first",
+                "the leader runs an older version that does not support this change: upgrade the "
+                "leader first",
                 {}};
   else if (self->state.transfer)
-    decision = {conf_change_verdict::retry_later, "the leader is handing over to another node", {}};
+    decision = {conf_change_verdict::retry_later, "a leadership transfer is in progress", {}};
   else if (self->state.conf_changes.pending && request.round == 0)
-    decision = {conf_change_verdict::retry_later, "another change of members is under way", {}};
+    decision = {conf_change_verdict::retry_later, "another membership change is in progress", {}};
   else if (self->log().is_full())
-    decision = {conf_change_verdict::rejected, "no space left on the leader's disk, free some", {}};
+    decision = {
+        conf_change_verdict::rejected, "no space left on the leader's disk, free some space", {}};
   else
     decision = rules::check_conf_change(self->configuration(), *request.change,
                                         make_context(self, request));
@@ -145,7 +147,8 @@ void apply_configuration(leader_actor* self) {
     follower.next = self->log().last_index().next();
     follower.sync = lag_tracker{s.started_at};
     follower.tracked_since = self->now();
-    // Of those that are there when it begins, some had what it has: they are sent more at once.
+    // A new leader optimistically assumes that the existing followers are caught up and pipelines
+    // immediately. A member added later starts in probing mode.
     follower.probing = !s.epoch_start_index.is_none();
     s.followers.push_back(std::move(follower));
   }

@@ -1,10 +1,13 @@
 #pragma once
-/// The leader's side of changing the group's members: judges what is asked, keeps its followers in
-/// step with the configuration in force, and tells people.
+/// The leader's side of Raft membership changes. This module evaluates change requests, keeps the
+/// leader's list of followers consistent with the current configuration and logs committed changes.
+/// The rules for membership changes are in configuration.hpp.
 ///
-/// A follower that was removed is sent the log up to the commit of its removal, so that it knows,
-/// and then is forgotten. Receives MembersRequest; sends MembersReply. Source: see
-/// configuration.hpp.
+/// The leader keeps replicating to a removed follower until the follower has been sent the commit
+/// of the removal. The leader then stops tracking the follower.
+///
+/// Receives: ConfChangeRequest. Sends: ConfChangeReply.
+/// Source: Raft thesis (Ongaro 2014), 4.1 and 4.2.
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/roles.hpp"
@@ -14,46 +17,57 @@
 
 namespace understudy {
 
-/// A request to change the members.
+/// A decoded request for a membership change.
 struct conf_change_request {
-  std::optional<conf_change_spec> change;  ///< none: this program does not know the change
+  /// nullopt if this version does not support the requested action.
+  std::optional<conf_change_spec> change;
   std::uint64_t nonce = 0;
   address from;
-  std::uint64_t round = 0;  ///< the others must confirm this one first; 0: they need not
-  time_point deadline;      ///< and have done so until then
+  /// The heartbeat round that the voters must acknowledge first, or 0 if no confirmation has been
+  /// requested.
+  std::uint64_t round = 0;
+  time_point deadline;  ///< When the leader stops waiting for `round`.
 };
 
-/// What a leader knows of changes.
+/// The leader's state for membership changes.
 struct conf_change_state {
-  std::optional<conf_change_request> pending;  ///< of voters, that waits for the others' word
-  log_index reported_index;   ///< newest committed configuration that people were told of
-  bool self_removed = false;  ///< this leader was removed
+  /// A change of the voter set that is waiting for the voters to acknowledge a heartbeat.
+  std::optional<conf_change_request> pending;
+  /// The index of the newest committed configuration that has been logged.
+  log_index reported_index;
+  bool self_removed = false;  ///< True once the leader's own removal is committed.
 };
 
 namespace conf_change {
 
-/// Of a MembersRequest.
+/// Decodes a ConfChangeRequest frame.
 conf_change_request read_request(const frame& msg, const sender& from);
-/// Counts only those that have confirmed the round that it waits for, if any.
+/// Decides whether the leader can propose the change. If `request.round` is set, only followers
+/// that have acknowledged that round count as reachable.
 conf_change_decision evaluate(leader_actor* self, const conf_change_request& request);
 frame make_reply(leader_actor* self, const conf_change_request& request,
                  const conf_change_decision& decision);
 
-/// Whether the others have to say first that they are there: of the voters after the change a
-/// majority must be there now, not some time ago. One that lost its disk since it was heard would
-/// not count, and perhaps nothing could be committed ever again.
+/// Returns true if the change alters the number of voters and the voters have not yet confirmed
+/// that they are alive. A majority of the new voters must be available now, not just recently. A
+/// voter that has lost its disk since the last contact would not count, and the group might never
+/// commit again.
 bool needs_confirmation(leader_actor* self, const conf_change_request& request,
                         const conf_change_decision& decision);
-/// Keeps the change until the others have answered the next beat.
+/// Holds the request until the voters have acknowledged the next heartbeat round.
 void await_confirmation(leader_actor* self, conf_change_request request);
-/// The change that waits, once it may be judged again: they have answered, or the time is up.
+/// Removes and returns the held request once all voters of the new configuration have acknowledged
+/// the round or the deadline has passed. Otherwise returns nullopt.
 std::optional<conf_change_request> take_confirmed(leader_actor* self);
 
-/// To be called when another configuration is in force: followers come, go and change.
+/// Updates the leader's follower list to match the current configuration. Call after each
+/// configuration change.
 void apply_configuration(leader_actor* self);
-/// To be called when the commit has moved. True: this leader is no voter any more, for good.
+/// Logs a newly committed configuration. Call after the commit index advances. Returns true if the
+/// committed configuration no longer has this leader as a voter.
 bool on_commit(leader_actor* self);
-/// With every beat: forgets those that are removed, and know it or are silent.
+/// Stops tracking removed followers that have been sent the commit of the removal or have been
+/// unreachable for `timeout`. Call on every heartbeat.
 void erase_removed_followers(leader_actor* self, duration timeout);
 
 }  // namespace conf_change

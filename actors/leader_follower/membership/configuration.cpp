@@ -168,7 +168,8 @@ void configuration_history::compact(log_index index) {
 }
 
 void configuration_history::restore(group_configuration from_snapshot) {
-  if (from_snapshot.index().is_none()) {  // no log entry names members: use the initial members
+  // No log entry contains a configuration, so the initial members apply.
+  if (from_snapshot.index().is_none()) {
     (void)truncate_after({});
     return;
   }
@@ -200,14 +201,17 @@ std::string millis_text(duration length) {
   return std::to_string(length / milliseconds{1}) + " ms";
 }
 
-/// Why this learner does not become a voter yet; empty: it may.
+/// Returns the reason why the learner `node` cannot be promoted yet, or an empty string if the
+/// learner is ready.
 std::string promotion_blocker(const conf_change_spec& change, const conf_change_context& context,
                               node_id node) {
   if (mutant(bug::lagging_learner_promoted)) return {};
   const auto it = std::find_if(context.followers.begin(), context.followers.end(),
                                [&](const auto& other) { return other.node == node; });
   if (it == context.followers.end() || !it->reachable)
-    return change.name + " does not answer the leader: is it running, and is its address right?";
+    return change.name +
+           " is unreachable from the leader: check that the node is running and its address is "
+           "correct";
   if (it->recovering)
     return change.name + " has not caught up yet: it is still being sent the records";
   if (it->lag > context.lag_max)
@@ -216,7 +220,8 @@ std::string promotion_blocker(const conf_change_spec& change, const conf_change_
   return {};
 }
 
-/// Whether enough of the voters are there to commit what comes after the change.
+/// Returns true if a majority of the proposed voters is reachable and not recovering, so that the
+/// group can still commit after the change.
 bool has_live_majority(const group_configuration& proposed, const conf_change_context& context) {
   std::size_t reachable_voters = proposed.is_voter(context.leader) ? 1 : 0;
   for (const auto& other : context.followers)
@@ -228,7 +233,8 @@ conf_change_decision reject(std::string text) {
   return {conf_change_verdict::rejected, std::move(text), {}};
 }
 
-/// Whether each majority has one that keeps the records: else it could commit what nobody has.
+/// Returns true if every majority includes a voter that stores records. Otherwise witnesses alone
+/// could commit an entry whose data no replica has.
 bool every_majority_has_records(const group_configuration& proposed) {
   const auto witnesses = std::ranges::count_if(proposed.members(), [](const group_member& each) {
     return each.kind == member_kind::witness;
@@ -237,38 +243,38 @@ bool every_majority_has_records(const group_configuration& proposed) {
 }
 
 conf_change_decision reject_too_many_witnesses(const group_configuration& proposed) {
-  return reject("too many witnesses: of " + to_string(proposed) +
-                " a majority could be witnesses, which keep no records. First add and promote a "
-                "node that keeps records, or remove a witness");
+  return reject("too many witnesses: in the configuration " + to_string(proposed) +
+                ", a majority could consist of witnesses, which store no records. First add and "
+                "promote a node that stores records, or remove a witness");
 }
 
 conf_change_decision check_add(const group_configuration& current, const conf_change_spec& change,
                                const conf_change_context& context) {
   if (change.name.empty() || change.name.size() > member_text_max ||
       change.address.size() > member_text_max)
-    return reject("the name of a node has 1 to " + std::to_string(member_text_max) + " characters");
+    return reject("a node name must have 1 to " + std::to_string(member_text_max) + " characters");
   const auto node = node_id_of(change.name);
   if (const auto* member = current.find(node)) {
     const auto& known_address =
         member->address.empty() ? context.configured_address : member->address;
     if (!change.address.empty() && !known_address.empty() && change.address != known_address)
       return reject(change.name + " is a member with the address " + known_address +
-                    "; to give it another, remove it first");
+                    "; to change the address, remove the member first");
     if (change.witness == stores_records(*member))
       return reject(
           change.name + " is a " + std::string{name_of(member->kind)} +
-          ": to have it otherwise, remove it, empty its data directory, and add it again");
+          ": to change its kind, remove the member, empty its data directory, and add it again");
     return {conf_change_verdict::already_applied,
             change.name + " is a " + std::string{name_of(member->kind)},
             {}};
   }
   if (current.members().size() >= members_max)
     return reject("the group has " + std::to_string(members_max) +
-                  " members: more are not possible");
+                  " members: no more can be added");
   if (!context.knows_address)
-    return reject("the leader does not know where " + change.name +
-                  " is: give its address (--address HOST:PORT), or list it in the configuration "
-                  "file of every node and start them again one by one");
+    return reject("the leader does not know the address of " + change.name +
+                  ": give its address (--address HOST:PORT), or list it in the configuration "
+                  "file of every node and restart the nodes one by one");
   auto members = current.members();
   const auto kind = change.witness ? member_kind::witness_learner : member_kind::learner;
   members.push_back({node, change.name, change.address, kind});
@@ -281,7 +287,7 @@ conf_change_decision check_promote(const group_configuration& current,
                                    const conf_change_context& context) {
   const auto node = node_id_of(change.name);
   const auto* member = current.find(node);
-  if (member == nullptr) return reject(change.name + " is no member: add it first");
+  if (member == nullptr) return reject(change.name + " is not a member: add it first");
   const auto kind = stores_records(*member) ? member_kind::voter : member_kind::witness;
   const auto description = change.name + " is a " + std::string{name_of(kind)};
   if (member->kind == kind) return {conf_change_verdict::already_applied, description, {}};
@@ -293,8 +299,9 @@ conf_change_decision check_promote(const group_configuration& current,
   const group_configuration proposed{{}, members};
   if (!every_majority_has_records(proposed)) return reject_too_many_witnesses(proposed);
   if (!has_live_majority(proposed, context))
-    return reject("with " + change.name + " the group would not go on: of " + to_string(proposed) +
-                  " no majority answers. Start the others first");
+    return reject("promoting " + change.name +
+                  " would leave the group without a quorum: no majority of " + to_string(proposed) +
+                  " is reachable. Start the other nodes first");
   return {conf_change_verdict::propose, description, std::move(members)};
 }
 
@@ -303,11 +310,12 @@ conf_change_decision check_remove(const group_configuration& current,
                                   const conf_change_context& context) {
   const auto node = node_id_of(change.name);
   const auto* member = current.find(node);
-  if (member == nullptr && !context.knows_address)  // a wrong name, or it was removed before
+  // The name is wrong, or the node was removed earlier.
+  if (member == nullptr && !context.knows_address)
     return reject("there is no member " + change.name +
                   ", and the leader's configuration file has no such node");
   if (member == nullptr)
-    return {conf_change_verdict::already_applied, change.name + " is no member", {}};
+    return {conf_change_verdict::already_applied, change.name + " is not a member", {}};
   auto members = current.members();
   std::erase_if(members, [&](const group_member& each) { return each.node == node; });
   const group_configuration proposed{{}, members};
@@ -326,12 +334,14 @@ conf_change_decision check_remove(const group_configuration& current,
                   "have priority = 0 or keep no records");
   if (!every_majority_has_records(proposed)) return reject_too_many_witnesses(proposed);
   if (current.is_voter(node) && !has_live_majority(proposed, context) && node != context.leader)
-    return reject("without " + change.name + " the group would not go on: of " +
-                  to_string(proposed) + " no majority answers. Start the others first");
+    return reject("removing " + change.name +
+                  " would leave the group without a quorum: no majority of " + to_string(proposed) +
+                  " is reachable. Start the other nodes first");
   if (node == context.leader)
-    return {
-        conf_change_verdict::transfer_leadership, change.name + " leads, and hands over first", {}};
-  return {conf_change_verdict::propose, change.name + " is no member", std::move(members)};
+    return {conf_change_verdict::transfer_leadership,
+            change.name + " is the leader and must transfer leadership first",
+            {}};
+  return {conf_change_verdict::propose, change.name + " is not a member", std::move(members)};
 }
 
 }  // namespace
@@ -351,7 +361,7 @@ conf_change_decision check_conf_change(const group_configuration& current,
             "the leader is new and has not committed anything yet",
             {}};
   if (current.index() > context.commit && !mutant(bug::concurrent_conf_changes))
-    return {conf_change_verdict::retry_later, "another change of members is under way", {}};
+    return {conf_change_verdict::retry_later, "another membership change is in progress", {}};
   return decision;
 }
 

@@ -1,16 +1,24 @@
 #pragma once
-/// Who belongs to a group, and the rules by which that changes. Pure.
+/// The membership of a Raft group and the rules for single-server membership changes. This module
+/// does no I/O, and defines the majority size for all quorum decisions.
 ///
-/// A configuration is an entry of the log. It is in force from the moment that its entry is
-/// appended, committed or not, and the one before it is again when the entry is cut. Before the
-/// first one, the group's founders are its members; the first leader writes them into the log.
-/// Voters vote, stand and count; witnesses vote and count, and get the log without what is written,
-/// so they have nothing to lead with and never stand (Ongaro's thesis 11.7.2 names such servers);
-/// learners only get the log, and are what each of the others begins as. One change at a time, by
-/// one node: any two majorities of neighbouring configurations then overlap.
-/// Every number of members that a decision needs comes from here.
-/// Source: Ongaro's thesis 4.1-4.2, with its correction: a leader changes members only after an
-/// entry of its own epoch is committed (raft-dev, "bug in single-server membership changes", 2015).
+/// A configuration is stored in a log entry and takes effect as soon as the entry is appended, even
+/// before the commit. Truncating the entry restores the previous configuration. Until the log
+/// contains a configuration, the initial members form the group. The first leader writes the
+/// initial members into the log.
+///
+/// There are three kinds of members:
+/// - A voter stores records, votes, counts toward quorums and may become leader.
+/// - A witness votes and counts toward quorums, but receives log entries without record data and
+///   never campaigns (thesis, 11.7.2).
+/// - A learner only receives the log. Every added member starts as a learner.
+///
+/// Invariant: only one change is in progress at a time, and each change affects one node. Any two
+/// majorities of consecutive configurations therefore overlap.
+///
+/// Source: Raft thesis (Ongaro 2014), 4.1 and 4.2, with the later correction that a leader must
+/// commit an entry of its own epoch before changing the membership (raft-dev, "bug in single-server
+/// membership changes", 2015).
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -23,42 +31,47 @@
 
 namespace understudy {
 
+/// The kind of a group member. A witness_learner is a learner that becomes a witness when promoted.
 enum class member_kind : std::uint8_t { voter = 1, learner = 2, witness = 3, witness_learner = 4 };
 std::string_view name_of(member_kind kind);
-/// Of a number from a log, a snapshot or another node; nullopt: this program knows no such kind.
+/// Decodes a member kind from a log entry, snapshot or message. Returns nullopt for a number that
+/// this version does not know.
 std::optional<member_kind> member_kind_of(std::uint32_t number);
 
 struct group_member {
   node_id node;
   std::string name;
-  std::string address;  ///< for links between nodes; empty: as the configuration files say
+  /// The address for links between nodes. If empty, the address in the configuration file applies.
+  std::string address;
   member_kind kind = member_kind::voter;
   friend bool operator==(const group_member&, const group_member&) = default;
 };
 
 constexpr std::size_t members_max = 256;
-constexpr std::size_t member_text_max = 256;  ///< bytes of a name or an address
+constexpr std::size_t member_text_max = 256;  ///< Maximum bytes in a member's name or address.
 
-/// The members of a group from one entry on. Immutable.
+/// An immutable list of group members, effective from one log entry onward.
 class group_configuration {
  public:
   group_configuration() = default;
   group_configuration(log_index index, std::vector<group_member> members);
 
-  log_index index() const { return index_; }  ///< of its entry; 0: the founders
-  const std::vector<group_member>& members() const { return members_; }  ///< by name
+  /// Returns the index of the configuration's log entry, or 0 for the initial members.
+  log_index index() const { return index_; }
+  const std::vector<group_member>& members() const { return members_; }  ///< Sorted by name.
   const group_member* find(node_id node) const;
   bool is_voter(node_id node) const;
-  /// A witness, or one to be; its replica has no records.
+  /// Returns true if `node` is a witness or a witness learner, and thus stores no records.
   bool is_witness(node_id node) const;
-  /// Those that vote first.
+  /// Returns the ids of all members, with the voting members first.
   const std::vector<node_id>& nodes() const { return nodes_; }
   std::size_t voter_count() const { return voter_count_; }
   std::vector<node_id> voters() const;
 
-  // -- in a snapshot
+  // Appends the snapshot encoding of the configuration to `to`.
   void save(std::string& to) const;
-  /// Takes over what save() wrote; false: the bytes are not well formed.
+  /// Replaces the configuration with the output of save(). Returns false if the bytes are
+  /// malformed.
   [[nodiscard]] bool load(std::string_view from);
 
  private:
@@ -68,86 +81,96 @@ class group_configuration {
   std::size_t voter_count_ = 0;
 };
 
-/// "a, b; witness c; learner d"
+/// Formats the members, for example as "a, b; witness c; learner d".
 std::string to_string(const group_configuration& config);
 
-/// The configurations that a replica's log and snapshot hold, as far back as one may come into
-/// force again.
+/// The configurations in a replica's log and snapshot, back to the oldest configuration that a log
+/// truncation could restore.
 class configuration_history {
  public:
-  /// In force until the log or a snapshot has one.
+  /// Sets the configuration that applies until the log or a snapshot provides a configuration.
   void set_initial(group_configuration initial);
   const group_configuration& latest() const { return history_.back(); }
-  /// The one in force at that entry, which is not before the newest committed one.
+  /// Returns the configuration in effect at `index`, which must not precede the last compact()
+  /// index.
   const group_configuration& at(log_index index) const;
-  /// How many there are of entries after that one.
+  /// Returns the number of configurations in entries after `index`.
   std::size_t count_after(log_index index) const;
-  /// An entry that holds one was appended.
+  /// Adds the configuration of a newly appended log entry.
   void append(group_configuration config);
-  /// The entries after `last` are gone. True: a configuration was among them.
+  /// Removes the configurations in entries after `last`. Returns true if any configuration was
+  /// removed.
   bool truncate_after(log_index last);
-  /// Those before the one in force at `index` never come into force again.
+  /// Discards the configurations that precede the configuration in effect at the committed `index`.
   void compact(log_index index);
-  /// What a snapshot holds replaces all.
+  /// Replaces the history with the configuration from a snapshot.
   void restore(group_configuration from_snapshot);
-  /// Whether the node may have to stand: a voter; or one whose removal may not be committed yet,
-  /// and which may be the only one that has it (4.2.2).
+  /// Returns true if `node` may become a candidate. Voters may campaign. So may a removed voter
+  /// whose removal is not committed yet, because that node may hold the only up-to-date log (Raft
+  /// thesis, 4.2.2).
   bool can_campaign(node_id node, log_index commit) const;
-  /// The group has committed that the node is no member, and nothing newer adds it.
+  /// Returns true if `node` is in neither the committed configuration nor the latest configuration.
+  /// Returns false until a configuration entry is committed.
   bool is_removed(node_id node, log_index commit) const;
 
  private:
-  std::deque<group_configuration> history_{group_configuration{}};  ///< oldest first, never empty
+  std::deque<group_configuration> history_{group_configuration{}};  ///< Oldest first; never empty.
 };
 
 enum class conf_change_action : std::uint8_t { add, promote, remove };
 
+/// A requested membership change for the node `name`.
 struct conf_change_spec {
   conf_change_action action = conf_change_action::add;
   std::string name;
   std::string address;
-  bool witness = false;  ///< add: to become one
+  bool witness = false;  ///< For `add`: the node will become a witness when promoted.
 };
 
-/// What the leader knows when it is asked for a change.
+/// The leader's view of the group, as input for evaluating a membership change.
 struct conf_change_context {
   struct follower_status {
     node_id node;
-    bool reachable = false;   ///< within the time in which a leader must hear a majority
-    bool recovering = false;  ///< its disk is new, and it was not admitted yet
-    duration lag{0};          ///< age of the oldest entry that it lacks
+    bool reachable = false;   ///< True if the follower replied within the check-quorum timeout.
+    bool recovering = false;  ///< True if the follower lost data and has not been readmitted yet.
+    duration lag{0};          ///< Age of the oldest entry that the follower lacks.
   };
   node_id leader;
   bool own_epoch_committed = false;
   log_index commit;
-  duration lag_max{0};  ///< of a learner that is promoted
+  duration lag_max{0};  ///< Maximum lag at which a learner may be promoted.
   std::vector<follower_status> followers;
-  std::vector<node_id> zero_priority_nodes;  ///< they have priority 0
-  bool knows_address = false;                ///< of the node that is named, which may be no member
-  std::string configured_address;  ///< its address by the leader's configuration file, if any
+  /// Nodes that never lead because of election priority 0.
+  std::vector<node_id> zero_priority_nodes;
+  /// True if the leader has an address for the node named in the change, which need not be a
+  /// member.
+  bool knows_address = false;
+  /// The named node's address in the leader's configuration file, or empty.
+  std::string configured_address;
 };
 
 enum class conf_change_verdict : std::uint8_t {
-  propose,              ///< `next` is to be appended
-  already_applied,      ///< it is so in the configuration in force, committed or not
-  retry_later,          ///< not now; it may be asked for again
-  transfer_leadership,  ///< the leader itself is to be removed: another one has to do it
+  propose,          ///< Append an entry with `new_members`.
+  already_applied,  ///< The latest configuration, committed or not, already contains the change.
+  retry_later,      ///< The change is not possible yet, and the client may retry.
+  transfer_leadership,  ///< The change removes the leader, so another node must lead first.
   rejected,
 };
 
 struct conf_change_decision {
   conf_change_verdict verdict;
-  std::string text;  ///< for people
+  std::string text;  ///< Human-readable result or rejection reason.
   std::vector<group_member> new_members;
 };
 
 namespace rules {
 
-/// More than half of the voters.
+/// Returns the size of the smallest majority of `voters` voters.
 constexpr std::size_t majority(std::size_t voters) {
   return voters / 2 + 1;
 }
 
+/// Decides whether the leader may apply `change` to the configuration `current`.
 conf_change_decision check_conf_change(const group_configuration& current,
                                        const conf_change_spec& change,
                                        const conf_change_context& context);

@@ -10,8 +10,8 @@ namespace understudy::witness {
 
 namespace {
 
-/// Reads that wait for this replica to be new enough come to this address once more, and go on
-/// to the leader: a witness is new enough, and has nothing.
+/// Resubmits the queued follower reads to this node, so that the reads are forwarded to the leader.
+/// A witness would otherwise appear up to date and serve the reads from an empty state.
 void resubmit_pending_reads(follower_actor* self) {
   std::vector<frame> waiting;
   self->state.reads.drain(waiting);
@@ -33,9 +33,9 @@ void report_mismatch(follower_actor* self) {
   coverage_mark(coverage_point::witness_directory_mismatch);
   const auto& node = self->node();
   node.ports.log->write(severity::event,
-                        node.name + " is no witness of " + self->group().name +
-                            ", and its data directory is that of one, which has no records: stop "
-                            "it, empty the directory, and start it again");
+                        node.name + " is not a witness of " + self->group().name +
+                            ", but has the data directory of a witness, which holds no records: "
+                            "stop the node, empty the directory, and start the node again");
 }
 
 }  // namespace

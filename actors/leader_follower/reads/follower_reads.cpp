@@ -12,7 +12,8 @@ namespace {
 
 constexpr std::size_t batches_max = 4096;
 
-/// Records for a request that may only read: what it writes is dropped, and noted.
+/// A view of the records for a read-only request. The view discards writes and remembers that a
+/// write was attempted.
 template <class Base>
 class read_view final : public request_view_base {
  public:
@@ -37,12 +38,12 @@ class read_view final : public request_view_base {
   bool wrote_ = false;
 };
 
-/// As a batch asks for that the leader need not answer.
+/// Returns the read policy of a batch whose read mode is not `leader`.
 read_policy policy_of(message::SubmitBatch::Reader batch) {
   constexpr std::uint64_t micros_max = 3'600'000'000;
   if (batch.getReads() == message::ReadMode::LOCAL)
     return {.mode = read_policy::kind::local, .min_index = {batch.getMinIndex()}};
-  // What a newer program may ask for is at least as strict as no age at all.
+  // Treat an unknown mode from a newer version as the strictest mode, zero staleness.
   const bool is_bounded = batch.getReads() == message::ReadMode::BOUNDED;
   const std::uint64_t micros = is_bounded ? std::min(batch.getStalenessMicros(), micros_max) : 0;
   return {.mode = read_policy::kind::bounded,
@@ -92,13 +93,15 @@ std::vector<frame> execute_all(role_base* self, const Base& base,
                         replies, self->group().limits.entry_bytes);
 }
 
-/// What the state has; none while it is not exact.
+/// Returns the applied index, or none while a state loaded from a fuzzy snapshot is not yet
+/// consistent.
 log_index consistent_applied_index(role_base* self) {
   const auto& store = self->store();
   return store.applied >= store.consistent_index ? store.applied : log_index{};
 }
 
-/// A replica that lost its disk has nothing to show until it knows how new that is.
+/// Returns true if the local state satisfies the read's policy. A recovering replica serves no
+/// reads, not even local reads, until the replica has applied a read index from the leader.
 bool is_ready(role_base* self, const pending_reads::pending_read& read) {
   const auto& store = self->store();
   const auto applied = consistent_applied_index(self);
@@ -112,8 +115,8 @@ void send_frames(role_base* self, const sender& to, const std::vector<frame>& fr
   for (const auto& msg : frames) (void)self->node().send(to.node, msg);
 }
 
-/// A replica's own count may be ahead by what clocks run apart. One that may not miss anything sees
-/// what time it was at the leader.
+/// Returns the group time at which to execute the read. A follower's group clock may be ahead
+/// because of clock drift, so a linearizable read uses the time from the leader's ReadIndexReply.
 std::int64_t read_time_ms(role_base* self, const pending_reads::pending_read& read) {
   const bool linearizable =
       read.policy.mode == read_policy::kind::bounded && read.policy.staleness == duration{0};
@@ -130,15 +133,15 @@ void serve_read(role_base* self, const pending_reads::pending_read& read) {
               follower_reads::execute_reads(self, batch, read.from, age, read_time_ms(self, read)));
 }
 
-/// What it has waited for in vain.
+/// Returns the error text that explains which condition an expired read was waiting for.
 std::string timeout_reason(role_base* self, const pending_reads::pending_read& read) {
   const auto applied = consistent_applied_index(self);
   if (applied < read.policy.min_index)
     return "this node has entries up to " + to_string(applied) +
-           ", and the request is to see entry " + to_string(read.policy.min_index) +
-           " (after): is that the Understudy-Index of an answer of " + self->group().name + "?";
-  return "no leader has told this node in time how old its records are; with reads=local it "
-         "answers however old they are";
+           ", but the request must see entry " + to_string(read.policy.min_index) +
+           " (after): is that the Understudy-Index of a reply from " + self->group().name + "?";
+  return "read timed out: no leader has confirmed how old this node's records are; use "
+         "reads=local to accept records of any age";
 }
 
 void expire(role_base* self, pending_reads& reads) {
@@ -152,7 +155,8 @@ void expire(role_base* self, pending_reads& reads) {
   std::erase_if(reads.batches, reject_if_expired);
 }
 
-/// One question for all that wait, unless what is known or asked already will do.
+/// Sends one ReadIndex request for all waiting reads, unless a request is outstanding or an earlier
+/// reply is recent enough.
 void maybe_request_read_index(role_base* self, pending_reads& reads) {
   const duration timeout = 2 * self->node().timing.leader_heartbeat;
   if (reads.read_index_nonce != 0 && self->now() - reads.read_index_sent_at > timeout)
@@ -234,7 +238,7 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const se
                                    now + std::chrono::milliseconds{batch.getTimeoutMillis()}};
   if (reads.batches.size() >= batches_max) {
     reject(self, f, from, message::Reason::OVERLOADED,
-           "too many reads wait for this replica to catch up, try again");
+           "too many reads are waiting for this replica to catch up, try again");
     return true;
   }
   reads.batches.push_back(std::move(read));

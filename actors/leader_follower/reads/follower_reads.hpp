@@ -1,10 +1,13 @@
 #pragma once
-/// Reads that a replica answers from its own state: batches whose client takes answers of bounded
-/// age, or of any (read_policy). What a role keeps of them, and what it does.
+/// Follower reads: a Raft replica serves read-only batches from the local state when the client's
+/// read_policy accepts bounded or unbounded staleness (Raft thesis, 6.4).
 ///
-/// A batch waits until the state is known to be new enough; if it is not, the leader is asked, once
-/// for all that wait. A batch ends with its answers, or refused (certainly not executed) when the
-/// client's patience is over; what waits when the role ends goes to the next role.
+/// A batch waits until the local state is known to be recent enough. If necessary, the replica
+/// sends one ReadIndex request to the leader on behalf of all waiting batches. A batch that is
+/// still waiting at the client's timeout is rejected without being executed. When the role ends,
+/// waiting batches pass to the next role.
+///
+/// Receives: SubmitBatch, ReadIndexReply. Sends: ReadIndex, ReplyBatch.
 
 #include "actors/leader_follower/reads/staleness_bound.hpp"
 #include "actors/leader_follower/requests/uncommitted_state.hpp"
@@ -19,10 +22,11 @@
 
 namespace understudy {
 
-/// Answers every request of a SubmitBatch as redirected (certainly not executed here); other frames
-/// are dropped, their clients ask again.
+/// Replies to every request in a SubmitBatch with the outcome `redirected`, which guarantees that
+/// this replica did not execute the request. Drops other frames, which the client will resend.
 void redirect(role_base& self, const frame& msg, const sender& from, node_id leader);
 
+/// A role's queue of read batches that are waiting for the local state to become recent enough.
 struct pending_reads {
   struct pending_read {
     frame batch;
@@ -33,32 +37,40 @@ struct pending_reads {
   };
 
   std::deque<pending_read> batches;
-  std::uint64_t read_index_nonce = 0;  ///< of the question that is under way; 0: none is
+  /// The nonce of the outstanding ReadIndex request, or 0 if none.
+  std::uint64_t read_index_nonce = 0;
   time_point read_index_sent_at;
   bool timer_armed = false;
 
+  /// Moves all waiting batches to `out`.
   void drain(std::vector<frame>& out);
 };
 
 namespace follower_reads {
 
-/// Takes in a SubmitBatch of this node that need not be answered by the leader. False: it is none.
-/// `reads` is the role's.
+/// Serves or queues a SubmitBatch from a local client whose read policy allows follower reads.
+/// Returns false, without handling the batch, if the batch is from another node or requires the
+/// leader.
 bool try_enqueue(role_base* self, pending_reads& reads, const frame& batch, const sender& from);
-/// Tells the client that certainly nothing of a batch was executed, and why.
+/// Rejects every request in `batch` with the given reason, which guarantees that no request was
+/// executed.
 void reject(role_base* self, const frame& batch, const sender& from, message::Reason reason,
             const std::string& text);
-/// To be called when more is applied or another leader is known.
+/// Serves the waiting batches that the local state now satisfies. Call after entries were applied
+/// or the leader changed.
 void serve_ready(role_base* self, pending_reads& reads);
-/// The leader's answer to the question. The caller has seen to its commit.
+/// Records the leader's read index and serves the batches that become ready. The caller must
+/// advance the commit index first.
 void handle_read_index_reply(role_base* self, pending_reads& reads,
                              message::ReadIndexReply::Reader reply);
 
-/// The answers of a batch of reads, by what is committed here, at `now_ms` by the group's time.
+/// Executes a batch of reads against the local committed state at group time `now_ms` and returns
+/// the reply frames. `age` is the staleness to report to the client, or nullopt if unknown.
 std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch,
                                  const sender& from, std::optional<duration> age,
                                  std::int64_t now_ms);
-/// The same by what a leader has executed, for an answer that waits for `index` to be committed.
+/// Executes a batch of reads against the leader's uncommitted state. The caller must hold the
+/// returned reply frames until `index` is committed.
 std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncommitted,
                                  message::SubmitBatch::Reader batch, const sender& from,
                                  log_index index);

@@ -9,7 +9,8 @@ namespace understudy {
 void staleness_bound::add(const read_index_sample& sample, log_index applied) {
   const auto latest = latest_sample_time();
   if (latest && sample.as_of <= *latest) return;
-  // A later leader's answer may name less than an earlier one's: all of it was committed before.
+  // A later leader may return a lower read index than an earlier leader. The newer sample still
+  // covers all earlier commits and supersedes the older samples.
   while (!unapplied_.empty() && unapplied_.back().index >= sample.index) unapplied_.pop_back();
   if (unapplied_.size() == unapplied_max) unapplied_.pop_back();
   unapplied_.push_back(sample);

@@ -1,10 +1,12 @@
 #pragma once
-/// How new a replica's state is known to be, for reads that it answers itself. Pure.
+/// Tracks an upper bound on the staleness of a replica's state, for follower reads. This module
+/// does no I/O.
 ///
-/// A replica asks its leader how far the group is. The leader answers with an index once its
-/// leadership was confirmed after the question came. So whoever has applied that index has
-/// all that was committed when the question was asked, by the asker's own clock: no clock of
-/// another node counts. What was learnt stays true whoever leads later.
+/// The bound comes from the read index protocol (Raft thesis, 6.4). The replica sends ReadIndex at
+/// local time T. The leader confirms its leadership after receiving the request and replies with an
+/// index. Once the replica has applied that index, the local state contains every write committed
+/// before T. Only the replica's own clock is involved, and the bound stays valid across leader
+/// changes.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -15,8 +17,9 @@
 
 namespace understudy {
 
-/// All that was committed at `as_of` is in entries up to `index`. The group's time was `time_ms`
-/// when the leader said so; 0: not known.
+/// The result of one ReadIndex request: every write committed before the local time `as_of` has a
+/// log index of at most `index`. `time_ms` is the group time in the leader's reply, or 0 if
+/// unknown.
 struct read_index_sample {
   time_point as_of;
   log_index index;
@@ -25,29 +28,35 @@ struct read_index_sample {
 
 class staleness_bound {
  public:
-  /// Points may come in any order.
+  /// Adds a sample, given the current applied index. Ignores a sample that is not newer than all
+  /// earlier samples.
   void add(const read_index_sample& sample, log_index applied);
-  /// To be called when more is applied.
+  /// Advances the bound. Call after the applied index increases.
   void on_applied(log_index applied);
 
-  /// The state has all that was committed then; nullopt: not known.
+  /// Returns the latest time T such that the state contains every write committed before T, or
+  /// nullopt if unknown.
   std::optional<time_point> as_of() const { return as_of_; }
-  /// The group's time then.
+  /// Returns the group time that corresponds to as_of().
   std::int64_t time_ms() const { return time_ms_; }
-  /// The newest point known, reached or not.
+  /// Returns the time of the newest sample, whether applied or not, or nullopt if there is no
+  /// sample.
   std::optional<time_point> latest_sample_time() const;
 
  private:
   static constexpr std::size_t unapplied_max = 64;
   std::optional<time_point> as_of_;
   std::int64_t time_ms_ = 0;
-  std::deque<read_index_sample> unapplied_;  ///< not reached yet, by time and by index
+  /// Samples whose index is not applied yet, sorted by both time and index.
+  std::deque<read_index_sample> unapplied_;
 };
 
-/// What a read that waits needs: a state as of that time or later; nullopt: any.
+/// Returns the earliest as_of() time that satisfies a read that arrived at `arrived_at`, or nullopt
+/// if the policy accepts any staleness.
 std::optional<time_point> required_as_of(const read_policy& policy, time_point arrived_at);
 
-/// `applied`: what the state has, if it is exact (else none).
+/// Returns true if the local state satisfies both the minimum index and the staleness bound of
+/// `policy`. `applied` is the applied index, or none while the state is not consistent.
 bool can_serve_read(const read_policy& policy, time_point arrived_at, log_index applied,
                     std::optional<time_point> as_of);
 

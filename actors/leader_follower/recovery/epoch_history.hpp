@@ -1,9 +1,12 @@
 #pragma once
-/// Which epoch each committed entry is of, as runs, also for entries that the log has let go of. It
-/// tells whether an entry that a replica has to give up is one that the group has committed. Pure.
+/// Maps the index of each committed log entry to the entry's epoch (Raft term), even after log
+/// compaction. A replica uses the history to determine whether a locally truncated entry was
+/// committed by the group. This module does no I/O.
 ///
-/// Part of a replica's state: made by applying entries, and in its snapshots. Bounded: of more runs
-/// than `runs_max` the oldest are forgotten.
+/// The history is part of the replicated state: applying entries builds the history, and snapshots
+/// include the history. One index range is stored per epoch. Beyond `ranges_max` ranges, the oldest
+/// range is discarded.
+///
 /// Source: Kafka's leader epoch cache (KIP-101).
 
 #include "messages/ids.hpp"
@@ -20,14 +23,15 @@ class epoch_history {
  public:
   explicit epoch_history(std::size_t ranges_max = 4096) : ranges_max_(ranges_max) {}
 
-  /// The next committed entry.
+  /// Records the epoch of the next committed entry.
   void record(understudy::epoch epoch, log_index index);
-  /// nullopt: it is not committed yet, or forgotten.
+  /// Returns the epoch of the entry at `index`, or nullopt if the entry is not recorded yet or the
+  /// range was discarded.
   std::optional<understudy::epoch> epoch_at(log_index index) const;
 
-  // -- in a snapshot
+  // Appends the snapshot encoding of the history to `to`.
   void save(std::string& to) const;
-  /// Takes over what save() wrote; false: the bytes are not well formed.
+  /// Replaces the history with the output of save(). Returns false if the bytes are malformed.
   [[nodiscard]] bool load(std::string_view from);
 
  private:

@@ -11,7 +11,8 @@ namespace understudy::quorum_loss_detector {
 namespace {
 
 constexpr std::uint64_t attempts_before_poll = 3;
-/// Those that lost nothing but what was not synced count again sooner.
+/// How long a quorum loss must last before being reported. Replicas that lost only unsynced entries
+/// are readmitted within this time.
 constexpr duration report_delay = std::chrono::seconds{5};
 
 std::string names_of(const role_base& self, const std::set<node_id>& nodes) {
@@ -22,9 +23,9 @@ std::string names_of(const role_base& self, const std::set<node_id>& nodes) {
 }
 
 std::string quorum_loss_text(const role_base& self, const std::set<node_id>& recovering) {
-  return self.group().name + " does not go on: " + names_of(self, recovering) +
-         ", a majority, lost their disks, or what was not synced. Put these disks back. If they "
-         "are gone for good, see \"Lost disks\" in docs/leader-follower.md";
+  return self.group().name + " has lost its quorum: " + names_of(self, recovering) +
+         ", a majority, lost their disks or unsynced writes. Restore these disks. If the disks "
+         "are permanently lost, see \"Lost disks\" in docs/leader-follower.md";
 }
 
 void evaluate(const role_base& self, quorum_loss_state& detector) {
@@ -87,7 +88,7 @@ std::string no_leader_reason(const candidate_actor& self) {
   if (!detector.reason.empty() || detector.unreachable.size() + needed <= voters)
     return detector.reason;
   return self.group().name + " has no leader: " + names_of(self, detector.unreachable) +
-         (detector.unreachable.size() == 1 ? " does" : " do") + " not answer, and " +
+         (detector.unreachable.size() == 1 ? " is" : " are") + " unreachable, and " +
          std::to_string(needed) + " of " + std::to_string(voters) + " nodes are needed";
 }
 

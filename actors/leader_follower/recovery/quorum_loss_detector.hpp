@@ -1,10 +1,11 @@
 #pragma once
-/// Finds out that a majority of a group's disks is lost. Then nothing is committed and nobody is
-/// elected, whoever comes back, and only a person can help.
+/// Detects that a majority of a Raft group's voters have lost their data. Such a group can neither
+/// commit entries nor elect a leader, even with all nodes running, until an operator intervenes.
 ///
-/// A leader sees which of its followers do not count. A candidate that nobody elects asks the
-/// voters for their standing: sends StandingQuery, takes StandingReply. Either tells people once.
-/// So the candidate also knows who does not answer, which its status tells.
+/// A leader learns from append replies which followers are recovering. A candidate that repeatedly
+/// fails to win sends RecoveryStateRequest to the voters and receives RecoveryStateReply. Either
+/// role logs the quorum loss once. The candidate also reports unreachable voters in the service
+/// status.
 
 #include "actors/leader_follower/role_actor.hpp"
 
@@ -19,26 +20,29 @@ namespace understudy {
 struct candidate_state;
 struct leader_state;
 
-/// What a role knows of it.
+/// The detector's state within a leader or candidate.
 struct quorum_loss_state {
-  bool polled = false;                   ///< candidate: at least once
-  std::set<node_id> responded;           ///< candidate: voters, since the last time that it asked
-  std::set<node_id> unreachable;         ///< candidate: those that did not the time before
-  std::set<node_id> recovering;          ///< voters that do not count
-  std::optional<time_point> lost_since;  ///< they are a majority
-  std::string reason;                    ///< why the group does not go on; empty: it may
+  bool polled = false;            ///< True once the candidate has polled the voters.
+  std::set<node_id> responded;    ///< Voters that replied to the candidate's latest poll.
+  std::set<node_id> unreachable;  ///< Voters that did not reply to the candidate's previous poll.
+  std::set<node_id> recovering;   ///< Voters that lost data and do not count toward quorums.
+  std::optional<time_point> lost_since;  ///< When the recovering voters became a majority.
+  std::string reason;  ///< The operator message, or empty if no quorum loss was reported.
 };
 
 namespace quorum_loss_detector {
 
-/// With each beat.
+/// Checks whether a majority of the voters is recovering. The leader calls this function on every
+/// heartbeat.
 void tick(role_actor<leader_state>* self);
 
-/// With each attempt.
+/// Requests the recovery state of all voters, from the third election attempt onward. The candidate
+/// calls this function on every attempt.
 void poll_voters(role_actor<candidate_state>* self);
 void handle_reply(role_actor<candidate_state>* self, message::RecoveryStateReply::Reader reply,
                   const sender& from);
-/// Why nobody elects it; empty: it is not known.
+/// Returns the reason why the candidate cannot win an election, or an empty string if the reason is
+/// unknown.
 std::string no_leader_reason(const role_actor<candidate_state>& self);
 
 }  // namespace quorum_loss_detector

@@ -16,15 +16,15 @@ namespace understudy {
 namespace {
 
 constexpr std::uint64_t recovery_magic = 0x474e4453444e5553;
-// File layout: magic u64, version u32, kind u32, disk u64, founder count u32, the founders (node
-// u64, disk u64), boot u64, flags u32, XXH3 of all preceding bytes u64.
+// File layout: magic u64, version u32, kind u32, disk id u64, initial member count u32, the initial
+// members (node u64, disk id u64), boot id u64, flags u32, XXH3 of all preceding bytes u64.
 constexpr std::uint32_t recovery_format_version = 1;
 constexpr std::uint32_t votes_intact_flag = 1;
 constexpr std::uint32_t witness_flag = 2;
 constexpr std::uint32_t rolled_back_flag = 4;
 constexpr std::uint32_t diverged_flag = 8;
-constexpr std::uint32_t file_identity_mask =
-    ~std::uint32_t{15};  // of made_of(), which shows copies
+// The upper bits of the flags hold bits of file_id_of(), which reveal a copied file.
+constexpr std::uint32_t file_identity_mask = ~std::uint32_t{15};
 constexpr std::size_t fixed_bytes = 28;
 constexpr std::size_t boot_and_flags_bytes = 12;
 constexpr std::size_t initial_member_bytes = 16;
@@ -50,7 +50,8 @@ std::string encode_recovery_state(const recovery_state& recovery, std::uint32_t 
   return bytes;
 }
 
-/// `made`: of the file that it was read from.
+/// Parses the recovery state file. `file_identity` identifies the file from which `bytes` were
+/// read.
 result<recovery_state> decode_recovery_state(std::string_view bytes, std::uint32_t file_identity,
                                              const std::string& path) {
   const failure corrupted{errc::corrupted, path + ": is damaged"};
@@ -60,8 +61,8 @@ result<recovery_state> decode_recovery_state(std::string_view bytes, std::uint32
     return newer_format_error(path, "written in format", version, recovery_format_version);
   const std::size_t count = get_u32(bytes.data() + 24);
   const auto kind = get_u32(bytes.data() + 12);
-  const auto founders_end = fixed_bytes + count * initial_member_bytes;
-  const auto length = founders_end + boot_and_flags_bytes;
+  const auto members_end = fixed_bytes + count * initial_member_bytes;
+  const auto length = members_end + boot_and_flags_bytes;
   if (count > initial_members_max || bytes.size() != length + 8 || kind < 1 || kind > 3 ||
       XXH3_64bits(bytes.data(), length) != get_u64(bytes.data() + length))
     return corrupted;
@@ -70,8 +71,8 @@ result<recovery_state> decode_recovery_state(std::string_view bytes, std::uint32
     const auto* record = bytes.data() + fixed_bytes + i * initial_member_bytes;
     found.initial_members.push_back({{get_u64(record)}, get_u64(record + 8)});
   }
-  const auto flags = get_u32(bytes.data() + founders_end + 8);
-  found.boot_id = get_u64(bytes.data() + founders_end);
+  const auto flags = get_u32(bytes.data() + members_end + 8);
+  found.boot_id = get_u64(bytes.data() + members_end);
   found.votes_intact = (flags & votes_intact_flag) != 0;
   found.witness = (flags & witness_flag) != 0;
   found.rolled_back = (flags & rolled_back_flag) != 0;
@@ -130,7 +131,8 @@ typed_handler recovery_state_handler(role_base* self) {
 }
 
 void persist_recovery_state(role_base* self, recovery_state next, std::function<void()> on_done) {
-  // A record in the log shows, should it be lost alone, that there was one.
+  // Write a log record first, so that the log is not empty. If only the log is lost later, the next
+  // start can detect the loss.
   self->log().store_vote(self->log().vote(), [self, next, on_done = std::move(on_done)] {
     if (self->is_ending()) return;
     self->hold_store();

@@ -1,31 +1,32 @@
 #pragma once
-/// Whether a replica may vote: what it knows of its own past. Kept in a file of its own beside the
-/// change log. Which nodes are voters: membership/membership.hpp. Who of the candidates gets a
-/// vote: election/voting_rules.hpp.
+/// The persistent recovery state of a Raft replica, which records whether the replica may vote and
+/// count toward quorums after a possible data loss. The state is stored in a file next to the
+/// change log.
 ///
-/// A replica that lost its disk has forgotten what it voted for and acknowledged; counting it
-/// would let a majority forget too. So an empty directory is `fresh` and votes for nobody. Either
-/// it founds the group together with all other members, all of them fresh, or the group exists, and
-/// it is `recovering`: it takes the log as any follower, but counts neither for votes nor for
-/// commit nor for confirming a leadership, until a leader that was confirmed since by enough others
-/// has seen it catch up (see leader-follower.md). A replica whose files are damaged becomes
-/// recovering too. Each new directory has a random number, so that what was sent from a former one
-/// is told apart.
+/// Raft assumes that a replica never forgets a vote or an acknowledged entry. If a replica that has
+/// forgotten were counted, the group could lose committed entries. This module handles three
+/// violations of that assumption:
 ///
-/// A replica whose log is synced at intervals may forget what it acknowledged just before a power
-/// loss, but no vote. So it notes under which run of the machine it writes; when it is opened under
-/// another, without having been closed in order, it is recovering until a leader has seen it catch
-/// up. It keeps its vote, and says with it that it is unsure (see rules::tally).
+/// 1. Lost or corrupted disk. A replica with an empty directory is `fresh` and does not vote. If
+///    all members are fresh, the members bootstrap the group together. Otherwise the replica
+///    becomes `recovering`, as does a replica with corrupted files. A recovering replica receives
+///    the log, but does not count for elections, commits or leadership confirmation. The leader
+///    readmits the replica once the replica has caught up and enough other voters have confirmed
+///    the leadership (docs/leader-follower.md). Each new directory has a random disk id, which
+///    identifies messages sent before the loss.
+/// 2. Power loss with interval syncing. The replica may lose the most recently acknowledged
+///    entries, but never a vote. The file records the machine's boot id. If the boot id has changed
+///    without a clean shutdown, the replica becomes recovering. The replica still votes, but flags
+///    each vote as uncertain (rules::vote_tally).
+/// 3. Disk rollback, from a restored backup or files copied from another replica. The files look
+///    intact, but entries and votes may be missing. Once the rollback is detected, the replica
+///    becomes recovering. The replica casts uncertain votes, so that a cluster restored entirely
+///    from backups can elect a leader.
 ///
-/// A disk may also go back in time: a backup was put back, or another replica's files were copied
-/// here. Then the replica has forgotten entries and votes, and does not look like it. Once that is
-/// noticed, it is recovering as one that lost its disk; but it still votes, as unsure, so that a
-/// cluster of which all disks were put back can elect a leader.
+/// See also membership/configuration.hpp (which nodes are voters) and election/voting_rules.hpp.
 ///
-/// Errors: not_found, corrupted, newer_format, what the disk reports.
-/// Source: recovery in Viewstamped Replication Revisited (Liskov, Cowling 2012) 4.3; the case of
-/// messages from before the loss: Michael et al., Recovering Shared Objects Without Stable Storage
-/// (2017).
+/// Source: Liskov and Cowling, "Viewstamped Replication Revisited" (2012), 4.3. For messages sent
+/// before the loss: Michael et al., "Recovering Shared Objects Without Stable Storage" (2017).
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "messages/handlers.hpp"
@@ -43,6 +44,8 @@ namespace understudy {
 
 enum class recovery_kind : std::uint8_t { fresh = 1, recovering = 2, member = 3 };
 
+/// A node that bootstrapped the group, with the id of the data directory that the node had at the
+/// time.
 struct initial_member {
   node_id node;
   std::uint64_t disk_id = 0;
@@ -51,28 +54,35 @@ struct initial_member {
 
 struct recovery_state {
   recovery_kind kind = recovery_kind::member;
-  std::uint64_t disk_id = 0;                    ///< the directory's own number; 0: unknown (tests)
-  std::vector<initial_member> initial_members;  ///< of the group, when this replica founded it
-  bool votes_intact = false;                    ///< recovering: only entries may be forgotten
-  bool rolled_back = false;   ///< recovering: it is as it was once, votes may be forgotten too
-  std::uint64_t boot_id = 0;  ///< disk::boot() while what was told may not be synced; 0: it is
-  bool diverged =
-      false;  ///< recovering: what is here is to be set aside, see truncation_journal.hpp
-  bool witness = false;  ///< its entries are without data: it is never more than a witness
-  bool is_copy = false;  ///< as read: the file is a copy, and may be older than the log
+  std::uint64_t disk_id = 0;  ///< Random id of the data directory; 0 (unknown) only in tests.
+  /// The group's initial members, if this replica took part in the bootstrap.
+  std::vector<initial_member> initial_members;
+  /// While recovering: true if the replica may have lost entries, but no votes.
+  bool votes_intact = false;
+  /// While recovering: true if the disk was rolled back, so votes may also be lost.
+  bool rolled_back = false;
+  /// The machine's boot id while acknowledged entries may be unsynced; otherwise 0.
+  std::uint64_t boot_id = 0;
+  /// While recovering: true if the next start must quarantine the log (truncation_journal.hpp).
+  bool diverged = false;
+  /// True if the log has no record data, so the directory can only serve a witness.
+  bool witness = false;
+  bool is_copy = false;  ///< Set on load: true if the file is a copy and may be older than the log.
 
-  /// It has everything that it acknowledged.
+  /// Returns true if the replica still has every entry that the replica acknowledged.
   bool counts_for_quorum() const { return kind == recovery_kind::member; }
+  /// Returns true if the replica may vote, but may have lost acknowledged entries.
   bool is_uncertain() const {
     return kind == recovery_kind::recovering && (votes_intact || rolled_back);
   }
   bool can_vote() const { return counts_for_quorum() || is_uncertain(); }
-  /// It has everything that it acknowledged, again.
+  /// Marks the replica as caught up, so that the replica counts toward quorums again.
   void admit() {
     kind = recovery_kind::member;
     votes_intact = rolled_back = false;
   }
-  /// Its disk is as it was once. One that had lost its disk before votes no more than then.
+  /// Marks the disk as rolled back. A recovering replica that could not vote before still cannot
+  /// vote.
   void mark_rolled_back(std::uint64_t new_disk_id) {
     rolled_back = can_vote() || kind == recovery_kind::fresh;
     kind = recovery_kind::recovering;
@@ -81,39 +91,46 @@ struct recovery_state {
   }
 };
 
+/// Reads the recovery state file. Errors: not_found, corrupted, newer_format, and disk errors.
 result<recovery_state> load_recovery_state(disk& storage, const std::string& path);
-/// Durable on return; the former one is replaced as a whole.
+/// Atomically replaces the recovery state file. The new contents are durable on return.
 status store_recovery_state(disk& storage, const std::string& path, const recovery_state& recovery);
 
 class role_base;
-/// Makes it this replica's standing, then calls `then`. A role that ends meanwhile waits for that:
-/// the next one would go on with the former standing, whatever the disk says.
+/// Writes `next` to disk in the background, then updates the store and calls `on_done`. A role that
+/// ends during the write waits for the write. Otherwise the next role would use a recovery state
+/// that differs from the file.
 void persist_recovery_state(role_base* self, recovery_state next, std::function<void()> on_done);
-/// Tells a newcomer, or a candidate that nobody elects, what this replica is.
+/// Returns the handler that replies to RecoveryStateRequest, which bootstrapping replicas and
+/// unsuccessful candidates send.
 typed_handler recovery_state_handler(role_base* self);
+/// Decodes a peer's recovery state. Returns nullopt if the kind is unknown.
 std::optional<recovery_state> read_recovery_state(message::RecoveryStateReply::Reader reply);
 
 namespace rules {
 
 enum class bootstrap_decision : unsigned char {
-  wait,       ///< not all members have answered
-  bootstrap,  ///< all are fresh
-  join,       ///< another founded the group with this very directory
+  wait,       ///< Some members have not replied yet.
+  bootstrap,  ///< All members are fresh, so create the group.
+  join,       ///< A peer has bootstrapped the group with this data directory as an initial member.
+  /// The group exists without this data directory, so the replica must recover.
   recover,
 };
-/// `answers` of the other members, the newest of each.
+/// Decides how a fresh replica proceeds. `peer_states` holds the latest reply from each other
+/// member.
 bootstrap_decision decide_bootstrap(node_id self, const recovery_state& local_state,
                                     const std::map<node_id, recovery_state>& peer_states,
                                     std::size_t member_count);
 
-/// The founders that another one has noted, this very directory among them; empty: none has.
+/// Returns the initial members recorded by a peer, if that list includes this node with the current
+/// disk id. Otherwise returns an empty list.
 std::vector<initial_member> find_initial_members(
     node_id self, const recovery_state& local_state,
     const std::map<node_id, recovery_state>& peer_states);
 
-/// How many voters that are not recovering, the leader among them, must confirm a leadership so
-/// that no vote which a lost disk has forgotten can have made a newer leader: they and
-/// any majority that counts the lost one overlap.
+/// Returns how many non-recovering voters, including the leader, must confirm the leadership before
+/// a recovering replica is readmitted. A set of this size intersects every majority, which proves
+/// that a vote forgotten by the recovering replica has not elected a newer leader.
 constexpr std::size_t admission_quorum(std::size_t voters) {
   return voters - majority(voters) + 1;
 }

@@ -49,7 +49,8 @@ namespace understudy::rollback_detector {
 
 namespace {
 
-/// Of this leader's log; none: it is no longer there.
+/// Returns the position of `index` in the leader's log, or an empty position if the entry was
+/// compacted.
 rules::log_position position_at(const leader_actor& self, log_index index) {
   const auto epoch = self.store().log->epoch_at(index);
   return epoch ? rules::log_position{*epoch, index} : rules::log_position{};
@@ -71,7 +72,8 @@ std::vector<durable_mark> new_marks(const leader_actor& self) {
   return found;
 }
 
-/// The entry that this disk has had and lacks; none: it has all.
+/// Returns the index of an entry that was durable on this replica but is missing from the local
+/// log, or none if no entry is missing.
 log_index find_missing_entry(const role_base& self,
                              capnp::List<message::DurablePosition>::Reader positions) {
   for (auto each : positions)
@@ -109,7 +111,8 @@ void tick(leader_actor* self) {
   if (self->state.transfer || self->log().is_full() || self->state.followers.empty()) return;
   if (new_marks(*self).empty()) return;
   auto& batch = *self->state.batch;
-  if (!batch.empty()) commit_pipeline::propose(self, batch.seal());  // a mark names the next index
+  // The marks must know the index of their own entry.
+  if (!batch.empty()) commit_pipeline::propose(self, batch.seal());
   entry_content content;
   content.created_ms = self->group_time_ms();
   content.leader = self->node().id;
@@ -128,10 +131,10 @@ bool check_local_disk(follower_actor* self,
   coverage_mark(coverage_point::disk_rolled_back);
   s.rollback_pending = true;
   self->node().ports.log->write(
-      severity::event, self->node().name + " has had entry " + to_string(missing) + " of " +
+      severity::event, self->node().name + " had stored entry " + to_string(missing) + " of " +
                            self->group().name +
-                           " on its disk, and lacks it: an older copy of the disk was put back. "
-                           "It counts again once it has caught up");
+                           ", but the entry is missing: the disk was restored from an older copy. "
+                           "The replica rejoins the quorum after catching up");
   auto next = self->store().recovery;
   next.mark_rolled_back(self->node().ports.random->next() | 1);
   persist_recovery_state(self, std::move(next), [self] {

@@ -1,15 +1,20 @@
 #pragma once
-/// How far the disk of each replica is known to have got. A disk that goes back in time (an image
-/// of it was put back) does not show it; the others remember.
+/// Detects that a Raft replica's disk was rolled back, for example by restoring a disk image. A
+/// rolled-back disk looks intact, so the other replicas remember how far each replica's log was
+/// durable.
 ///
-/// Each replica has another `run` number whenever it is opened. A leader that hears a new one puts
-/// two marks into the log: one names the run; the other, once the replica has the entry of the
-/// first, says so. Whoever has that entry in its log then knows that this disk had got there since
-/// that start. Leaders say so with their beats, candidates when they ask for votes, and a replica
-/// that lacks what it has had is recovering, see recovery_state.hpp. Nobody notices a disk that
-/// went back to a moment after the newest mark that is left. Snapshots keep no marks.
+/// A replica picks a new random incarnation id on every start. For each new incarnation, the leader
+/// appends two "durable marks" to the log. The first mark announces the incarnation. The second
+/// mark records that the replica has durably stored the first mark, which proves that the disk
+/// reached that position after the start.
 ///
-/// Invariant: a mark stays true when its entry is cut, so none is ever taken back.
+/// Leaders include the known durable positions in heartbeats, and candidates include the positions
+/// in vote requests. A replica whose log lacks its own reported position becomes `recovering`
+/// (recovery_state.hpp). A rollback to a point after the newest known position is not detected.
+/// Snapshots do not contain marks.
+///
+/// Invariant: a mark remains true even if the mark's entry is truncated, so marks are never
+/// retracted.
 
 #include "actors/leader_follower/election/voting_rules.hpp"
 #include "actors/leader_follower/roles.hpp"
@@ -23,14 +28,15 @@
 
 namespace understudy {
 
+/// A statement in the log that the disk of `node` has durably stored a given entry.
 struct durable_mark {
   node_id node;
   std::uint64_t incarnation = 0;
-  log_index announced_index;    ///< the entry that named this run first
-  rules::log_position durable;  ///< this entry was durable there
+  log_index announced_index;    ///< The index of the entry that first announced `incarnation`.
+  rules::log_position durable;  ///< The last entry known to be durable on the node's disk.
 };
 
-/// By node, the newest of each.
+/// The newest durable mark of each node.
 class durable_marks {
  public:
   void update(const durable_mark& mark);
@@ -42,19 +48,21 @@ class durable_marks {
 
 namespace rules {
 
-/// Whether a log lacks what its disk has had. Entries that a newer leader may have replaced do not
-/// count.
+/// Returns true if `log` lacks the entry `durable`, which the disk is known to have stored. Returns
+/// false if the entry was compacted or a newer leader may have replaced the entry.
 bool is_rolled_back(const change_log& log, const log_position& durable);
 
-/// What is to be told of a disk that has the log up to `match`, by the entry `next`; nullopt:
-/// nothing new.
+/// Returns the mark to store in the entry at index `next` for a node whose log is durable up to
+/// `match`. `previous` is the node's newest mark, or null. Returns nullopt if no new mark is
+/// needed.
 std::optional<durable_mark> new_mark(const durable_mark* previous, node_id node,
                                      std::uint64_t incarnation, const log_position& match,
                                      log_index next);
 
 }  // namespace rules
 
-/// Telling each other so, and finding out that the own disk went back.
+/// Distributes durable positions among the replicas and checks the local disk against the
+/// positions.
 namespace rollback_detector {
 
 struct durable_position {
@@ -62,9 +70,10 @@ struct durable_position {
   rules::log_position position;
 };
 
-/// What the log of this replica says of the others.
+/// Returns each voter's durable position according to the marks in the local log.
 std::vector<durable_position> positions_from_log(const role_base& self);
-/// And what they have acknowledged to this leader.
+/// Returns each follower's durable position according to the marks or the follower's
+/// acknowledgements, whichever is higher.
 std::vector<durable_position> positions_from_progress(const leader_actor& self);
 
 template <class Request>
@@ -77,11 +86,12 @@ void fill_positions(const std::vector<durable_position>& positions, Request requ
   }
 }
 
-/// With every beat: puts into the log what is new of the disks.
+/// Proposes an entry with new durable marks, if any are needed. Call on every heartbeat.
 void tick(leader_actor* self);
 
-/// False: this disk lacks what it has had. Then the replica becomes recovering, durably, and takes
-/// nothing until it is.
+/// Returns false if `positions` show that the local disk was rolled back. The replica then persists
+/// the `recovering` state, and this function keeps returning false until that write completes. On
+/// false, the caller must not accept entries or grant a vote.
 bool check_local_disk(follower_actor* self,
                       capnp::List<message::DurablePosition>::Reader positions);
 

@@ -16,7 +16,7 @@ namespace understudy {
 
 namespace {
 
-/// The keys of some changes, each once, in order.
+/// Returns the distinct keys of the selected changes, in order of first occurrence.
 std::vector<std::string> keys_of(capnp::List<message::Change>::Reader changes,
                                  const std::vector<bool>& selected) {
   std::vector<std::string> keys;
@@ -52,7 +52,7 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
   for (auto request : content.getAsyncRequests()) {
     if (request.getOutcomeIndex() >= outcomes.size() || request.getChangesEnd() > changes.size() ||
         request.getChangesBegin() > request.getChangesEnd())
-      continue;  // no entry of ours: it stays with the rest
+      continue;  // Malformed request: the changes count toward the entry's unacknowledged loss.
     auto body = body_of(request, changes);
     if (!body) continue;
     auto lost = base;
@@ -70,7 +70,8 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
     lost.body = std::move(*body);
     losses.push_back(std::move(lost));
   }
-  // Without any further request it is upkeep, which the next leader does anew.
+  // If the entry has no other requests, the remaining changes come from periodic tasks, which the
+  // next leader repeats.
   std::size_t requests = 0;
   for (auto outcome : outcomes) requests += is_idempotency_session({outcome.getSession()}) ? 0 : 1;
   if (requests == losses.size()) return losses;
@@ -101,7 +102,8 @@ namespace understudy::truncation_journal {
 
 namespace {
 
-/// The records as the group goes on with them: what is applied here, and the entries up to `last`.
+/// A view of the records that remain after a truncation: the applied state plus the unapplied
+/// entries up to `last`.
 class surviving_records {
  public:
   surviving_records(const replica_store& store, log_index last) : store_(store) {
@@ -111,12 +113,13 @@ class surviving_records {
       for (auto& c : effects.changes) apply(std::move(c));
     }
   }
-  /// See loss::records_were.
+  /// Returns the digest of the given records for loss::etag, or 0 if the digest cannot be
+  /// determined.
   std::uint64_t digest_of(const std::vector<std::string>& keys) const {
     if (store_.applied < store_.consistent_index) return 0;
     records_digest sum;
     for (const auto& key : keys) {
-      if (key.empty()) return 0;  // it may have cleared everything
+      if (key.empty()) return 0;  // An empty key may denote a change that clears all records.
       sum.add(key, get(key));
     }
     return sum.value();
@@ -171,16 +174,17 @@ void report_losses(follower_actor* self, const std::vector<loss>& journaled) {
     for (const auto& [kind, count] : {std::pair{loss_kind::ACKNOWLEDGED, acknowledged},
                                       std::pair{loss_kind::UNACKNOWLEDGED, unacknowledged}})
       node.metrics
-          ->make_counter("understudy_losses_noted_total", "Entries in the loss journal",
+          ->make_counter("understudy_lost_writes_journaled_total",
+                         "Lost writes recorded in the loss journal",
                          group.labels({{"kind", to_string(kind)}}))
           .add(static_cast<double>(count));
   if (acknowledged > 0)
     node.ports.log->write(severity::event,
-                          node.name + " gives up " + std::to_string(acknowledged) +
+                          node.name + " discards " + std::to_string(acknowledged) +
                               " acknowledged writes of " + group.name +
                               " that the leader does not have: `losses` lists them");
   else if (unacknowledged > 0)
-    node.ports.log->write(severity::info, "unacknowledged_tail_cut",
+    node.ports.log->write(severity::info, "unacknowledged_tail_truncated",
                           {{"service", group.name}, {"losses", unacknowledged}});
 }
 
@@ -212,18 +216,20 @@ bool ensure_journaled_after(follower_actor* self, log_index last, const std::str
 
 namespace {
 
-/// The role ends here, and the next opening finds what to do in the standing.
+/// Persists the `diverged` flag and terminates the role with an exception. The next start reads the
+/// flag and quarantines the files.
 void mark_diverged_and_restart(follower_actor* self) {
   auto next = self->store().recovery;
   next.votes_intact = next.can_vote() && !next.rolled_back;
   next.kind = recovery_kind::recovering;
   next.diverged = true;
   persist_recovery_state(self, std::move(next), [] {
-    throw std::runtime_error{"the leader lacks what is committed here"};
+    throw std::runtime_error{"the leader lacks entries that this replica has committed"};
   });
 }
 
-/// Piece by piece. What cannot be read or noted is in the files that are kept.
+/// Journals the log from index `first` in chunks, then restarts the replica. Entries that cannot be
+/// read or journaled remain available in the quarantined files.
 void journal_from(follower_actor* self, log_index first, const std::string& reason) {
   if (first > self->log().last_index()) return mark_diverged_and_restart(self);
   self->log().read(first, self->group().limits.snapshot_chunk_bytes,
@@ -264,9 +270,9 @@ void handle_divergence(follower_actor* self, log_index first) {
       severity::event,
       self->node().name + " has entries " + to_string(from) + " to " + to_string(store.commit) +
           " of " + self->group().name + ", which were committed, and " + leader +
-          " does not: too many disks were lost, or put back from older copies. Their keys go into "
-          "the loss journal here, the files are kept under names ending in .damaged, and this "
-          "replica is rebuilt");
+          " does not: too many disks were lost or restored from older copies. The affected keys "
+          "are recorded in this node's loss journal, the files are kept under names ending in "
+          ".damaged, and this replica is rebuilt");
   if (!store.losses) return mark_diverged_and_restart(self);
   journal_from(self, from, "committed here; " + leader + " does not have it");
 }

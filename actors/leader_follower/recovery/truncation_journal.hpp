@@ -1,13 +1,15 @@
 #pragma once
-/// Giving up entries, the replica's side: what would be lost with them is noted in the loss
-/// journal, durably, before they are cut.
+/// Records a follower's log entries in the loss journal before Raft truncates the entries, so that
+/// an operator can see which writes were lost. The journal write is durable before the truncation.
 ///
-/// Requests whose clients may have been answered before a majority had their entry are noted one
-/// by one, with the request, as acknowledged; the rest of an entry as one loss, unacknowledged:
-/// its clients were told no more than that the outcome is unknown.
-/// A replica that is interrupted in between notes them again, which changes nothing, and that they
-/// are cut does not yet mean that they are lost: if another replica that has them leads later they
-/// are committed after all, and the journal says so.
+/// Requests with acknowledgement `async` may have been acknowledged before a majority stored the
+/// entry. Each such request is journaled individually, with the request body, as an acknowledged
+/// loss. The remaining changes of the entry form one unacknowledged loss, because those clients
+/// received at most the outcome "unknown".
+///
+/// Journaling is idempotent, so a replica can repeat the step after a crash. A truncated entry is
+/// not necessarily lost: another replica that has the entry may become leader and commit the entry.
+/// The journal then marks the loss as survived.
 
 #include "actors/leader_follower/recovery/epoch_history.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
@@ -23,16 +25,18 @@
 
 namespace understudy {
 
-/// Of one entry; empty when it changed no record for a client.
+/// Returns the loss journal records for truncating `entry`. The result is empty if no client
+/// request in the entry changed a record.
 std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
                             const partition_id& partition, const node_context& node,
                             const std::string& reason);
 
 namespace rules {
 
-/// What a loss is, as far as a snapshot up to `end` can tell: its epochs and sessions. Uncertain:
-/// the request was executed since, and may have changed nothing this time; or it may have been, and
-/// its outcome is forgotten.
+/// Classifies a journaled loss by the epoch history and session table of a snapshot that ends at
+/// `snapshot_index`. Returns `survived` if the entry was committed. Returns `uncertain` if the
+/// entry's epoch or the request's outcome is no longer recorded, or if a retry was executed,
+/// possibly without effect. Otherwise returns `lost`.
 loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
                                     request_sequence sequence, log_index snapshot_index,
                                     const epoch_history& history, const client_sessions& sessions);
@@ -41,15 +45,17 @@ loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
 
 namespace truncation_journal {
 
-/// True: everything after `last` is noted, and may be cut now. False: it is being noted, and
-/// `then(noted)` is called afterwards, unless the role is over by then; noted: false when the disk
-/// is full. While something is being noted already, `then` waits for that.
+/// Returns true if all entries after `last` are journaled and may be truncated now. Otherwise
+/// starts the journal write, or joins a write in progress, and returns false. When the write
+/// completes, calls on_done(journaled) unless the role has ended. `journaled` is false if the disk
+/// is full.
 bool ensure_journaled_after(follower_actor* self, log_index last, const std::string& reason,
                             std::function<void(bool journaled)> on_done);
 
-/// The leader lacks what is committed here, from entry `first` on: too many disks were lost or went
-/// back in time. This replica may have the last copy, so nothing is cut: the entries are noted as
-/// lost, its files are kept under other names, and it is rebuilt from the leader.
+/// Handles a leader that lacks entries committed on this replica, starting at index `first`. Such a
+/// divergence occurs only after too many disks were lost or rolled back. This replica may hold the
+/// last copy, so the log is not truncated. Instead, the entries are journaled as lost, the files
+/// are quarantined and the replica is rebuilt from the leader.
 void handle_divergence(follower_actor* self, log_index first);
 
 }  // namespace truncation_journal

@@ -16,8 +16,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// It was removed, and that is committed: the others hear so, and choose another one
-/// (thesis 4.2.2).
+/// Steps down after the leader's own removal is committed (Raft thesis, 4.2.2). A final heartbeat
+/// carries the commit index to the remaining members, which then elect a new leader.
 void step_down_after_removal(leader_actor* self) {
   if (std::exchange(self->state.conf_changes.self_removed, true)) return;
   replicator::broadcast_heartbeat(self);
@@ -27,8 +27,9 @@ void step_down_after_removal(leader_actor* self) {
   });
 }
 
-/// Two entries wait for the disk. Where the disk is not synced, handing an entry over takes longer
-/// than writing a small one: then one that waits is enough.
+/// Returns true if two entries are waiting for the local disk. With interval syncing and a small
+/// batch, one waiting entry suffices, because passing an entry to the disk thread then costs more
+/// than the write.
 bool is_disk_busy(leader_actor* self) {
   constexpr std::size_t small_batch_bytes = 16u << 10;
   const bool synced = self->group().limits.log.sync_interval == duration{0};
@@ -37,11 +38,12 @@ bool is_disk_busy(leader_actor* self) {
   return waiting > (one_is_enough ? 0 : 1);
 }
 
-/// On links that are slower than this nothing waits for longer.
+/// The maximum time for which group commit keeps a batch open, even if replication takes longer.
 constexpr duration group_commit_delay_max = 2ms;
 
-/// Entries are on their way to the followers, and clients wait for them. Never for async requests,
-/// nor while some entries are still unsent.
+/// Returns true if the batch should stay open because clients are waiting for earlier entries to
+/// commit, and starts a timer that bounds the delay. Returns false while async requests are waiting
+/// or some entries are unsent.
 bool defer_for_group_commit(leader_actor* self) {
   auto& s = self->state;
   if (s.backlog.entries.empty() || !s.pending_replies.has_quorum_waiters()) return false;
@@ -66,7 +68,8 @@ bool can_flush(leader_actor* self) {
   return false;
 }
 
-/// Bytes that may be executed yet before more is committed.
+/// Returns how many more bytes of changes the leader may accept before reaching the limit on
+/// uncommitted data.
 std::size_t available_bytes(leader_actor* self) {
   const auto& s = self->state;
   const auto pending_bytes = s.backlog.bytes + s.batch->bytes();
@@ -74,8 +77,9 @@ std::size_t available_bytes(leader_actor* self) {
   return limit > pending_bytes ? limit - pending_bytes : 0;
 }
 
-/// After a pause another leader may have taken over, so this one's word alone, which is all that
-/// async asks for, counts only once a majority has confirmed a round that was sent since.
+/// Returns true if the leader may acknowledge a write from the local disk alone. During a pause of
+/// this node, another leader may have been elected. After a pause, a majority must therefore first
+/// confirm a new heartbeat round.
 bool can_acknowledge_async(leader_actor* self) {
   const auto& s = self->state;
   return !replicator::was_paused(self) && s.rounds.confirmed >= s.rounds.first_after_pause;
@@ -164,11 +168,14 @@ void enqueue_reply(leader_actor* self, pending_reply reply) {
   }
   if (reply.mode == acknowledgement::async && !can_acknowledge_async(self))
     reply.mode = acknowledgement::quorum;
-  // What former epochs left is committed only with its own first entry (thesis 6.4).
+  // Entries of earlier epochs are known to be committed only once this epoch's first entry is
+  // committed (Raft thesis, 6.4).
   reply.index = std::max(reply.index, s.epoch_start_index);
-  // An entry of its own is appended after the request came; its commit confirms the leadership.
+  // If the reply waits for an entry that is appended after the request arrived, the commit of that
+  // entry confirms the leadership. Other replies need a lease or a new heartbeat round, except in
+  // async mode.
   if (reply.index > self->log().last_index() || reply.mode == acknowledgement::async) {
-    // nothing but its index
+    // The reply waits only for its index.
   } else if (replicator::holds_lease(self)) {
     coverage_mark(coverage_point::read_by_lease);
   } else {
@@ -207,11 +214,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Between two append requests. After a pause nothing is held back; under load the turns themselves
-/// are the clock.
+/// The minimum interval between two sends of lingering entries. The first entry after an idle
+/// period is sent immediately. Under load, each batch checks the interval, so no timer is needed.
 constexpr duration linger_interval = 2ms;
-/// What the last turn of a burst has left is sent by a timer, which is not cheap, and so not set
-/// each time.
+/// The delay of the timer that sends the last entries of a burst. Timers are expensive, so the
+/// leader does not set a new timer for each batch.
 constexpr duration linger_max = 4ms;
 constexpr std::size_t linger_bytes_max = 64u << 10;
 

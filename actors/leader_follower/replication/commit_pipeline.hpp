@@ -1,16 +1,18 @@
 #pragma once
-/// From what a leader has executed to its answers: what goes into the log, when it is sent to the
-/// followers, what is committed, who is answered.
+/// The Raft leader's write path after request execution: appends batches to the log, releases
+/// entries for replication, advances the commit index and sends the client replies.
 ///
-/// A turn is everything that is executed before the actor has nothing more to handle; its changes
-/// make one entry, or a few when they are many. Each entry costs every node the same, however
-/// little is in it. So a turn stays open, and its entry grows,
-/// - while two entries wait for the disk,
-/// - and where clients wait for others' disks, until the entries before it are committed, but no
-///   longer than 2 ms.
-/// Followers get entries that no client waits for (async) every 2 ms, the last ones of a burst
-/// after 4 ms. Measured: 8 to 16 % more writes for 11 to 19 % less processor time; the table "What
-/// made writes faster" in docs/internals/measurements.md has it.
+/// The pipeline uses group commit (Raft thesis, 10.2). A batch contains all requests executed until
+/// the actor has no more messages to handle. A batch becomes one log entry, or several entries if
+/// the batch is large. Each entry has a fixed cost on every node, so the leader keeps a batch open
+/// and growing:
+/// - while two entries are waiting for the local disk;
+/// - for up to 2 ms while clients are waiting for earlier entries to commit.
+///
+/// Entries that no client waits to see replicated (acknowledgement `async`) linger: the leader
+/// sends such entries every 2 ms, and the last entries of a burst after 4 ms. The measured gain is
+/// 8 to 16% more writes with 11 to 19% less CPU time; see the table "What made writes faster" in
+/// docs/internals/measurements.md.
 
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/requests/request_batch.hpp"
@@ -20,52 +22,64 @@ namespace understudy {
 
 namespace commit_pipeline {
 
-/// Goes to our disk while it goes to those of the followers.
+/// Appends an entry to the leader's log without sending the entry yet. The local disk write runs in
+/// parallel with replication (Raft thesis, 10.2.1).
 void append(leader_actor* self, const entry_content& content);
-/// The same, and it is sent at once.
+/// Appends an entry, applies any membership change in the entry and sends the entry to the
+/// followers immediately.
 void propose(leader_actor* self, const entry_content& content);
 
-/// Commits what a majority has, and lets go the answers that waited for it.
+/// Commits and applies the entries that are durable on a majority, then sends the replies that have
+/// become ready.
 void advance_commit(leader_actor* self);
+/// Sends the queued replies whose acknowledgement conditions are met.
 void release_replies(leader_actor* self);
 
+/// Sends a heartbeat round if reads are waiting, appends the open batch unless group commit keeps
+/// the batch open, and advances the commit index.
 void flush_batch(leader_actor* self);
+/// Schedules flush_batch() to run after the messages that are already queued for the actor.
 void schedule_flush(leader_actor* self);
 
-/// Answers once it may; see commit_rules.hpp.
+/// Sends `reply` once the reply's acknowledgement condition is met (commit_rules.hpp).
 void enqueue_reply(leader_actor* self, pending_reply reply);
 
+/// Returns the limits for executing further requests, based on the backlog and the free disk space.
 batch_limits current_limits(leader_actor* self);
 
 }  // namespace commit_pipeline
 
-/// When the present turn ends.
+/// The group commit state that determines when the open batch is appended.
 struct flush_state {
-  bool scheduled = false;     ///< with what the actor has to handle now
-  bool timer_armed = false;   ///< one that ends it runs
-  time_point last_append_at;  ///< when the last turn's entry was
+  bool scheduled = false;     ///< True if a flush will run after the actor's queued messages.
+  bool timer_armed = false;   ///< True while the group commit timer is pending.
+  time_point last_append_at;  ///< When the leader last appended an entry.
 };
 
+/// The entries that this leader has appended but not yet committed.
 struct commit_backlog {
-  std::deque<std::pair<log_index, std::size_t>> entries;  ///< with their bytes
+  /// Index and size in bytes of each entry.
+  std::deque<std::pair<log_index, std::size_t>> entries;
   std::size_t bytes = 0;
 };
 
-/// Which entries the followers are not sent yet.
+/// Tracks the entries that the leader is holding back to send several entries in one append
+/// request.
 struct linger_state {
-  log_index released_index;  ///< they are sent what there is up to here
-  std::size_t bytes = 0;     ///< after it
-  time_point last_sent_at;   ///< when everything was sent the last time
-  bool timer_armed = false;  ///< one runs
+  log_index released_index;  ///< Entries up to this index may be sent to the followers.
+  std::size_t bytes = 0;     ///< Total size of the entries after `released_index`.
+  time_point last_sent_at;   ///< When `released_index` was last advanced.
+  bool timer_armed = false;  ///< True while the linger timer is pending.
 };
 
-/// When followers are sent new entries: at once where a client waits until they have them, else
-/// several together.
+/// Decides when the leader sends new entries: immediately if a client is waiting for replication,
+/// otherwise after a short linger period that combines several entries.
 namespace append_linger {
 
-/// Sends everything that there is.
+/// Releases all appended entries and sends the entries to the followers.
 void flush(leader_actor* self);
-/// To be called at the end of a turn.
+/// Calls flush() if the held entries are due, and otherwise starts the linger timer. Call after
+/// each batch.
 void flush_if_due(leader_actor* self);
 
 }  // namespace append_linger

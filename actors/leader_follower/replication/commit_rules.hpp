@@ -1,10 +1,13 @@
 #pragma once
-/// When an entry is committed, and when a write is answered: by what its client was promised. Pure.
-/// Source of the first: Ongaro's thesis 3.6.2.
+/// The rules for committing a Raft log entry (Raft thesis, 3.6.2) and for releasing a reply to a
+/// client. This module does no I/O.
 ///
-/// async: the leader's own disk has everything that the request wrote or saw. quorum: it is
-/// committed, and this leadership was confirmed since. all: and every in-sync follower has it.
-/// Elections and commits know nothing of this: the modes differ only in when a client is told.
+/// The acknowledgement mode determines when a reply is sent:
+/// - async: everything that the request wrote or read is durable on the leader's disk.
+/// - quorum: that data is committed, and the leadership was confirmed after the request arrived.
+/// - all: as for quorum, and every in-sync follower has also stored the data.
+///
+/// The mode affects only the time of the reply, not elections or commits.
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "messages/frame.hpp"
@@ -20,10 +23,12 @@
 namespace understudy {
 namespace rules {
 
-/// The highest index that a majority has, given every voter's durable match.
+/// Returns the highest index that is durable on a majority, given the match index of every voter.
 log_index majority_match(std::vector<log_index> matches);
 
-/// Only entries of the leader's own epoch are committed by counting (3.6.2).
+/// Returns true if the leader may advance the commit index to `candidate`, an index stored on a
+/// majority. Only entries of the leader's current epoch are committed by counting replicas (Raft
+/// thesis, 3.6.2).
 inline bool can_commit(log_index candidate, log_index commit,
                        std::optional<understudy::epoch> candidate_epoch,
                        understudy::epoch current) {
@@ -33,24 +38,29 @@ inline bool can_commit(log_index candidate, log_index commit,
 
 }  // namespace rules
 
-/// An answer that waits.
+/// A reply that the leader holds until the acknowledgement condition is met.
 struct pending_reply {
-  log_index index;          ///< there up to here first; 0: nothing to wait for
-  std::uint64_t round = 0;  ///< and this round confirmed; 0: the commit confirms it. Not async.
+  /// The log index that must be committed (async: locally durable) first, or 0 if the reply need
+  /// not wait.
+  log_index index;
+  /// The heartbeat round that must be confirmed first, or 0 if no round is needed. Ignored in async
+  /// mode.
+  std::uint64_t round = 0;
   address to;
-  std::vector<frame> frames;  ///< in parts, if it is long; empty: there is none
+  std::vector<frame> frames;  ///< The encoded reply, split if large. Empty if there is no reply.
   acknowledgement mode = acknowledgement::quorum;
 };
 
-/// How far a leader has got.
+/// The leader's current progress, which determines the replies that can be sent.
 struct reply_watermarks {
-  log_index written;  ///< in the leader's log, durable or not
-  log_index durable;  ///< on the leader's disk
+  log_index written;  ///< The last index in the leader's log, durable or not.
+  log_index durable;  ///< The last index that is durable on the leader's disk.
   log_index commit;
-  log_index in_sync;        ///< durable at the leader and at every in-sync follower
-  std::uint64_t round = 0;  ///< newest confirmed by a majority
+  log_index in_sync;  ///< The last index that is durable on the leader and all in-sync followers.
+  std::uint64_t round = 0;  ///< The newest heartbeat round confirmed by a majority.
 };
 
+/// Returns true if the acknowledgement condition of `reply` is met.
 inline bool can_release(const pending_reply& reply, const reply_watermarks& watermarks) {
   if (reply.mode == acknowledgement::async)
     return reply.index <=
@@ -60,12 +70,12 @@ inline bool can_release(const pending_reply& reply, const reply_watermarks& wate
   return reply.mode == acknowledgement::quorum || reply.index <= watermarks.in_sync;
 }
 
-/// The answers that wait. Those of one mode leave in the order in which they came; those of
-/// different modes do not wait for each other, nor do those that need no further commit for those
-/// that do: writes may wait for long, when disks are full.
+/// The leader's pending replies, in one FIFO queue per acknowledgement mode, so that the modes do
+/// not block each other. Quorum replies whose index is already committed use a separate queue. Such
+/// reads therefore do not wait behind writes, which can stall for a long time when disks are full.
 class reply_queue {
  public:
-  /// `commit`: as it is now.
+  /// Queues `reply`. `commit` is the current commit index.
   void push(pending_reply reply, log_index commit) {
     auto& queue = reply.mode == acknowledgement::quorum && reply.index <= commit
                       ? queues_.back()
@@ -77,16 +87,16 @@ class reply_queue {
       if (!queue.empty()) return false;
     return true;
   }
-  /// For entries that this leader's disk alone does not answer.
+  /// Returns true if any reply is waiting for entries to be replicated (mode quorum or all).
   bool has_quorum_waiters() const {
     return !queues_[static_cast<std::size_t>(acknowledgement::quorum)].empty() ||
            !queues_[static_cast<std::size_t>(acknowledgement::all)].empty();
   }
-  /// For entries that this leader's disk alone answers.
+  /// Returns true if any reply is waiting only for the leader's disk (mode async).
   bool has_async_waiters() const {
     return !queues_[static_cast<std::size_t>(acknowledgement::async)].empty();
   }
-  /// Calls send(gated_reply) for those that may leave.
+  /// Removes each reply that is ready and passes the reply to send(reply).
   template <class Send>
   void release(const reply_watermarks& watermarks, Send&& send) {
     for (auto& queue : queues_)
@@ -97,7 +107,8 @@ class reply_queue {
   }
 
  private:
-  std::array<std::deque<pending_reply>, 4> queues_;  ///< by mode; and what waits for a round only
+  /// One queue per mode, plus one for replies that need only a heartbeat round.
+  std::array<std::deque<pending_reply>, 4> queues_;
 };
 
 }  // namespace understudy

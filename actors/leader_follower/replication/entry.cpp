@@ -22,7 +22,7 @@ std::uint64_t word_at(std::string_view bytes, std::size_t offset) {
   return value;
 }
 
-/// How many bytes before these places are the same.
+/// Returns the length in bytes of the common suffix of `x` and `y`, in whole words.
 std::size_t common_suffix_size(std::string_view x, std::string_view y) {
   std::size_t size = 0;
   const auto limit = std::min(x.size(), y.size());
@@ -74,12 +74,14 @@ constexpr std::size_t words_for(std::size_t bytes) {
   return bytes / sizeof(capnp::word) + 1;
 }
 
-/// Whether it becomes a segment of its own, which is copied once, when the message is finished.
+/// Returns true if `value` is added as an external message segment, which is copied only once, when
+/// the entry is finished.
 bool is_zero_copy(std::string_view value) {
   return value.size() >= zero_copy_bytes_min && value.size() % sizeof(capnp::word) == 0;
 }
 
-// Upper bound of the encoded size, so that the message is one segment but for large values.
+// Returns an upper bound on the encoded size in words, so that the entry fits in one segment apart
+// from large values.
 std::size_t encoded_words(const entry_content& content) {
   std::size_t words = 16;
   for (const auto& c : content.changes)
@@ -157,7 +159,7 @@ void encode_changes(capnp::List<message::Change>::Builder list, const std::deque
   }
 }
 
-/// Builds an entry as the bytes that are sent and stored.
+/// A message builder that writes an entry directly into the buffer that is sent and stored.
 class entry_builder final : public capnp::MessageBuilder {
  public:
   explicit entry_builder(std::size_t words) : words_hint_(words) {}
@@ -185,7 +187,7 @@ class entry_builder final : public capnp::MessageBuilder {
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override {
     const auto count =
         std::max<std::size_t>(first_segment_ ? 2 * words_hint_ : words_hint_, words_min);
-    auto words = allocate_words(count + 1);  // the segment table comes before the first one
+    auto words = allocate_words(count + 1);  // Reserve one word for the segment table.
     std::memset(words.get(), 0, (count + 1) * sizeof(capnp::word));
     auto* begin = words.get() + 1;
     (first_segment_ ? extra_segments_.emplace_back() : first_segment_) = std::move(words);
@@ -194,7 +196,8 @@ class entry_builder final : public capnp::MessageBuilder {
 
   std::size_t words_hint_;
   std::shared_ptr<capnp::word> first_segment_;
-  std::vector<std::shared_ptr<capnp::word>> extra_segments_;  ///< when the hint was too small
+  /// Used only if the size hint was too small.
+  std::vector<std::shared_ptr<capnp::word>> extra_segments_;
 };
 
 }  // namespace
@@ -316,7 +319,8 @@ std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& fr
   entry_reader opened{entry};
   auto root = opened.get();
   if (root.getIndex() == 0) return std::nullopt;
-  (void)root.totalSize();  // throws here, not when it is applied, if a pointer is out of bounds
+  // Validates all pointers now, so that a malformed entry throws before being applied.
+  (void)root.totalSize();
   entry.index = {root.getIndex()};
   entry.epoch = {root.getEpoch()};
   return entry;

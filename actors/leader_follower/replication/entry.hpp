@@ -1,6 +1,7 @@
 #pragma once
-/// A log entry's content: what one batch of requests changed, and their outcomes. Encoded
-/// once by the leader; the same bytes go over the wire, into every log, and are applied.
+/// The contents and encoding of a Raft log entry: the record changes and the replies of one batch
+/// of requests. The leader encodes each entry once. The same bytes are sent to the followers,
+/// stored in every log and applied.
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/recovery/rollback_detector.hpp"
@@ -21,22 +22,24 @@
 
 namespace understudy {
 
+/// The reply to an executed request, stored in the log to deduplicate retries.
 struct request_outcome {
   session_id session;
   request_sequence sequence;
   std::string reply;
 };
 
+/// Opens a client session, or lets the session discard the replies below `first_open`.
 struct session_update {
   session_id session;
   request_sequence first_open;
 };
 
-/// A request that may be answered before a majority has its entry. What it changed is
-/// [changes_begin, changes_end) of the entry's changes; what it asked, [body_begin, body_end) of
-/// the entry's bodies.
+/// A request that the leader may acknowledge before a majority has the entry, kept for the loss
+/// journal. The request's changes are entry_content::changes[changes_begin, changes_end). The
+/// request's body is entry_content::async_bodies[body_begin, body_end).
 struct async_request {
-  std::size_t outcome_index = 0;  ///< its place in the entry's outcomes
+  std::size_t outcome_index = 0;  ///< The request's position in entry_content::outcomes.
   std::size_t changes_begin = 0;
   std::size_t changes_end = 0;
   std::uint64_t type = 0;
@@ -44,17 +47,20 @@ struct async_request {
   std::size_t body_end = 0;
 };
 
-/// Adding never moves what is there already: `speculation` keeps views of it.
+/// The decoded contents of a log entry. Changes and outcomes are stored in deques, because
+/// uncommitted_state keeps references to the elements while more are appended.
 struct entry_content {
   std::deque<change> changes;
   std::deque<request_outcome> outcomes;
   std::vector<session_update> sessions;
   std::vector<async_request> async_requests;
-  std::string async_bodies;           ///< of the early ones: Cap'n Proto stream messages
-  std::vector<group_member> members;  ///< a new configuration, unless empty
+  /// The bodies of `async_requests`, as concatenated Cap'n Proto stream messages.
+  std::string async_bodies;
+  /// The new group configuration, or empty if the membership is unchanged.
+  std::vector<group_member> members;
   std::vector<durable_mark> marks;
-  std::int64_t created_ms = 0;  ///< by the group's time
-  node_id leader;               ///< that makes the entry
+  std::int64_t created_ms = 0;  ///< The group time at which the entry was created.
+  node_id leader;               ///< The leader that created the entry.
 
   std::string_view body_of(const async_request& request) const {
     return std::string_view{async_bodies}.substr(request.body_begin,
@@ -68,7 +74,7 @@ struct entry_content {
 
 log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_content& content);
 
-/// Reads an entry in place.
+/// Reads an encoded log entry without copying the bytes.
 class entry_reader {
  public:
   explicit entry_reader(const log_entry& entry);
@@ -79,47 +85,50 @@ class entry_reader {
   capnp::FlatArrayMessageReader reader_;
 };
 
-/// The group's time when the entry was made.
+/// Returns the group time, in milliseconds, at which the entry was created.
 std::int64_t created_ms_of(const log_entry& entry);
 
-/// The changes, outcomes and sessions of an entry.
+/// Decodes only the changes, outcomes and session updates of an entry.
 entry_content effects_of(const log_entry& entry);
 
-/// A request as it came, of an entry with these changes; nullopt: malformed.
+/// Reconstructs the original body of an async request, restoring the bytes shared with one of the
+/// entry's `changes`. Returns nullopt if the request is malformed.
 std::optional<std::string> body_of(message::AsyncRequest::Reader request,
                                    capnp::List<message::Change>::Reader changes);
 
-/// The configuration that the entry begins; nullopt: none, or none that is well formed.
+/// Returns the group configuration in the entry, or nullopt if the entry has no valid
+/// configuration.
 std::optional<group_configuration> configuration_of(const log_entry& entry);
 
-/// What the entry tells of disks.
+/// Returns the rollback detection marks in the entry (rollback_detector.hpp).
 std::vector<durable_mark> durable_marks_of(const log_entry& entry);
 
-/// What a witness gets of an entry: that there is one, the members that it begins, and what it
-/// tells of disks.
+/// Returns the version of an entry that a witness receives. The copy keeps the index, epoch, time,
+/// leader, configuration and durable marks, but no client data.
 log_entry strip_for_witness(const log_entry& entry);
 
-/// What a request and the record that it made have in common: as a rule the largest part of both. A
-/// request that is kept for the loss journal is stored without it. Otherwise an async write would
-/// take twice the log, and twice the bytes to each follower.
-/// `size` bytes at `in_request` of the one and at `in_record` of the other.
+/// A byte range that occurs both in a request and in the record that the request wrote, typically
+/// the value. An async request is stored in the log without this range. Otherwise each async write
+/// would take twice the log space and replication bandwidth.
 struct shared_range {
   std::size_t request_offset = 0;
   std::size_t record_offset = 0;
-  std::size_t size = 0;  ///< 0: too little to be worth it
+  /// The length in bytes, or 0 if no range is long enough to be worth omitting.
+  std::size_t size = 0;
 };
 
-/// One run that two Cap'n Proto messages share, in whole words: the one at their ends, which is
-/// where the field that was set last lies, else one that has the middle of the record. Not always
-/// the longest that there is.
+/// Finds a word-aligned range that two Cap'n Proto messages share. Tries the common suffix first,
+/// because the last field set is stored at the end. Then tries a range that covers the middle of
+/// the record. The result is not necessarily the longest shared range.
 shared_range find_shared_range(std::string_view request, std::string_view record);
 
-/// So much is not copied into the next message, but referred to. Less is: a message has few
-/// segments.
+/// Values and entries of at least this size are referenced by an outgoing message instead of being
+/// copied. Smaller data is copied to keep the number of message segments low.
 constexpr std::size_t zero_copy_bytes_min = 1u << 20;
 
-/// Takes an entry as it came in the frame of an AppendRequest. One that is most of the frame stays
-/// in it; others are copied. nullopt: not an entry.
+/// Decodes and validates an entry from the AppendRequest frame `from`. A large entry that makes up
+/// most of the frame references the frame; other entries are copied. Returns nullopt if the bytes
+/// are not an entry.
 std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& from);
 
 }  // namespace understudy

@@ -20,13 +20,14 @@ void report_change(leader_actor* self, const follower_progress& follower, sync_c
   const auto& group = self->group();
   if (left && node.metrics)
     node.metrics
-        ->make_counter("understudy_in_sync_left_total",
-                       "Times that a follower lagged too far behind to be waited for",
+        ->make_counter("understudy_in_sync_shrinks_total",
+                       "Times that a follower was removed from the in-sync set",
                        group.labels({{"follower", self->name_of(follower.node)}}))
         .add();
-  // Only with `all` does anybody wait for the set.
+  // The set affects clients only with acknowledgement `all`, so other modes log at a lower
+  // severity.
   if (group.acknowledge.mode != acknowledgement::all)
-    return node.ports.log->write(severity::info, left ? "in_sync_left" : "in_sync_back",
+    return node.ports.log->write(severity::info, left ? "in_sync_shrunk" : "in_sync_expanded",
                                  {{"service", group.name},
                                   {"follower", self->name_of(follower.node)},
                                   {"lag_ms", lag / 1ms}});
@@ -46,9 +47,10 @@ void update_gauge(leader_actor* self) {
       std::count_if(followers.begin(), followers.end(), [](auto& f) { return f.sync.in_sync; });
   self->node()
       .metrics
-      ->make_gauge("understudy_in_sync_followers",
-                   "Followers that a write acknowledged by all waits for, as the leader sees it",
-                   self->group().labels())
+      ->make_gauge(
+          "understudy_in_sync_followers",
+          "Followers in the leader's in-sync set, which writes with acknowledge = all wait for",
+          self->group().labels())
       .set(static_cast<double>(in_sync_count));
 }
 

@@ -1,12 +1,16 @@
 #pragma once
-/// The leader's set of followers that it waits for with `acknowledge = "all"`: all that keep up.
+/// The in-sync replica set: the followers that the leader waits for with `acknowledge = "all"`.
 ///
-/// A leader begins with every follower in the set. One that lags beyond the bound leaves it, which
-/// is reported; answers that waited for it then leave. One that has caught up comes back.
-/// A follower's lag is the age of the oldest entry that it lacks, told from marks: where the log
-/// ended when it was looked at, and when that was. A steady stream of writes so does not make a
-/// follower lag that is always a little behind, and an idle group is in sync. One that was not
-/// heard lags as long as its silence. Source: Kafka's in-sync replicas (replica.lag.time.max.ms).
+/// A new leader starts with every follower in the set. A follower that lags beyond the configured
+/// bound is removed from the set, which is logged and releases the replies that waited for the
+/// follower. A follower rejoins the set after catching up.
+///
+/// A follower's lag is the age of the oldest entry that the follower lacks, estimated by sampling
+/// the end of the leader's log. A follower that stays slightly behind a steady stream of writes
+/// therefore remains in sync, as does every follower of an idle group. The lag is never less than
+/// the time since the follower's last reply.
+///
+/// Source: Kafka's in-sync replicas (replica.lag.time.max.ms).
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/ids.hpp"
@@ -18,16 +22,18 @@ namespace understudy {
 
 enum class sync_change : unsigned char { none, left, rejoined };
 
+/// Measures the lag of one follower and tracks the follower's membership in the in-sync set.
 struct lag_tracker {
   bool in_sync = true;
-  time_point caught_up_at;  ///< it had everything that there was then
-  log_index sampled_index;  ///< the end of the log when it was marked
+  /// The latest time for which the follower has all entries that the leader had then.
+  time_point caught_up_at;
+  log_index sampled_index;  ///< The leader's last log index at `sampled_at`.
   time_point sampled_at;
 
   explicit lag_tracker(time_point started_at = {})
       : caught_up_at(started_at), sampled_at(started_at) {}
 
-  /// `match`: durable there; `last`: the end of the leader's log.
+  /// Updates the lag from the follower's match index and the leader's last log index `last`.
   void update(log_index match, log_index last, time_point now) {
     if (match >= last)
       caught_up_at = now;
@@ -39,7 +45,8 @@ struct lag_tracker {
     sampled_at = now;
   }
 
-  /// For so long the leader sent nothing: no follower lags for that.
+  /// Excludes a pause of the leader from the lag, because the leader sent no entries during the
+  /// pause.
   void discount_local_pause(duration pause, time_point now) {
     caught_up_at = std::min(now, caught_up_at + pause);
     sampled_at = std::min(now, sampled_at + pause);
@@ -49,8 +56,8 @@ struct lag_tracker {
     return now - std::min(caught_up_at, last_contact);
   }
 
-  /// `counts`: it did not lose its disk. Comes back at half the bound, so that one which is just
-  /// too slow does not come and go.
+  /// Updates `in_sync` and returns the change. A follower that is not `eligible` is never in sync.
+  /// A follower rejoins only at half of `lag_max`, so that a borderline follower does not flap.
   sync_change evaluate(time_point last_contact, time_point now, duration lag_max, bool eligible) {
     const auto behind = lag(last_contact, now);
     if (in_sync && (!eligible || behind > lag_max)) {
@@ -69,13 +76,14 @@ struct follower_progress;
 
 namespace in_sync {
 
-/// To be called at the beginning: the metric of the set.
+/// Publishes the size of the in-sync set as a metric.
 void update_gauge(leader_actor* self);
-/// To be called when a follower has answered: looks how far it is.
+/// Updates the lag of `follower`. Call after each append reply.
 void update(leader_actor* self, follower_progress& follower);
-/// To be called now and then: takes followers out of the set and back. True: the set changed.
+/// Removes lagging followers from the set and adds caught-up followers. Call periodically. Returns
+/// true if the set changed.
 bool update_set(leader_actor* self);
-/// Durable here and at every in-sync follower.
+/// Returns the highest index that is durable on the leader and on every in-sync follower.
 log_index min_match(leader_actor* self);
 
 }  // namespace in_sync

@@ -11,8 +11,8 @@ namespace understudy::log_appender {
 
 namespace {
 
-/// Asks to be admitted only after the votes that it gave before it lost its disk are no longer
-/// counted.
+/// Adds the replica's recovery state and lease grant to `reply`. A replica that may have forgotten
+/// votes requests readmission only after those votes have expired at every candidate.
 void fill_replica_state(follower_actor* self, message::AppendReply::Builder reply) {
   const auto& recovery = self->store().recovery;
   const duration vote_expiry = 2 * self->node().timing.election_timeout_min;
@@ -29,8 +29,9 @@ void fill_replica_state(follower_actor* self, message::AppendReply::Builder repl
         static_cast<std::uint32_t>(self->lease_grant_duration() / std::chrono::microseconds{1}));
 }
 
-/// Whether what conflicts is in the loss journal, so that it may be cut. If not yet, the leader is
-/// asked to send it once more when it is.
+/// Returns true if the entries from `first_new` onward are in the loss journal and may be
+/// truncated. Otherwise starts the journal write and afterwards asks the leader to resend the
+/// entries.
 bool prepare_truncation(follower_actor* self, log_index first_new) {
   if (self->state.journaling) return false;
   const auto reason = "leader " + self->name_of(self->leader()) + " of epoch " +
@@ -48,8 +49,8 @@ void report_conf_change_reverted(follower_actor* self) {
   self->publish_member_addresses();
   coverage_mark(coverage_point::conf_change_reverted);
   self->node().ports.log->write(severity::event,
-                                "a change of members of " + self->group().name +
-                                    " was not committed and is undone: the members are " +
+                                "a membership change of " + self->group().name +
+                                    " was not committed and was reverted: the members are " +
                                     to_string(self->configuration()));
 }
 
@@ -74,7 +75,8 @@ std::optional<append_request> read_request(message::AppendRequest::Reader reques
 
 std::size_t log_bytes_of(const std::vector<log_entry>& entries) {
   std::size_t sum = 0;
-  for (const auto& entry : entries) sum += entry.bytes->size() + 64;  // and its record's header
+  // Allow 64 bytes for the log record header.
+  for (const auto& entry : entries) sum += entry.bytes->size() + 64;
   return sum;
 }
 

@@ -1,7 +1,10 @@
 #pragma once
-/// A follower's side of replication: takes entries into its log, and tells the leader how far it
-/// is. Entries after a gap, or after one that differs from the leader's, are refused with a hint
-/// where the leader should go on, see rules::match_previous(). Works on the follower's state.
+/// The follower's side of Raft log replication (Raft thesis, 3.5): decodes append requests, appends
+/// the entries, truncates conflicting entries and sends AppendReply. The functions operate on
+/// follower_state.
+///
+/// If an append fails the consistency check (rules::match_previous()), the follower sends a
+/// rejection with a hint for the index at which the leader should retry.
 
 #include "actors/leader_follower/follower.hpp"
 
@@ -12,29 +15,32 @@
 
 namespace understudy::log_appender {
 
+/// A decoded AppendRequest.
 struct append_request {
   log_index previous;
   understudy::epoch previous_epoch;
   log_index commit;
   std::uint64_t round;
-  bool quiesce;  ///< no beats come after this one, if all agree
+  bool quiesce;  ///< True if the leader proposes to stop heartbeats because the group is idle.
   std::vector<log_entry> entries;
 };
 
-/// Everything is read before anything is done. `from`: the frame that has the request. nullopt: the
-/// entries are no run of the log.
+/// Decodes and validates the whole request before the follower changes any state. `from` is the
+/// frame that contains the request. Returns nullopt if an entry is malformed, the indexes are not
+/// consecutive or the epochs decrease.
 std::optional<append_request> read_request(message::AppendRequest::Reader request,
                                            const frame& from);
-/// In the log.
+/// Returns an estimate of the disk space in bytes that `entries` need in the log.
 std::size_t log_bytes_of(const std::vector<log_entry>& entries);
-/// Appends what is new; cuts what conflicts. Returns the last index known to equal the leader's, or
-/// nothing while what has to be cut is being noted.
+/// Appends the new entries, truncating any conflicting suffix of the log first. Returns the last
+/// index known to match the leader's log. Returns nullopt if the conflicting entries must first be
+/// written to the loss journal, or if the conflict involves committed entries.
 std::optional<log_index> append_entries(follower_actor* self, const append_request& request);
-/// What is durable here, and known to equal the leader's log.
+/// Returns the highest index that is locally durable and known to match the leader's log.
 log_index durable_match(follower_actor* self);
 
 void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t round);
-/// `hint`: where the leader had better go on.
+/// Rejects an append request. `hint` is the index from which the leader should resend entries.
 void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round,
                     bool disk_full);
 

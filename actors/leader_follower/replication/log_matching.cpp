@@ -18,8 +18,8 @@ append_verdict match_previous(const change_log& log, log_index previous,
   if (local_epoch && (*local_epoch == previous_epoch || mutant(bug::previous_epoch_unchecked)))
     return {true, {}};
   coverage_mark(coverage_point::append_conflict);
-  // Skip back over the whole conflicting epoch at once, but not below what is committed, unless
-  // that is what conflicts.
+  // Skip back over the whole conflicting epoch in one step. Stop at the commit index, unless the
+  // conflict is in the committed entries.
   const bool diverged = local_epoch && previous <= commit;
   const auto floor = diverged ? log_index{} : commit;
   auto conflict_start = previous;

@@ -1,6 +1,6 @@
 #pragma once
-/// Whether entries fit what a follower's log has: what it does with a gap, with a conflict, and
-/// with entries that it has. Pure. Source: Ongaro's thesis 3.5.
+/// Raft's log consistency check as pure functions: how a follower handles a gap, a conflict or
+/// duplicate entries in an append request. Source: Raft thesis (Ongaro 2014), 3.5.
 
 #include "messages/ids.hpp"
 #include "runtime/storage/log/change_log.hpp"
@@ -10,20 +10,23 @@
 
 namespace understudy::rules {
 
-/// What a follower does with an append request (3.5).
+/// The result of the consistency check for one append request.
 struct append_verdict {
   bool accepted = false;
-  log_index hint;  ///< refused: the leader should go on from here
-  /// Refused: it lacks what is committed here, and nothing older is left to compare.
+  log_index hint;  ///< If rejected: the index from which the leader should resend entries.
+  /// If rejected: true if the leader's log conflicts with locally committed entries, and the local
+  /// log has no older entry to compare.
   bool diverged = false;
 };
-/// `commit` can conflict only when too many disks were lost: then the place is looked for where it
-/// begins.
+/// Checks that `log` contains the entry at `previous` with the epoch `previous_epoch`. A conflict
+/// at or below `commit` is possible only after too many disks were lost. In that case, the hint
+/// goes below `commit` to find the start of the divergence.
 append_verdict match_previous(const change_log& log, log_index previous,
                               understudy::epoch previous_epoch, log_index commit);
 
-/// How many of the entries (the first at index `first`) are there already with the same epoch; the
-/// next one, if any, is new or conflicts. A repeated or late request so changes nothing.
+/// Returns the number of leading `entries` that are already in `log` with the same epoch. The next
+/// entry, if any, is new or conflicting. Skipping these entries makes duplicate and delayed append
+/// requests harmless.
 std::size_t count_already_present(const change_log& log, const std::vector<log_entry>& entries);
 
 }  // namespace understudy::rules

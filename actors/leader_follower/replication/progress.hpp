@@ -1,9 +1,12 @@
 #pragma once
-/// How far one follower is, as its leader knows, and what is on its way to it. Pure.
+/// The Raft leader's replication progress and flow control for one follower. This module does no
+/// I/O.
 ///
-/// Pipelined: `next` runs ahead of what is acknowledged, within a window of bytes. After a
-/// refusal it probes: one request at a time until one is accepted.
-/// Source: Ongaro's thesis 10.2.1; byte window as in etcd.
+/// Normally the leader pipelines append requests: `next` runs ahead of `match`, limited by a window
+/// of in-flight bytes. After a rejection, the leader switches to probing and sends one request at a
+/// time until the follower accepts a request.
+///
+/// Source: Raft thesis (Ongaro 2014), 10.2.2. The byte window follows etcd.
 
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "messages/ids.hpp"
@@ -18,30 +21,44 @@ namespace understudy {
 
 struct follower_progress {
   node_id node;
-  bool is_voter = true;            ///< its answers count
-  bool witness = false;            ///< it is sent entries and snapshots without data
-  bool leaving = false;            ///< removed: it is sent no more than that
-  bool removal_sent = false;       ///< leaving: that its removal is committed is on its way
-  log_index match;                 ///< durable there
-  log_index next{1};               ///< what to send next
-  std::uint64_t round = 0;         ///< newest confirmed
-  time_point last_contact;         ///< its last answer in this epoch
-  time_point acked_round_sent_at;  ///< when the newest round was sent that it has answered
-  time_point lease_granted_until;  ///< it votes for nobody else until then, by the leader's clock
-  time_point tracked_since;        ///< it is followed by this leader
+  bool is_voter = true;  ///< True if the follower counts toward quorums.
+  /// True if the follower receives entries and snapshots without record data.
+  bool witness = false;
+  /// True if the follower was removed and is tracked only to learn of the removal.
+  bool leaving = false;
+  bool removal_sent = false;  ///< While leaving: true once the commit of the removal is being sent.
+  log_index match;            ///< The highest index known to be durable on the follower.
+  log_index next{1};          ///< The index of the next entry to send.
+  std::uint64_t round = 0;    ///< The newest heartbeat round that the follower acknowledged.
+  time_point last_contact;    ///< When the follower last replied in this epoch.
+  /// When the leader sent the newest round that the follower acknowledged.
+  time_point acked_round_sent_at;
+  /// When the follower's lease grant expires, on the leader's clock.
+  time_point lease_granted_until;
+  time_point tracked_since;  ///< When the leader started to track the follower.
   bool probing = true;
-  bool probe_sent = false;        ///< probing, and one request is on its way
-  bool reading_log = false;       ///< old entries are being read from the disk for it
-  bool paused_for_space = false;  ///< it refused entries because its disk is full
-  bool disk_full = false;         ///< its disk is full, as its last answer says
-  std::uint64_t disk_id = 0;      ///< number of its data directory; 0: not heard yet
-  std::uint64_t incarnation = 0;  ///< of the replica, see rollback_detector.hpp; 0: not heard yet
-  bool recovering = false;        ///< it lost its disk: counts for nothing until it is admitted
-  bool votes_lost = false;        ///< and did so under this leader, with the votes it gave
-  std::uint64_t admission_round = 0;  ///< recovering: this round must be confirmed by others first
-  log_index admission_index;          ///< and this entry be there
-  std::uint64_t quiesce_round = 0;    ///< newest in which it agreed to rest; 0: it does not
-  bool suspected = false;             ///< its node is, by the heartbeat monitor
+  /// While probing: true if the leader must wait for a reply before sending more entries.
+  bool probe_sent = false;
+  /// True while the leader reads old entries from disk for the follower.
+  bool reading_log = false;
+  bool paused_for_space = false;  ///< True if the follower rejected entries because of a full disk.
+  bool disk_full = false;         ///< True if the follower's last reply reported a full disk.
+  /// The id of the follower's data directory, or 0 before the first reply.
+  std::uint64_t disk_id = 0;
+  /// The follower's incarnation (rollback_detector.hpp), or 0 before the first reply.
+  std::uint64_t incarnation = 0;
+  /// True if the follower lost data and does not count toward quorums until readmitted.
+  bool recovering = false;
+  /// True if the follower lost its disk, including its votes, during this epoch.
+  bool votes_lost = false;
+  /// While recovering: the heartbeat round that other voters must confirm before readmission.
+  std::uint64_t admission_round = 0;
+  /// While recovering: the index that the follower must reach before readmission.
+  log_index admission_index;
+  /// The newest round in which the follower agreed to quiesce, or 0 if the last reply did not
+  /// agree.
+  std::uint64_t quiesce_round = 0;
+  bool suspected = false;  ///< True if the heartbeat monitor suspects the follower's node.
   std::size_t inflight_bytes = 0;
   lag_tracker sync;
 
@@ -67,9 +84,9 @@ struct follower_progress {
     }
   }
 
-  /// It lacks the entry before what was sent: go on from `hint`. One that lacks what it had
-  /// acknowledged answers late, or its disk forgot: then only an answer to a beat makes it worth
-  /// sending more, or the two would refuse and repeat as fast as the network can.
+  /// Handles a rejected append by switching to probing from `hint`. A hint at or below `match`
+  /// means that the reply was delayed or the follower lost data. The leader then waits for a
+  /// heartbeat reply before probing, to avoid a tight loop of appends and rejections.
   void on_rejected(log_index hint, bool out_of_space) {
     next = std::max(match.next(), std::min(hint, next));
     inflight_.clear();
@@ -79,13 +96,14 @@ struct follower_progress {
     paused_for_space = out_of_space;
   }
 
-  /// It has a snapshot up to `index`: go on from there.
+  /// Resumes replication after the follower has installed a snapshot that ends at `index`.
   void on_snapshot_installed(log_index index) {
     on_rejected(index.next(), paused_for_space);
     next = std::max(match.next(), index.next());
   }
 
-  /// It came back with another data directory: what it had acknowledged is gone.
+  /// Resets the progress because the follower has a new data directory and has lost all
+  /// acknowledged entries.
   void on_disk_replaced(std::uint64_t new_disk_id) {
     disk_id = new_disk_id;
     match = {};
@@ -95,15 +113,16 @@ struct follower_progress {
     on_rejected({1}, false);
   }
 
-  /// For so long the leader heard nobody, whoever spoke.
+  /// Shifts the contact times by `pause`, during which the leader was paused and could not process
+  /// replies.
   void discount_local_pause(duration pause, time_point now) {
     for (auto* timestamp : {&last_contact, &acked_round_sent_at, &tracked_since})
       *timestamp = std::min(now, *timestamp + pause);
     sync.discount_local_pause(pause, now);
   }
 
-  /// Nothing came back for long: what was on its way counts as lost, and only an answer (to a beat)
-  /// makes it worth sending more.
+  /// Treats all in-flight appends as lost after a long time without replies. The leader sends more
+  /// entries only after the follower replies to a heartbeat.
   void reset_inflight() {
     on_rejected(match.next(), paused_for_space);
     probe_sent = true;

@@ -13,7 +13,7 @@ namespace understudy::quiescence {
 
 namespace {
 
-/// In which nothing was under way.
+/// Number of consecutive idle heartbeat intervals before the leader asks the followers to quiesce.
 constexpr unsigned idle_heartbeats_min = 10;
 
 bool is_enabled(leader_actor* self) {
@@ -83,7 +83,8 @@ void unquiesce(leader_actor* self) {
   s.quiescence = {};
   if (!was_quiescent) return;
   s.local_disk.advanced_at = self->now();
-  // Nobody could be heard meanwhile. Whose node is suspected gets no time for it.
+  // Followers sent no replies while the group was quiescent, so reset the contact times. Followers
+  // on suspected nodes get no such grace period.
   for (auto& f : s.followers) {
     if (f.suspected) continue;
     f.last_contact = f.acked_round_sent_at = self->now();

@@ -1,21 +1,23 @@
 #pragma once
-/// Quiet groups: a leader with nothing to do ends its beats, and its followers rely on their node's
-/// heartbeat monitor for its life.
+/// Quiescence of idle Raft groups, as in CockroachDB: the leader of an idle group stops sending
+/// heartbeats, and the followers rely on the node-level heartbeat monitor to detect a leader
+/// failure.
 ///
-/// The leaders of a thousand idle partitions would send 100,000 beats a second (leader_beat_ms =
-/// 20); like this their nodes' heartbeats suffice. Only groups of a service with several partitions
-/// become quiet, and none without a monitor.
+/// Without quiescence, 1,000 idle partitions would send 100,000 heartbeats per second
+/// (leader_heartbeat_ms = 20). A group quiesces only if the service has several partitions and the
+/// node has a heartbeat monitor.
 ///
-/// To rest: after some beats in which nothing was under way, the leader's beat asks for it. Each
-/// follower agrees that has everything, committed, and whose monitor holds the leader's node for
-/// alive. Once all have agreed to the same beat, there are no more.
-/// The leader wakes when anything comes to it (but a question for its status), when its upkeep
-/// changes something, and when the monitor says anything new of a member's node. Then it beats and
-/// counts silence as ever: a round of its own confirms what it answers, and without a majority it
-/// retires.
-/// A follower wakes with the next beat that does not ask, and when its monitor says anything new of
-/// the leader's node. After it has passed on a client's request it listens for a beat, too: nothing
-/// else notices a leader whose actor alone has ended.
+/// After several idle heartbeat intervals, the leader sets the `quiesce` flag in heartbeats. A
+/// follower agrees if the follower has committed the whole log and the monitor reports the leader's
+/// node as alive. The leader stops heartbeats once all followers have agreed.
+///
+/// The leader unquiesces on any request except a status request, when a periodic task changes
+/// records, and when the monitor reports a status change of a member's node. Heartbeats and check
+/// quorum then resume as usual, so reads still need a newly confirmed heartbeat round.
+///
+/// A follower unquiesces on a heartbeat without the `quiesce` flag and when the status of the
+/// leader's node changes. A follower also unquiesces after forwarding a client request, which is
+/// the only way to detect a leader actor that has exited on a live node.
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"
@@ -26,33 +28,36 @@
 
 namespace understudy {
 
-/// Of a group in which nothing is under way.
+/// The leader's progress toward quiescing an idle group.
 struct quiescence_state {
-  unsigned idle_heartbeats = 0;  ///< in a row
-  std::uint64_t request_round =
-      0;                   ///< the first round that asks the followers to rest; 0: none does
-  bool quiescent = false;  ///< all have agreed: there are no beats
+  unsigned idle_heartbeats = 0;  ///< Number of consecutive idle heartbeat intervals.
+  /// The first heartbeat round that asks the followers to quiesce, or 0 if the leader is not
+  /// asking.
+  std::uint64_t request_round = 0;
+  bool quiescent = false;  ///< True if all followers have agreed and heartbeats have stopped.
 };
 
 namespace quiescence {
 
-/// To be called at the beginning.
+/// Subscribes the leader to the heartbeat monitor if the group can quiesce. Call when the leader
+/// role starts.
 void subscribe(leader_actor* self);
 
-/// To be called at each beat, before it is sent: looks whether it should ask. True: all have
-/// agreed, and there is no further beat.
+/// Advances the quiescence protocol. Call before sending each periodic heartbeat. Returns true if
+/// all followers have agreed, in which case the caller must stop sending heartbeats.
 bool try_quiesce(leader_actor* self);
 
-/// A follower has answered.
+/// Records whether the follower `from` agreed to quiesce in `round`.
 void on_append_reply(leader_actor* self, node_id from, bool agreed, std::uint64_t round);
 
-/// Something is to be done: beats go on, at once if there were none.
+/// Resets the idle count. If the group was quiescent, resumes heartbeats immediately.
 void unquiesce(leader_actor* self);
 
-/// What the monitor says of a node.
+/// Handles a node status change from the heartbeat monitor. Unquiesces the leader if the node is a
+/// follower.
 void on_node_status(leader_actor* self, const node_status_changed& change);
 
-/// Handlers that wake the leader first, but for those that need not.
+/// Wraps every handler except the AppendReply handler to call unquiesce() first.
 dispatch_table unquiescing_handlers(leader_actor* self, std::vector<typed_handler> handlers);
 
 }  // namespace quiescence

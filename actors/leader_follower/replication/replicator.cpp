@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// An append request that was just encoded: followers at the same place get the same frame.
+/// An encoded append request, reused for all followers at the same log position.
 struct encoded_append {
   log_index previous;
   log_index last;
@@ -37,7 +37,8 @@ bool is_large(const log_entry& entry) {
   return entry.bytes->size() >= zero_copy_bytes_min;
 }
 
-/// Large entries stay where they lie: the message refers to them, and keeps their owners.
+/// Adds the entries to the request. Large entries are referenced instead of copied, so the frame
+/// must keep the entries' buffers alive.
 void set_entries(message::AppendRequest::Builder to, const std::vector<log_entry>& entries) {
   const auto orphanage = capnp::Orphanage::getForMessageContaining(to);
   auto list = to.initEntries(static_cast<unsigned>(entries.size()));
@@ -50,14 +51,14 @@ void set_entries(message::AppendRequest::Builder to, const std::vector<log_entry
   }
 }
 
-/// A witness, or a node of priority 0.
+/// Returns true if the follower can never lead: a witness or a node with priority 0.
 bool is_unelectable(leader_actor* self, const follower_progress& follower) {
   return follower.witness || self->group().priority(follower.node) == 0;
 }
 
-/// A node that never leads gets an entry only once a voter that may lead has it on its disk.
-/// Otherwise it could have an entry that none of these has after a crash, and then it would vote
-/// for none of them.
+/// Returns the highest index that may be sent to an unelectable follower: the highest index that is
+/// durable on an electable voter. Otherwise, after a crash, the unelectable follower could have a
+/// longer log than every possible candidate and would reject all vote requests.
 log_index unelectable_send_limit(leader_actor* self) {
   if (mutant(bug::witness_sent_undurable_entries)) return self->log().last_index();
   log_index limit;
@@ -78,7 +79,8 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
   auto previous_epoch = self->log().epoch_at(previous);
   ensure(previous_epoch.has_value(), previous.value);
   const auto bytes = encoded_size(entries);
-  // A message that outgrows its first piece is copied, and read more slowly.
+  // Size the first segment to fit the whole message. A message with several segments needs an extra
+  // copy and is slower to read.
   constexpr std::size_t head_words = 10;
   constexpr std::size_t mark_words = 3;
   const auto words = head_words + (entries.empty() ? mark_words * self->state.followers.size() : 0);
@@ -113,18 +115,20 @@ void send_entries(leader_actor* self, follower_progress& peer, const encoded_app
   peer.on_sent(batch.last, batch.bytes);
 }
 
-/// What it needs is no longer in memory: read it from the disk, off this thread.
+/// Reads entries that are no longer cached from the disk on a background thread, then sends the
+/// entries to `peer`.
 void read_entries_from_disk(leader_actor* self, follower_progress& peer) {
   peer.reading_log = true;
   const auto node = peer.node;
   const auto first = peer.next;
-  // In pieces like those of a snapshot: each holds up what others wait for on this thread.
+  // Read at most one snapshot chunk's worth of bytes, because processing the result blocks the
+  // actor's thread.
   const auto& limits = self->group().limits;
   self->log().read(first, std::min(limits.append_bytes, limits.snapshot_chunk_bytes),
                    [self, node, first](result<std::vector<log_entry>> entries) {
                      if (self->is_ending()) return;
                      auto* follower = self->state.find(node);
-                     if (follower == nullptr) return;  // removed meanwhile
+                     if (follower == nullptr) return;  // The follower was removed during the read.
                      follower->reading_log = false;
                      const bool compacted = !entries && entries.error().code == errc::not_found;
                      if (!entries && !compacted) throw std::runtime_error{entries.error().text};
@@ -138,7 +142,8 @@ void read_entries_from_disk(leader_actor* self, follower_progress& peer) {
                    });
 }
 
-/// What it lacks up to `last`. `shared`: what others like it were sent, if that will do.
+/// Sends the follower's missing entries up to `last`. Reuses the encoded request `shared` if that
+/// request starts at the same index, and otherwise replaces `shared`.
 void send_up_to(leader_actor* self, follower_progress& follower, log_index last,
                 encoded_append& shared) {
   const auto& limits = self->group().limits;
@@ -188,8 +193,8 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
   if (was_paused(self)) s.rounds.first_after_pause = s.rounds.last_sent;
   s.rounds.last_sent_at = self->now();
   s.rounds.send_times.record(s.rounds.last_sent, s.rounds.last_sent_at);
-  // Each is told what it is, so a witness and a replica never share a beat: a replica that is told
-  // that it is a witness gives up its records for good.
+  // Encode separate heartbeats for witnesses and full replicas. A full replica that received the
+  // witness flag would permanently turn into a witness.
   std::array<encoded_append, 2> in_order;
   std::array<encoded_append, 2> overtaking;
   const auto send = [self](const follower_progress& to, log_index previous, bool overtakes,
@@ -200,14 +205,15 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
   };
   const auto first = self->log().first_index();
   for (const auto& follower : s.followers) {
-    // Reads wait for this round, and not until a large value is through. What the follower has
-    // acknowledged it does not refuse, which would have that value sent once more.
+    // Let the heartbeat overtake large in-flight entries, because reads are waiting for this round.
+    // Use the match index as the previous index: a rejection would make the leader resend the large
+    // entries.
     const bool blocked = follower.inflight_bytes > self->group().limits.append_bytes &&
                          follower.match >= std::max(log_index{1}, first.previous());
     if (blocked) send(follower, follower.match, true, overtaking[follower.witness]);
     if (blocked && !probe_inflight) continue;
-    // Where it lacks what the log no longer has, the beat is refused, which is as good a sign of
-    // life.
+    // A follower that needs compacted entries rejects this heartbeat. The rejection still counts as
+    // contact.
     const auto previous =
         follower.next < first ? self->log().last_index() : follower.next.previous();
     send(follower, previous, false, in_order[follower.witness]);
@@ -216,7 +222,8 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
 
 namespace {
 
-/// False: it was sent from a data directory that is no more.
+/// Updates the follower's disk id and recovering flag from `reply`. Returns false if the reply was
+/// sent from a data directory that the follower has since lost.
 bool check_disk_id(follower_progress& follower, message::AppendReply::Reader reply) {
   const auto disk = reply.getDiskId();
   if (follower.disk_id != 0 && disk != follower.disk_id) {
@@ -230,11 +237,12 @@ bool check_disk_id(follower_progress& follower, message::AppendReply::Reader rep
   return true;
 }
 
-/// An answer may have been on its way for long: what counts is when its question was sent.
+/// Records the heartbeat round and the lease grant in `reply`. The reply may have been delayed, so
+/// times are measured from when the leader sent the round.
 void record_round(leader_actor* self, follower_progress& follower,
                   message::AppendReply::Reader reply) {
   if (reply.getRound() > self->state.rounds.last_sent)
-    return;  // nobody can confirm one that was not sent
+    return;  // Ignore a round that the leader has not sent yet.
   follower.round = std::max(follower.round, reply.getRound());
   const auto sent_at = self->state.rounds.send_times.sent_at(reply.getRound());
   if (!sent_at) return;
@@ -247,7 +255,8 @@ void record_round(leader_actor* self, follower_progress& follower,
   follower.lease_granted_until = std::max(follower.lease_granted_until, *sent_at + lease);
 }
 
-/// Whether enough voters of that configuration, the leader among them, have confirmed the round.
+/// Returns true if an admission quorum of the voters in `members`, counting the leader, has
+/// acknowledged `round`.
 bool is_round_confirmed_by(leader_actor* self, const group_configuration& members,
                            std::uint64_t round) {
   std::size_t confirmed = members.is_voter(self->node().id) ? 1 : 0;
@@ -256,11 +265,14 @@ bool is_round_confirmed_by(leader_actor* self, const group_configuration& member
   return confirmed >= rules::admission_quorum(members.voter_count());
 }
 
-/// Lets a recovering follower count again, once it has every entry that there was when it asked,
-/// and so many others have confirmed this leadership since that no vote which it forgot can have
-/// made a newer leader. Two need no such word: a follower that kept its votes, since it follows no
-/// leader of an older epoch than it acknowledged entries in; and all when this leader was elected
-/// by everybody, after too many disks went back in time.
+/// Readmits a recovering follower to the quorum by sending Admitted, once two conditions hold:
+/// 1. The follower has all entries that existed when the follower requested admission.
+/// 2. An admission quorum has confirmed the leadership since that request, which proves that no
+///    vote forgotten by the follower has elected a newer leader.
+///
+/// Condition 2 is waived for a follower with intact votes, because such a follower never accepts a
+/// leader older than the epochs in which the follower acknowledged entries. The condition is also
+/// waived if this leader was elected unanimously after too many disks were rolled back.
 void maybe_admit(leader_actor* self, follower_progress& follower,
                  message::AppendReply::Reader reply) {
   if (!follower.recovering || !reply.getRequestsAdmission()) return;
@@ -268,9 +280,10 @@ void maybe_admit(leader_actor* self, follower_progress& follower,
   const bool elected_unanimously =
       self->store().lossy_election_epoch == self->epoch() && !follower.votes_lost;
   const bool skips_confirmation = reply.getVotesIntact() || elected_unanimously;
-  // Wait for an own commit: only then is it known which members a newer leader may have asked for
-  // votes, those of that commit or those of a change since. Replicas that kept their votes skip
-  // this. Otherwise a majority of them could block every commit.
+  // Wait until an entry of this epoch is committed. Only then does the leader know which
+  // configurations a newer leader could have used: the committed configuration or the latest
+  // configuration. Followers with intact votes skip the wait, because a majority of such followers
+  // would otherwise block every commit.
   if (commit < self->state.epoch_start_index && !skips_confirmation) return;
   if (follower.admission_round == 0) {
     follower.admission_round = self->state.rounds.last_sent + 1;
@@ -288,7 +301,8 @@ void maybe_admit(leader_actor* self, follower_progress& follower,
   });
 }
 
-/// The highest value that a majority of the voters has; who is recovering counts with nothing.
+/// Returns the highest value that a majority of the voters has reached. A recovering follower
+/// counts as 0.
 template <class Value>
 log_index quorum_value(leader_actor* self, log_index local_value, Value&& value) {
   std::vector<log_index> values;
@@ -304,7 +318,8 @@ log_index quorum_value(leader_actor* self, log_index local_value, Value&& value)
 reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
                                  const sender& from) {
   auto* follower = self->state.find(from.node);
-  if (follower == nullptr) return reply_effect::none;  // no member, whatever its epoch
+  // Ignore non-members, even with a newer epoch.
+  if (follower == nullptr) return reply_effect::none;
   if (from.epoch > self->epoch())
     return follower->leaving ? reply_effect::none : reply_effect::newer_epoch;
   if (from.epoch < self->epoch()) return reply_effect::none;
@@ -318,7 +333,8 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   if (reply.getRejected()) {
     coverage_mark(coverage_point::follower_probed);
     follower->on_rejected({reply.getRejectHint()}, reply.getDiskFull());
-  } else if (match <= self->log().last_index())  // beyond: no follower of this epoch says that
+    // No valid follower reports a match beyond the leader's log.
+  } else if (match <= self->log().last_index())
     follower->on_acknowledged(match);
   in_sync::update(self, *follower);
   maybe_admit(self, *follower, reply);

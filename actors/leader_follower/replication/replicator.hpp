@@ -1,6 +1,7 @@
 #pragma once
-/// The leader's side of replication: keeps every follower supplied from the log, counts what is
-/// durable where, and confirms rounds. Works on the leader's state.
+/// The leader's side of Raft log replication (Raft thesis, 3.5). This module sends entries and
+/// heartbeats, processes AppendReply, computes the commit index, the confirmed heartbeat round and
+/// the lease, and readmits recovered followers. The functions operate on leader_state.
 
 #include "actors/leader_follower/leader.hpp"
 
@@ -8,37 +9,44 @@
 
 namespace understudy::replicator {
 
-/// Sends each follower what it lacks of what is released (commit_pipeline.hpp), as far as its
-/// window allows.
+/// Sends each follower the released entries (commit_pipeline.hpp) that the follower lacks, up to
+/// the follower's in-flight window. Starts a snapshot transfer if the needed entries were
+/// compacted.
 void send_missing_entries(leader_actor* self);
 
-/// Sends an append request to every follower even if it has all entries: a sign of life, and the
-/// carrier of a new round. It does not wait behind a large entry. With `probes` one more does: it
-/// is refused if that entry was lost.
+/// Starts a new heartbeat round by sending an empty append request to every follower. If much data
+/// is in flight to a follower, the heartbeat overtakes that data. With `probe_inflight`, the leader
+/// also sends such a follower an in-order heartbeat, which the follower rejects if the in-flight
+/// entries were lost.
 void broadcast_heartbeat(leader_actor* self, bool probe_inflight = false);
 
 enum class reply_effect { none, newer_epoch, advanced };
-/// Takes a follower's answer into account; `advanced`: commit or confirmed round may have moved.
+/// Updates the follower's progress from `reply`. Returns `advanced` if the commit index or the
+/// confirmed round may have changed, `newer_epoch` if the leader must step down, and `none` if the
+/// reply was ignored.
 reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
                                  const sender& from);
 
-/// The index that may be committed now, if it is beyond the present commit.
+/// Returns the index that the leader can commit now, or nullopt if the commit index cannot advance.
 std::optional<log_index> committable_index(leader_actor* self);
-/// The newest round that a majority has confirmed.
+/// Returns the newest heartbeat round that a majority has acknowledged.
 std::uint64_t confirmed_round(leader_actor* self);
-/// True when it sent no beat for longer than followers wait: it may have been replaced.
+/// Returns true if the leader has sent no heartbeat for longer than the minimum election timeout,
+/// so another leader may have been elected.
 bool was_paused(leader_actor* self);
-/// True while no other leader can have been elected; never without a read lease.
+/// Returns true if the leader holds unexpired lease grants from a majority, so no other leader can
+/// exist. Always returns false if read leases are disabled.
 bool holds_lease(leader_actor* self);
-/// True while a majority (the leader included) has answered what was sent within `within`, or was
-/// at a long piece of work then (runtime/ports/busy_heartbeat.hpp).
+/// Returns true if a majority, including the leader, has acknowledged a heartbeat sent within
+/// `timeout` (check quorum; Raft thesis, 6.2). A busy heartbeat from a follower's node also counts
+/// (runtime/ports/busy_heartbeat.hpp).
 bool has_quorum_contact(leader_actor* self, duration timeout);
 
-/// How long a follower has not answered; while its node is at work, or receives something large, it
-/// is not silent.
+/// Returns the time since the follower's last reply. Time in which the follower's node was known to
+/// be busy, or receiving a large frame, counts as contact.
 duration time_since_contact(leader_actor* self, const follower_progress& follower);
 
-/// What the status tells of the followers.
+/// Adds the replication progress of each follower to `status`.
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status);
 
 }  // namespace understudy::replicator

@@ -19,8 +19,8 @@ const std::string* client_sessions::find(session_id session, request_sequence se
 
 void client_sessions::open_or_advance(session_id session, request_sequence first_open,
                                       log_index index) {
-  // Only its first mark opens a session. A later one may find it expired: opened again, it would
-  // have forgotten what it has executed.
+  // Only a session's first update may create the session. A later update must not revive an evicted
+  // session, because the revived session would have forgotten the executed requests.
   const bool opens = first_open <= request_sequence{1} || mutant(bug::expired_session_revived);
   if (!opens && !contains(session)) return;
   auto& s = sessions_[session];

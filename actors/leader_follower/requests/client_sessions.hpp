@@ -1,15 +1,17 @@
 #pragma once
-/// Which requests of which client have been executed, with what reply, so that a retry is
-/// answered and not executed. Part of the replicated state: every replica applies the same
-/// entries and so has the same table.
+/// The client session table for exactly-once execution. The table stores the replies to executed
+/// requests, so that the leader returns the stored reply to a retry instead of executing the
+/// request again. The table is part of the replicated state and is identical on all replicas.
 ///
-/// Bounded: beyond `sessions_max` the session that was used longest ago (by log index) goes;
-/// its client's next request is rejected as expired, never executed twice.
+/// Beyond `sessions_max` sessions, the least recently used session (by log index) is evicted.
+/// Further requests of that session are rejected as expired and are never executed twice.
 ///
-/// A request that its client gave a name of its own is also kept in a session of that name alone,
-/// which no client has: whoever sends it again, by another node, say, is answered from there. Of
-/// these the newest names_max are kept, or fewer if their replies have more than names_bytes_max.
-/// Source: Ongaro's thesis 6.3.
+/// A request with an idempotency key is also stored in a pseudo-session derived from the key. A
+/// retry with the same key is therefore deduplicated even from another session or node. The table
+/// keeps the newest idempotency_keys_max keys, or fewer if the replies exceed
+/// idempotency_bytes_max.
+///
+/// Source: Raft thesis (Ongaro 2014), 6.3.
 
 #include "actors/replica/sequence_map.hpp"
 #include "messages/ids.hpp"
@@ -23,11 +25,13 @@
 
 namespace understudy {
 
-/// The session of a named request; `name`: as message::Request has it, not 0.
+/// Returns the pseudo-session for an idempotency key. `key` is the nonzero value from
+/// message::Request.
 constexpr session_id idempotency_session(std::uint64_t key) {
   return {key | (std::uint64_t{1} << 63)};
 }
-/// Others are numbered by the log.
+/// Returns true for the pseudo-session of an idempotency key. Ordinary session ids derive from log
+/// indexes and have the top bit clear.
 constexpr bool is_idempotency_session(session_id session) {
   return session.value >> 63 != 0;
 }
@@ -40,20 +44,22 @@ class client_sessions {
   explicit client_sessions(std::size_t sessions_max = 16384) : sessions_max_(sessions_max) {}
 
   bool contains(session_id session) const { return sessions_.contains(session); }
-  /// Below this every request of the session has been answered. 0 for an unknown session.
+  /// Returns the lowest sequence number for which the client may still be waiting for a reply, or 0
+  /// for an unknown session.
   request_sequence first_open(session_id session) const;
-  /// The reply to an executed request; null when it was not executed.
+  /// Returns the stored reply to a request, or null if no reply is stored.
   const std::string* find(session_id session, request_sequence sequence) const;
 
-  /// Opens the session, or forgets the replies below `first_open` when it is open. `at`: the entry.
+  /// Opens the session, or discards the replies below `first_open` if the session exists. `index`
+  /// is the index of the entry being applied.
   void open_or_advance(session_id session, request_sequence first_open, log_index index);
   void record(session_id session, request_sequence sequence, std::string reply, log_index index);
 
   std::size_t size() const { return sessions_.size(); }
 
-  // -- in a snapshot
+  // Appends the snapshot encoding of all sessions to `to`.
   void save(std::string& to) const;
-  /// Adds what save() wrote; false: the bytes are not well formed.
+  /// Adds the sessions from the output of save(). Returns false if the bytes are malformed.
   [[nodiscard]] bool load(std::string_view from);
 
  private:

@@ -9,10 +9,11 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// A millisecond of correction for so many that pass.
+/// The clock is slewed by at most 1 ms for every slew_divisor elapsed milliseconds.
 constexpr std::int64_t slew_divisor = 128;
-/// The group is behind by more than that only where machines began without a clock, or slept. No
-/// lock is held for so long, and to catch up slowly would take years.
+/// If the group clock is behind by more than this threshold, the clock steps forward instead of
+/// slewing. Such an offset occurs only if the machines booted without a valid clock or were
+/// suspended. No lock lasts that long, and slewing would take years.
 constexpr std::int64_t step_threshold_ms = milliseconds{std::chrono::hours{24}}.count();
 
 }  // namespace
@@ -32,7 +33,8 @@ std::int64_t group_clock::take_slew_budget() {
 void group_clock::sync_to_leader(std::int64_t ms, time_point now) {
   if (ms <= 0) return;
   tick(now);
-  // A message that was long on its way does not set it back; a clock that runs fast is corrected.
+  // A delayed message must not set the clock back, but a fast local clock needs correction. Limit
+  // any backward change to the slew budget.
   ms_ = std::max(ms, ms_ - take_slew_budget());
   synced_ = true;
   is_leader_ = false;
@@ -53,13 +55,14 @@ void group_clock::become_leader(std::int64_t newest_ms, const clock& local_clock
   is_leader_ = true;
   if (std::exchange(synced_, true)) return;
   auto readings = peer_clocks.readings(local_clock);
-  std::erase_if(readings, [this](std::int64_t each) { return each < ms_; });  // certainly wrong
+  // Wall clocks behind the group time are certainly wrong.
+  std::erase_if(readings, [this](std::int64_t each) { return each < ms_; });
   if (!readings.empty()) ms_ = median_of(std::move(readings)).low_ms;
 }
 
 std::int64_t group_clock::now_ms(const clock& local_clock, const wall_clocks& peer_clocks) {
   tick(local_clock.now());
-  // A follower that has not heard from a leader since its start uses the median wall clock.
+  // A follower that has not received the group time since starting uses the median wall clock.
   if (!synced_ && !is_leader_)
     return std::max(ms_, median_of(peer_clocks.readings(local_clock)).low_ms);
   if (!is_leader_ || ms_since_slew_ < slew_divisor) return ms_;

@@ -1,16 +1,17 @@
 #pragma once
-/// The time of a group: what handlers see as now, and what decides whether a key has expired. Pure.
+/// The replicated clock of a Raft group. Request handlers see this clock as the current time, and
+/// key expiry is based on this clock. This module does no I/O.
 ///
-/// Wall clocks jump and disagree. If the leader's decided, keys would end early or come back
-/// whenever another node leads. So the group has a time of its own. It goes on as the leader's
-/// monotonic clock does, and never back. The leader tells it with each message, every replica
-/// counts on from there, and a new leader begins with the latest that its voters know. So what a
-/// read has shown as expired stays expired: before the read was answered, a majority had heard of
-/// that time, or had promised (lease.hpp) not to vote until it is later.
+/// Wall clocks jump and disagree. With the leader's wall clock, keys could expire early or reappear
+/// after a leader change. The group clock instead advances with the leader's monotonic clock and
+/// never goes backward. The leader includes the group time in append requests, and followers
+/// extrapolate from that value. A new leader starts from the latest time reported by its voters. A
+/// key that a read reported as expired thus stays expired: before the reply, a majority had either
+/// received that time or granted a lease (lease.hpp) that outlasts that time.
 ///
-/// The nodes' wall clocks only steer it, towards what the middle one shows, by less than one part
-/// in a hundred of the time that passes: clients of locks allow for as much. Where no replica knows
-/// how much time has passed, because all were down, the wall clocks tell.
+/// The leader slews the group clock toward the median of the nodes' wall clocks by less than 1% of
+/// the elapsed time, which is the drift that lock clients tolerate. After a restart of all
+/// replicas, the median wall clock determines how much time has passed.
 
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/clock.hpp"
@@ -23,30 +24,33 @@ namespace understudy {
 
 class group_clock {
  public:
-  /// An entry on this disk was made at `ms`. How long ago that was is not known.
+  /// Raises the clock to at least `ms`, the creation time of a log entry of unknown age.
   void observe_entry(std::int64_t ms) { ms_ = std::max(ms_, ms); }
-  /// Adopts the time `ms` that the leader sent. Ignores a value that is not positive.
+  /// Adopts the group time `ms` that the leader sent. Ignores a value that is not positive.
   void sync_to_leader(std::int64_t ms, time_point now);
-  /// Another replica knows that it is at least `ms`; 0: it does not know.
+  /// Raises the clock to at least `ms`, the group time reported by another replica. Ignores 0,
+  /// which means unknown.
   void advance_to(std::int64_t ms, time_point now);
-  /// This replica leads from now on, until another one tells it the time. Its newest entry was made
-  /// at `newest_ms`; 0: not known.
+  /// Makes this clock the group's time source until the next sync_to_leader(). `newest_ms` is the
+  /// creation time of the last log entry, or 0 if unknown.
   void become_leader(std::int64_t newest_ms, const clock& local_clock,
                      const wall_clocks& peer_clocks);
 
-  /// Milliseconds since 1970. At a leader never less than before.
+  /// Returns the group time in milliseconds since 1970. On a leader, the result never decreases.
   std::int64_t now_ms(const clock& local_clock, const wall_clocks& peer_clocks);
-  /// False: since this replica was opened, nobody has told it the time.
+  /// Returns true if the clock has been set by another replica or by become_leader() since the
+  /// store was opened.
   bool is_synced() const { return synced_; }
 
  private:
   void tick(time_point now);
-  /// By how many milliseconds it may be corrected now.
+  /// Returns and consumes the correction, in milliseconds, that has accrued since the last call.
   std::int64_t take_slew_budget();
 
   std::int64_t ms_ = 0;
-  std::optional<time_point> updated_at_;  ///< when it was `ms_`; nullopt: nobody has asked yet
-  std::int64_t ms_since_slew_ = 0;  ///< milliseconds that have passed since the last correction
+  /// The monotonic time that corresponds to `ms_`, or nullopt before first use.
+  std::optional<time_point> updated_at_;
+  std::int64_t ms_since_slew_ = 0;  ///< Milliseconds elapsed since the last correction.
   bool synced_ = false;
   bool is_leader_ = false;
 };

@@ -1,10 +1,15 @@
 #pragma once
-/// Numbers by which a later request learns whether a record was changed since an earlier one looked
-/// at it, also when it holds the same again. A change takes the record's number away, and whoever
-/// asks next gives it a new one.
+/// Revision numbers for optimistic concurrency control. By comparing revisions, a request can
+/// detect that a record was modified since an earlier request, even if the record has the same
+/// value again. This module does no I/O.
 ///
-/// Costs nothing until somebody asks. Bounded: each number lives for at least `kept_min` further
-/// ones; what is forgotten counts as changed. Numbers of different leaders differ. Pure.
+/// Revisions are assigned lazily: modifying a record discards the revision, and the next lookup
+/// assigns a new revision. Writes therefore cost almost nothing until a request asks for a
+/// revision.
+///
+/// Memory is bounded. A revision survives at least `generation_size` further assignments, and an
+/// evicted revision looks like a modification. Revisions include the epoch, so different leaders
+/// assign different revisions.
 
 #include "messages/ids.hpp"
 
@@ -23,7 +28,8 @@ class record_revisions {
       : generation_size_(generation_size),
         last_revision_((leader_epoch.value & 0x3fff'ffff) << 32) {}
 
-  /// Not 0. `exists`: whether there is a record.
+  /// Returns the revision of `key`, which is never 0. `exists` states whether the record currently
+  /// exists.
   std::uint64_t revision(std::string_view key, bool exists) {
     const auto hash = std::hash<std::string_view>{}(key);
     if (const auto it = newer_.find(hash); it != newer_.end()) return it->second.value;
@@ -38,7 +44,8 @@ class record_revisions {
     newer_.erase(hash);
     older_.erase(hash);
   }
-  /// All records were erased: that changes those which were there.
+  /// Discards the revisions of all existing records after a clear. Absent keys keep their
+  /// revisions.
   void on_cleared() {
     const auto existed = [](const auto& each) { return each.second.exists; };
     std::erase_if(newer_, existed);
@@ -50,8 +57,8 @@ class record_revisions {
     std::uint64_t value;
     bool exists;
   };
-  using revision_map =
-      std::unordered_map<std::size_t, entry>;  // by the key's hash: equal ones share a number
+  // Keyed by the hash of the record key. Colliding keys share a revision.
+  using revision_map = std::unordered_map<std::size_t, entry>;
 
   std::size_t generation_size_;
   std::uint64_t last_revision_;

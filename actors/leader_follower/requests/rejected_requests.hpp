@@ -1,9 +1,10 @@
 #pragma once
-/// Requests that this replica, when it led, has told their clients are certainly not executed. A
-/// copy of one that comes later (doubled, or held up on its way) is refused again.
+/// The requests that this replica rejected as leader. A rejection guarantees that the request was
+/// not executed, so a duplicated or delayed copy of the request must be rejected too.
 ///
-/// In memory only, since a refusal must not need the log: a replica that restarts forgets, and
-/// relies on its links to deliver nothing from before. Bounded: the newest `kept_max`.
+/// The table is kept only in memory, because a rejection must not need a log write. A restart loses
+/// the table, which is safe because links deliver no frames from before the restart. The table
+/// holds the newest `capacity` rejections.
 
 #include "messages/ids.hpp"
 #include "runtime/service/execute.hpp"
@@ -37,7 +38,7 @@ class rejected_requests {
 
   std::size_t capacity_;
   std::map<id, rejection> rejections_;
-  std::deque<id> order_;  ///< oldest first
+  std::deque<id> order_;  ///< Oldest first.
 };
 
 }  // namespace understudy

@@ -16,14 +16,15 @@ namespace {
 constexpr std::uint64_t sessions_per_batch_max = 0xffff;
 constexpr request_sequence idempotent_reply_sequence{1};
 
-/// Where in its name's session stands what was asked, so that another request under the same name
-/// is told from a repeated one.
+/// Returns a hash of the request's type and body, for use as a sequence number in the idempotency
+/// key's pseudo-session. The hash distinguishes a retry from a different request that reuses the
+/// key.
 request_sequence fingerprint_sequence(message::Request::Reader request) try {
   const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
   const auto bytes = words.asBytes();
   return {XXH3_64bits_withSeed(bytes.begin(), bytes.size(), request.getType()) | 2};
 } catch (const kj::Exception&) {
-  return {2};  // its handler has read less of it than there is
+  return {2};  // The body is malformed in a part that the handler did not read.
 }
 
 }  // namespace
@@ -48,7 +49,7 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
       replies.push_back(
           {sequence, message::Outcome::REJECTED, message::Reason::SESSION_EXPIRED, {}, {}});
     else if (sequence < replied_below && !mutant(bug::late_request_executed))
-      coverage_mark(coverage_point::late_request_dropped);  // its client has the answer
+      coverage_mark(coverage_point::late_request_dropped);  // The client already has the reply.
     else {
       const auto bytes_before = bytes_;
       replies.push_back(execute_one(session, request, next_index, limits, mode));
@@ -60,8 +61,8 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
   }
   if (session_known && outcomes_added_ > outcomes_before && first_open > replied_below)
     uncommitted_.add(session_update{session, first_open}, next_index);
-  // What these requests have seen must be committed before they are answered. A refusal depends on
-  // no record, unless the handler itself refused.
+  // The state that the requests observed must be committed before the leader replies. A rejection
+  // observes no state, unless the request handler produced the rejection.
   const bool observed_state = std::any_of(replies.begin(), replies.end(), [](const reply_type& a) {
     return a.outcome == message::Outcome::DONE || a.reason == message::Reason::FAILED;
   });
@@ -69,7 +70,8 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
       observed_state ? required_commit_of(replies, next_index) : log_index{};
   const bool writes =
       std::any_of(replies.begin(), replies.end(), [](auto& a) { return a.body_ref != nullptr; });
-  // What is only read is there for every follower already, or waits for its own write's answer.
+  // A read-only batch need not wait for all followers. The data read is either fully replicated, or
+  // the reply to the corresponding write is still waiting.
   const auto reply_mode = mode == acknowledgement::all && !writes ? acknowledgement::quorum : mode;
   return {required_commit, 0, from.reply_address(),
           encode_replies({node_.id, group_.replica}, from, epoch, {session, required_commit, {}},
@@ -79,8 +81,8 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
 
 log_index request_batch::required_commit_of(const std::vector<reply_type>& replies,
                                             log_index next_index) const {
-  auto required =
-      std::max(uncommitted_.commit(), log_index{1});  // never nothing: leaders have a first entry
+  // At least 1, because index 0 would mean "do not wait".
+  auto required = std::max(uncommitted_.commit(), log_index{1});
   for (const auto& a : replies) {
     const bool executed =
         a.outcome == message::Outcome::DONE || a.reason == message::Reason::FAILED;
@@ -116,7 +118,7 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   if (limits.is_overloaded())
     return reject(
         session, sequence,
-        {message::Reason::OVERLOADED, "too many requests wait for their commit, try again"});
+        {message::Reason::OVERLOADED, "too many requests are waiting to be committed, try again"});
   if (limits.reply_bytes == 0)
     return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});
   return run_handler(session, request, next_index, limits, mode);
@@ -133,7 +135,8 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
   return reply_type{sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
 }
 
-/// As the only outcome of its name's session, which begins with it.
+/// Creates the pseudo-session of the request's idempotency key and stores the reply and the
+/// request's fingerprint in that session.
 void request_batch::record_idempotent_reply(message::Request::Reader request,
                                             const std::string& reply, log_index next_index) {
   const auto key_session = idempotency_session(request.getIdempotencyKey());
@@ -166,13 +169,14 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   if (conditional && etags.before != request.getIfMatch())
     return reject(
         session, sequence,
-        {message::Reason::PRECONDITION_FAILED, "a record that it changes was written since"});
+        {message::Reason::PRECONDITION_FAILED,
+         "a record that the request changes has been modified since the If-Match ETag was issued"});
   auto& bytes = outcome.reply;
-  std::optional<small_message_builder> body;  // for the loss journal
+  std::optional<small_message_builder> body;  // A copy of an async request, for the loss journal.
   if (mode == acknowledgement::async && view.has_changes()) try {
       body.emplace().getRoot<capnp::AnyPointer>().set(request.getBody());
     } catch (...) {
-      // It is malformed where its handler did not look.
+      // The body is malformed in a part that the handler did not read.
       return reject(session, sequence, rejection_from_exception());
     }
   const auto body_bytes = body ? size_in_bytes(*body) : 0;
@@ -180,22 +184,25 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   if (total_bytes > limits.request_bytes)
     return reject(session, sequence,
                   {message::Reason::FAILED, too_large_message(total_bytes, limits.request_bytes)});
-  // What changed nothing this time might if it is executed once more, by a retry that is under way
-  // while its client takes this answer. So its outcome is kept too, unless it only reads.
+  // Log the outcome even of a write that changed no record. Otherwise an in-flight retry could be
+  // executed again, with a different effect, after the client has accepted this reply. Only
+  // read-only requests need no log entry.
   const bool must_log = request.getCacheReply() && !limits.disk_full;
   const bool repeatable = !view.has_changes() && !must_log &&
                           (view.is_read_only() || mutant(bug::no_op_outcome_not_logged));
   if (repeatable)
     return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(bytes),
             nullptr,  view.required_commit()};
-  // What only takes records away has a reserve, as it is how people get space. Writes without
-  // effect, like polls for a lock, must leave enough of it.
+  // On a full disk, delete-only requests may use a reserve, because deleting is how users free
+  // space. Writes without effect, such as polling for a lock, must leave enough of the reserve
+  // unused.
   const bool frees_space = view.only_erases() && total_bytes < limits.reserve_bytes &&
                            (view.has_changes() || limits.has_spare_reserve);
   if (limits.disk_full && !frees_space)
-    return reject(session, sequence,
-                  {message::Reason::DISK_FULL,
-                   "no space left on the leader's disk, free some: reads and deletes go on"});
+    return reject(
+        session, sequence,
+        {message::Reason::DISK_FULL,
+         "no space left on the leader's disk, free some space: reads and deletes still work"});
   if (!view.has_changes()) coverage_mark(coverage_point::no_op_outcome_logged);
   const auto changes = add_changes(view.take_changes(), next_index);
   if (body) {
@@ -228,14 +235,16 @@ std::pair<std::size_t, std::size_t> request_batch::add_changes(std::vector<chang
 
 pending_reply request_batch::open_session(message::OpenSession::Reader request, const sender& from,
                                           understudy::epoch epoch, log_index next_index) {
-  // Unique among committed sessions: no two committed entries share an index. A turn that opens
-  // more than fit below the index has their clients ask again.
+  // A session id consists of the entry's index and a counter. The id is unique among committed
+  // sessions, because committed entries have distinct indexes. If the counter is exhausted, the
+  // leader sends no reply and the client retries.
   if (sessions_opened_ == sessions_per_batch_max) return {};
   const session_id session{(next_index.value << 16) | ++sessions_opened_};
   uncommitted_.add(session_update{session, {1}}, next_index);
   auto reply_frame =
       make_session_opened({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
-  // Whatever the mode: a session that were lost would take its requests' identities along.
+  // Always wait for a quorum, regardless of the acknowledgement mode. Losing the session would lose
+  // the ids that deduplicate the session's requests.
   return {next_index, 0, from.reply_address(), {std::move(reply_frame)}, acknowledgement::quorum};
 }
 

@@ -1,7 +1,7 @@
 #pragma once
-/// One turn of a leader: executes the requests that arrived together and collects what they
-/// changed into one log entry (or a few, when it is much), and their answers to be sent once it is
-/// committed. No actor, no I/O.
+/// The Raft leader's open batch of requests. The batch executes requests against the uncommitted
+/// state, collects the changes into one log entry (or several, if large) and produces the replies
+/// to send after the commit. This module has no actor and does no I/O.
 
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/replication/commit_rules.hpp"
@@ -21,18 +21,21 @@
 
 namespace understudy {
 
+/// The resource limits and conditions under which the leader executes a batch.
 struct batch_limits {
-  /// Bytes that may be executed before more is committed. Without any left all that is new is
-  /// refused.
+  /// Bytes of changes that the leader may still accept before more entries commit. At 0, all new
+  /// requests are rejected as overloaded.
   std::size_t available_bytes = 64u << 20;
-  std::size_t entry_bytes = 16u << 20;    ///< an entry that has so much is ended
-  std::size_t request_bytes = 40u << 20;  ///< what one request may change and answer
-  std::size_t reply_bytes = 128u << 20;   ///< a batch with more of them is refused the rest
-  bool disk_full = false;                 ///< refuse what changes something,
-  std::size_t reserve_bytes = 0;          ///< but for what only deletes, if it has no more,
-  bool has_spare_reserve = false;         ///< and for what turns out to change nothing
-  bool stopping = false;                  ///< handing over: redirect
-  bool read_only = false;                 ///< refuse what may change something
+  std::size_t entry_bytes = 16u << 20;    ///< Size at which the open entry is closed.
+  std::size_t request_bytes = 40u << 20;  ///< Maximum size of one request's changes and reply.
+  /// Maximum total size of a batch's replies. The remaining requests are rejected.
+  std::size_t reply_bytes = 128u << 20;
+  bool disk_full = false;         ///< If true, writes are rejected unless the reserve applies.
+  std::size_t reserve_bytes = 0;  ///< Bytes that delete-only requests may still use on a full disk.
+  bool has_spare_reserve = false;  ///< If true, writes without effect may also use the reserve.
+  /// If true, a leadership transfer is in progress and requests are redirected.
+  bool stopping = false;
+  bool read_only = false;  ///< If true, requests that may change records are rejected.
 
   bool is_overloaded() const { return available_bytes == 0; }
 };
@@ -43,32 +46,38 @@ class request_batch {
                 uncommitted_state& uncommitted)
       : node_(node), group_(group), uncommitted_(uncommitted) {}
 
-  /// Executes a batch. `next`: the index that this turn's entry will get. `end_entry` appends what
-  /// take() gives, because it is enough, and returns the next index. The answer's gate is filled
-  /// but for its round.
+  /// Executes a client's batch and returns the reply, with `round` left for the caller to set.
+  /// `next_index` is the index that the open entry will have. When the open entry is full, calls
+  /// `flush_entry`, which must append the result of seal() and return the new next index.
   pending_reply execute(message::SubmitBatch::Reader submitted, const sender& from,
                         understudy::epoch epoch, log_index next_index, batch_limits limits,
                         const std::function<log_index()>& flush_entry);
+  /// Opens a client session in the open entry and returns the reply. The reply has no frames if the
+  /// entry cannot hold another session, and the client then retries.
   pending_reply open_session(message::OpenSession::Reader request, const sender& from,
                              understudy::epoch epoch, log_index next_index);
-  /// Nothing is kept of one that was refused: it threw, or changed too much.
+  /// Runs a periodic task and adds the task's changes to the open entry. If the task throws or
+  /// changes too much data, the changes are discarded.
   periodic_task_result run_periodic_task(const service::periodic_task& periodic,
                                          log_index next_index, const batch_limits& limits);
 
   bool empty() const { return uncommitted_.open_entry() == nullptr; }
   std::size_t bytes() const { return bytes_; }
-  /// The content of this turn, which is not empty; the next turn begins empty.
+  /// Closes the open entry, which must not be empty, and returns the contents. The next request
+  /// starts a new entry.
   const entry_content& seal();
 
  private:
   using reply_type = request_reply;
 
-  /// What must be committed before these may be told. So a read does not wait for what others write
-  /// elsewhere, which may be long when the disk is full.
+  /// Returns the index that must be committed before `replies` may be sent. A read depends only on
+  /// the entries that wrote the records read. Unrelated writes, which can stall on a full disk,
+  /// thus do not delay the read.
   log_index required_commit_of(const std::vector<reply_type>& replies, log_index next_index) const;
   reply_type execute_one(session_id session, message::Request::Reader request, log_index next_index,
                          const batch_limits& limits, acknowledgement mode);
-  /// The answer to a named request that was executed in whatever session; nullopt: it was not.
+  /// Returns the stored reply for the request's idempotency key, or a rejection if the key was used
+  /// for a different request. Returns nullopt if the key is unknown.
   std::optional<reply_type> find_idempotent_reply(session_id session,
                                                   message::Request::Reader request);
   void record_idempotent_reply(message::Request::Reader request, const std::string& reply,
@@ -76,7 +85,8 @@ class request_batch {
   reply_type reject(session_id session, request_sequence sequence, rejection cause);
   reply_type run_handler(session_id session, message::Request::Reader request, log_index next_index,
                          const batch_limits& limits, acknowledgement mode);
-  /// Which of the entry's changes they are: [first, second).
+  /// Adds `changes` to the open entry and returns the range [first, second) that the changes
+  /// occupy.
   std::pair<std::size_t, std::size_t> add_changes(std::vector<change> changes,
                                                   log_index next_index);
   std::size_t outcome_count() const;
@@ -85,8 +95,8 @@ class request_batch {
   const node_context& node_;
   const understudy::group& group_;
   uncommitted_state& uncommitted_;
-  std::size_t bytes_ = 0;             ///< in the entry that is being made
-  std::uint64_t outcomes_added_ = 0;  ///< ever
+  std::size_t bytes_ = 0;             ///< Approximate size of the open entry.
+  std::uint64_t outcomes_added_ = 0;  ///< Total number of outcomes added, across all entries.
   std::uint64_t sessions_opened_ = 0;
 };
 

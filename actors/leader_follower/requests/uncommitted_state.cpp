@@ -58,7 +58,8 @@ const uncommitted_state::pending_write* uncommitted_state::find_write(std::strin
   return it == shard_writes.end() ? nullptr : &it->second;
 }
 
-/// The state decides how far it goes; without it, a part of the slots is a piece.
+/// The scan of the committed state determines the slot range of each step. If an uncommitted clear
+/// hides the committed state, each step covers one shard.
 std::uint32_t uncommitted_state::scan(std::uint32_t from, scan_budget& budget,
                                       const record_callback& visit) const {
   constexpr auto shard_slots = state::slot_count / shard_count;
@@ -146,7 +147,7 @@ void uncommitted_state::add_to_index(const change& c, log_index index) {
   revisions_.on_changed(c.key);
   auto& shard_writes = writes_[shard_of(c.key)];
   auto [it, added] = shard_writes.try_emplace(c.key);
-  if (!added) {  // the key so far is one of an entry that goes before this one does
+  if (!added) {  // Repoint the map key, which references an older entry that will be freed first.
     auto node = shard_writes.extract(it);
     node.key() = c.key;
     it = shard_writes.insert(std::move(node)).position;

@@ -1,10 +1,11 @@
 #pragma once
-/// What a leader has executed but not yet committed, over the committed state: requests are
-/// executed against this, one after another, without waiting for each other's commit.
+/// An overlay of the leader's uncommitted writes and session updates on top of the committed state.
+/// The leader executes each request against the overlay, so a request sees earlier writes without
+/// waiting for the commit.
 ///
-/// Dropped as a whole when the leader retires; shrinks as its entries commit. Owns the contents of
-/// these entries, also of the one that is being made. Keys and values that it finds are views of
-/// them.
+/// Entries leave the overlay when applied, and the whole overlay is discarded when the leader steps
+/// down. The overlay owns the contents of the unapplied entries and of the open entry. Keys and
+/// values returned from the overlay are views into those contents.
 
 #include <understudy/record.hpp>
 
@@ -27,22 +28,24 @@ class uncommitted_state {
  public:
   explicit uncommitted_state(replica_store& store);
 
-  // -- the records as they will be
+  // -- Records, including uncommitted writes.
   struct lookup_result {
     record_bytes bytes;
-    log_index written_by;  ///< the entry, not committed yet, that made it so; 0: it is committed
+    /// The uncommitted entry that last wrote the key, or 0 if the value is committed.
+    log_index written_by;
   };
   lookup_result lookup(std::string_view key) const;
   record_bytes get(std::string_view key) const { return lookup(key).bytes; }
-  /// See record_marks.
+  /// Returns the revision number of `key` (record_revisions.hpp).
   std::uint64_t revision(std::string_view key, bool exists) const {
     return revisions_.revision(key, exists);
   }
-  std::uint64_t size() const;  ///< costs a lookup for each key that was written ahead
+  /// Returns the number of records. Costs one lookup per uncommitted key.
+  std::uint64_t size() const;
   bool empty() const;
   std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) const;
 
-  // -- the sessions as they will be
+  // -- Client sessions, including uncommitted updates.
   bool has_session(session_id session) const;
   request_sequence first_open(session_id session) const;
   const std::string* find_reply(session_id session, request_sequence sequence) const;
@@ -53,29 +56,29 @@ class uncommitted_state {
   log_index commit() const { return store_.commit; }
   group_clock& clock() { return store_.clock; }
 
-  /// What was refused; outlives this leadership.
+  /// Returns the table of rejected requests, which outlives this leader's epoch.
   rejected_requests& rejected() { return store_.rejected; }
 
-  // -- the entry that is being made, which will be the one at `index`
+  // -- The open entry, which will be appended at `index`.
   void add(change c, log_index index);
-  /// Where its reply is until the entry is committed.
+  /// Adds an outcome and returns a pointer to the stored reply, valid until the entry is applied.
   const std::string* add(request_outcome outcome, log_index index);
   void add(const session_update& update, log_index index);
-  /// `body`: what it asked; the entry keeps a copy.
+  /// Adds an async request and copies the request's `body` into the entry.
   void add(async_request request, capnp::MessageBuilder& body, log_index index);
-  /// Null: there is nothing in it yet.
+  /// Returns the open entry, or null if nothing was added since the last seal_entry().
   const entry_content* open_entry() const {
     return has_open_entry_ ? &entries_.back().content : nullptr;
   }
-  /// It is complete. Valid until it is committed.
+  /// Closes the open entry and returns the contents, which stay valid until the entry is applied.
   const entry_content& seal_entry(std::int64_t created_ms, node_id leader);
 
-  /// The entry has been applied to the store: forgets what it still holds of it.
+  /// Removes the entries up to `index` from the overlay after the store has applied them.
   void on_applied(log_index index);
 
  private:
   struct pending_write {
-    std::optional<std::string_view> value;  ///< nullopt: erased
+    std::optional<std::string_view> value;  ///< nullopt if the record was erased.
     log_index index;
   };
   struct entry {
@@ -101,18 +104,20 @@ class uncommitted_state {
   std::size_t write_count() const;
 
   replica_store& store_;
-  std::deque<entry> entries_;    ///< in the order of the log
-  bool has_open_entry_ = false;  ///< the last one is being made
-  // Each key and value is a view of the entry that wrote it last. By parts of the slots: a walk
-  // looks through those of its own part only.
+  std::deque<entry> entries_;    ///< In log order.
+  bool has_open_entry_ = false;  ///< True if the last element of `entries_` is still open.
+  // The latest uncommitted write of each key. Keys and values are views into the entry that made
+  // the write. The map is sharded by slot range, so that a scan visits only the relevant shards.
   std::array<write_map, shard_count> writes_;
-  log_index cleared_index_;  ///< the state below is hidden since this entry; 0: it is not
+  /// The uncommitted entry that cleared all records and hides the committed state, or 0 if none.
+  log_index cleared_index_;
   std::unordered_map<session_id, sequence_map<const std::string*>> replies_;
   std::unordered_map<session_id, session_state> sessions_;
-  mutable record_revisions revisions_;  ///< who asks for one changes no record
+  mutable record_revisions revisions_;  ///< Mutable because assigning a revision changes no record.
 };
 
-/// One request's view: what it changes is kept apart until it has succeeded.
+/// The transaction of one request on top of the uncommitted state. The view buffers the request's
+/// changes until the request has succeeded.
 class request_view final : public request_view_base {
  public:
   request_view(const uncommitted_state& base, std::int64_t now_ms,
@@ -121,7 +126,8 @@ class request_view final : public request_view_base {
 
   record_bytes get(std::string_view key) override;
   void put(std::string_view key, std::string value) override {
-    changes_.put(key, std::move(value), true);  // whether it was is of no account with one leader
+    // With a single leader, whether the record existed is irrelevant.
+    changes_.put(key, std::move(value), true);
   }
   void erase(std::string_view key) override {
     if (get(key)) changes_.erase(key);
@@ -136,14 +142,14 @@ class request_view final : public request_view_base {
   std::vector<change> take_changes() { return changes_.release(); }
   bool has_changes() const { return !changes_.empty(); }
   bool only_erases() const { return changes_.has_only_deletes(); }
-  std::size_t bytes() const { return changes_.bytes(); }  ///< of what it changes
-  /// Digests of the records that it changes.
+  std::size_t bytes() const { return changes_.bytes(); }  ///< Returns the size of the changes.
+  /// Digests of the records that a request changes, before and after the changes.
   struct digests {
     std::uint64_t before, after;
   };
-  digests changed_record_digests();  ///< all 0 when it clears everything
-  /// What must be committed before anybody is told what this request has seen; nullopt: everything
-  /// that was executed before it.
+  digests changed_record_digests();  ///< Both digests are 0 if the request clears all records.
+  /// Returns the index that must be committed before the request's reply may be sent. Returns
+  /// nullopt if the request read the whole state and thus depends on all earlier writes.
   std::optional<log_index> required_commit() const {
     return read_all_ ? std::nullopt : std::optional{required_commit_};
   }

@@ -6,7 +6,7 @@ namespace understudy {
 
 namespace {
 
-/// `to` begins where the snapshot does.
+/// Appends one block to `out`, which must hold the snapshot from file offset 0.
 template <class Fill>
 void add_block(const snapshot_info& info, snapshot_block_kind kind, std::string& out, Fill fill) {
   const auto block_start = begin_block(out);
@@ -46,7 +46,7 @@ std::string encode_snapshot_without_records(const snapshot_info& info,
   add_block(info, snapshot_block_kind::store, bytes,
             [&](std::string& out) { encode_store(info.store, out); });
   auto empty_info = info;
-  empty_info.records = 0;  // in the file; `of` may know how many its store has
+  empty_info.records = 0;  // The footer counts only the records embedded in the file.
   encode_snapshot_end(empty_info, bytes, bytes.size());
   return bytes;
 }

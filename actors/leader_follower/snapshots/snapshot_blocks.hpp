@@ -1,5 +1,6 @@
 #pragma once
-/// What a replica's snapshots hold beside the records, as bytes. Pure.
+/// Encodes the metadata blocks of a Raft replica's snapshot file, meaning all blocks except the
+/// records. This module does no I/O.
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/recovery/epoch_history.hpp"
@@ -10,12 +11,14 @@
 
 namespace understudy {
 
-/// Head, sessions, epochs, members: what comes before the records.
+/// Returns the blocks that precede the records: header, client sessions, epoch history and group
+/// configuration.
 std::string encode_snapshot_prefix(const snapshot_info& info, const client_sessions& sessions,
                                    const epoch_history& epochs, const group_configuration& members);
-/// A block of kind end, which lies at `offset`; added to `to`.
+/// Appends the end block to `out`. `offset` is the block's position in the snapshot file.
 void encode_snapshot_end(const snapshot_info& info, std::string& out, std::uint64_t offset);
-/// All of a snapshot that has no records, but names those that belong to it.
+/// Returns a complete snapshot file that contains no records and instead references the files of a
+/// disk-based storage engine.
 std::string encode_snapshot_without_records(const snapshot_info& info,
                                             const client_sessions& sessions,
                                             const epoch_history& epochs,

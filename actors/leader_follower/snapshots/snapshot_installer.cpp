@@ -39,7 +39,7 @@ std::optional<status> snapshot_installer::load_next_block(const log_files& files
 
 std::optional<status> snapshot_installer::start_loading(const log_files& files,
                                                         loaded_snapshot& snapshot) {
-  // What an earlier attempt left.
+  // Remove the states left by earlier installation attempts.
   if (auto removed = remove_states_except(destination_.records, destination_.current_number);
       !removed)
     return removed;
@@ -47,7 +47,7 @@ std::optional<status> snapshot_installer::start_loading(const log_files& files,
   if (!created) return created.error();
   snapshot.state = std::move(*created);
   const auto put = [&snapshot](std::span<const state_change> records) {
-    (void)snapshot.state->prepare_apply({UINT64_MAX});  // nothing names these yet
+    (void)snapshot.state->prepare_apply({UINT64_MAX});  // No snapshot references these records yet.
     snapshot.state->apply(records, {});
   };
   reader_ = std::make_unique<snapshot_reader>(*files.storage, path(files, snapshot_kind::incoming),
@@ -55,7 +55,8 @@ std::optional<status> snapshot_installer::start_loading(const log_files& files,
   return std::nullopt;
 }
 
-/// The records are durable by themselves: what names them takes the place of what was sent.
+/// Flushes a disk-based engine and writes a snapshot file that references the engine's files. This
+/// small file replaces the received snapshot.
 status snapshot_installer::write_metadata_snapshot(const log_files& files,
                                                    persistent_state& records,
                                                    loaded_snapshot& snapshot) const {
@@ -85,7 +86,8 @@ status snapshot_installer::finalize(const log_files& files, loaded_snapshot& sna
                      : disk.rename(incoming_path, path(files, snapshot_kind::installed));
   if (!renamed) return renamed;
   if (auto synced = disk.sync_directory(files.directory); !synced) return synced;
-  if (stored != nullptr) (void)disk.remove(incoming_path);  // what stays goes with the next one
+  // If the removal fails, the next download deletes the file.
+  if (stored != nullptr) (void)disk.remove(incoming_path);
   return done{};
 }
 

@@ -1,8 +1,11 @@
 #pragma once
-/// Loads a snapshot that a leader sent, a block at a time. Blocking: for a job in steps.
+/// Loads a snapshot file that a Raft follower has received from the leader. The installer processes
+/// one block per step and blocks on disk I/O, so the steps must run in an executor job.
 ///
-/// Verifies the whole file, makes a state of it beside the present one, and then gives it its final
-/// name. Errors: corrupted: it is damaged, and was deleted; what the disk reports.
+/// The installer verifies the whole file, builds a new state next to the live state and then gives
+/// the snapshot its final file name.
+///
+/// Errors: corrupted (the received file is then deleted), and disk errors.
 
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 
@@ -12,12 +15,13 @@
 
 namespace understudy {
 
-/// Where the state that is loaded goes, beside the present one.
+/// Where the installer creates the new state, next to the live state.
 struct state_destination {
   engine_ptr engine;
   state_location records;
   std::uint64_t number = 0;
-  std::uint64_t current_number = 0;  ///< 0: it lies in memory
+  /// The number of the live state's directory, or 0 if the live state is in memory.
+  std::uint64_t current_number = 0;
 };
 
 class snapshot_installer {
@@ -25,7 +29,8 @@ class snapshot_installer {
   snapshot_installer(const snapshot_id& id, state_destination destination)
       : id_(id), destination_(std::move(destination)) {}
 
-  /// nullopt: there is more to do. done: `found` has all of it, and `files` its name.
+  /// Performs one step of the installation. Returns nullopt if more steps are needed. On success,
+  /// `snapshot` holds the loaded contents and the file has its final name.
   std::optional<status> step(const log_files& files, loaded_snapshot& snapshot);
 
  private:

@@ -11,9 +11,11 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t usable_max = 2;
-constexpr log_index all_synced{UINT64_MAX};  ///< of records that no snapshot names yet
+/// Passed as the synced index for records that no snapshot references yet.
+constexpr log_index all_synced{UINT64_MAX};
 
-/// Whether replicas may go on with what else there is.
+/// Returns true if the loader may skip a snapshot that failed with `code` and try the next
+/// snapshot.
 bool is_skippable(errc code) {
   return code == errc::corrupted || code == errc::not_found || code == errc::invalid_config;
 }
@@ -84,7 +86,8 @@ status snapshot_loader::clean_up(understudy::state& live_state) {
 }
 
 status snapshot_loader::visit_file(const snapshot_name& name) {
-  if (name.kind == snapshot_kind::incoming) return done{};  // to be gone on with
+  // Keep a partial download, which can be resumed.
+  if (name.kind == snapshot_kind::incoming) return done{};
   const bool finished = name.kind != snapshot_kind::partial;
   if (finished && usable_.size() < usable_max) {
     auto loaded = load(name);
@@ -95,7 +98,7 @@ status snapshot_loader::visit_file(const snapshot_name& name) {
   return done{};
 }
 
-/// False: it is of no use.
+/// Reads one snapshot file. Returns false if the snapshot is unusable and can be deleted.
 result<bool> snapshot_loader::load(const snapshot_name& name) {
   const auto path = path_in(files_.directory, name);
   const bool is_first = !newest_;
@@ -128,8 +131,8 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
   if (found.use == rules::snapshot_use::none) return false;
   if (found.use == rules::snapshot_use::conflicts_with_log)
     return failure{errc::corrupted, path +
-                                        ": the change log lacks entries that this snapshot "
-                                        "was taken with"};
+                                        ": the change log lacks entries that existed when this "
+                                        "snapshot was taken"};
   found.info = std::move(*info);
   return adopt(std::move(found));
 }
@@ -160,19 +163,20 @@ result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
   return true;
 }
 
-/// The records that it names; or an empty state, when it has its records and there are none.
+/// Opens the engine files that the snapshot references. For a snapshot with embedded records, which
+/// reaches this function only if empty, creates an empty state.
 result<std::unique_ptr<understudy::state>> snapshot_loader::state_of(const snapshot_info& info) {
   if (info.contains_records()) return engine_.create(records_, ports_.random->next() | 1);
   auto opened = engine_.open(records_, info.store);
   if (!opened && opened.error().code == errc::not_found)
     return failure{errc::corrupted, state_directory(records_, info.store.number) +
                                         ": the records that the snapshot of entry " +
-                                        to_string(info.id.index) + " belongs to are gone"};
+                                        to_string(info.id.index) + " references are missing"};
   return opened;
 }
 
-/// Records that lie on the disk by themselves are at or beyond their snapshot, and at an entry that
-/// the log has.
+/// Checks that a disk-based engine's applied position is either the snapshot's last entry or a
+/// later entry in the log.
 status snapshot_loader::check_consistency(const snapshot_info& info,
                                           const understudy::state& records) const {
   if (info.contains_records()) return done{};
@@ -185,12 +189,13 @@ status snapshot_loader::check_consistency(const snapshot_info& info,
   return failure{errc::corrupted,
                  state_directory(records_, info.store.number) +
                      ": the records are those of entry " + to_string(applied.index) + " of epoch " +
-                     to_string(applied.epoch) + ", which do not go with the snapshot of entry " +
+                     to_string(applied.epoch) + ", which do not match the snapshot of entry " +
                      to_string(info.id.index) + " and the change log"};
 }
 
-/// Damage is believed when it is found twice at the same place: where this snapshot is the only way
-/// to what the log no longer has, one bad read would have the whole replica rebuilt.
+/// Rereads the snapshot and succeeds only if the same corruption is found again. The snapshot may
+/// be the only copy of the compacted entries, so a single transient read error must not trigger a
+/// rebuild of the replica.
 status snapshot_loader::confirm_corruption(const failure& corruption, const std::string& path,
                                            bool load_metadata) const {
   loaded_snapshot unused;
@@ -199,7 +204,7 @@ status snapshot_loader::confirm_corruption(const failure& corruption, const std:
                                   unused, [](auto) {}, load_metadata));
   if (!reread && reread.error().text == corruption.text) return done{};
   return inconsistent_reads_error(corruption.text + "; " +
-                                  (reread ? path + ": is whole" : reread.error().text));
+                                  (reread ? path + ": is intact" : reread.error().text));
 }
 
 status snapshot_loader::quarantine(const std::string& path) {

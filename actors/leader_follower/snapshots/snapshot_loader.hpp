@@ -1,13 +1,15 @@
 #pragma once
-/// Finds the snapshot that a replica starts from, and makes its state of it. Blocking: for opening.
+/// Selects the snapshot from which a Raft replica starts, and builds the replica's state from that
+/// snapshot. The loader blocks on disk I/O and runs while the store is being opened.
 ///
-/// What is there is tried from the newest on. First those that name records which lie on the disk
-/// by themselves: they are opened as they are. Then those that have their records, which are
-/// loaded. One that is found damaged twice is set aside. Records that are lost, damaged or another
-/// engine's leave their snapshots out, and are deleted only once the replica is open (clean_up).
+/// The loader first tries the snapshots that reference a disk-based engine's files, which are
+/// opened in place. The loader then tries the snapshots with embedded records. Each category is
+/// tried from newest to oldest. A snapshot that fails verification twice is quarantined. A snapshot
+/// is skipped if the referenced engine files are missing, corrupted or from a different engine.
+/// Unused files are deleted only after the replica has opened successfully (clean_up()).
 ///
-/// Errors: corrupted, invalid_config, newer_format: nothing that is there gives back what the log
-/// no longer has; what the disk reports.
+/// Errors: corrupted, invalid_config or newer_format if no usable snapshot covers the compacted
+/// part of the log, and disk errors.
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/recovery/epoch_history.hpp"
@@ -28,20 +30,24 @@ namespace understudy {
 
 namespace rules {
 
+/// How a snapshot on disk relates to the local log.
 enum class snapshot_use : unsigned char {
-  extends_log,  ///< load it; the log goes on after it
-  resets_log,   ///< load it; the log here ends before it, or differs: it begins anew after it
-  none,         ///< the log does not reach back to it
-  conflicts_with_log,  ///< it was taken here, and the log lacks what was durable then
+  extends_log,  ///< Usable: the log continues after the snapshot.
+  resets_log,   ///< Usable, but the log ends before the snapshot or conflicts, and must be reset.
+  none,         ///< Unusable: there is a gap between the snapshot and the log.
+  /// Corruption: the snapshot is local, but the log lacks entries that were durable when the
+  /// snapshot was taken.
+  conflicts_with_log,
 };
-/// `at_index`: the epoch that the log has at the snapshot's index.
+/// Classifies `snapshot` against a log that spans `first_index` to `last_index`. `epoch_at_index`
+/// is the log's epoch at the snapshot's index, or nullopt if the log lacks that index.
 snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_index,
                                log_index last_index,
                                std::optional<understudy::epoch> epoch_at_index);
 
 }  // namespace rules
 
-/// All of a snapshot, wherever it came from.
+/// The in-memory contents of a local or received snapshot.
 struct loaded_snapshot {
   snapshot_info info;
   std::unique_ptr<understudy::state> state;
@@ -51,12 +57,13 @@ struct loaded_snapshot {
   rules::snapshot_use use = rules::snapshot_use::none;
 };
 
-/// Takes in all but the records. `loads`: false when the rest is only checked.
+/// Returns a visitor that loads sessions, epochs and members into `target` and passes the records
+/// to `put`. If `load_metadata` is false, the visitor skips the metadata blocks.
 snapshot_visitor loading_visitor(loaded_snapshot& target,
                                  std::function<void(std::span<const state_change>)> put,
                                  bool load_metadata = true);
 
-/// Of the snapshots that lie in the replica's own directory.
+/// Loads the best snapshot in the replica's snapshot directory.
 class snapshot_loader {
  public:
   snapshot_loader(const ports& node_ports, const log_files& files, const change_log& log,
@@ -67,11 +74,12 @@ class snapshot_loader {
         engine_(engine),
         records_(std::move(records)) {}
 
-  /// nullopt: there is none, and the log begins with the first entry.
+  /// Loads the newest usable snapshot. Returns nullopt if there is no snapshot and the log starts
+  /// at index 1.
   result<std::optional<loaded_snapshot>> run();
-  /// Those that may be used, the newest first; the one that was loaded among them.
+  /// Returns the usable snapshots, newest first, including the snapshot that run() loaded.
   std::vector<snapshot_info> take_usable();
-  /// Deletes what nothing needs any more: snapshots, and all states but `kept`.
+  /// Deletes obsolete snapshots and all engine directories except the directory of `live_state`.
   status clean_up(understudy::state& live_state);
 
  private:
@@ -93,7 +101,7 @@ class snapshot_loader {
   std::vector<snapshot_info> usable_;
   std::vector<std::string> obsolete_;
   std::optional<failure>
-      unusable_reason_;  ///< why the newest that has no records could not be used
+      unusable_reason_;  ///< Why a snapshot that references engine files could not be used.
 };
 
 }  // namespace understudy

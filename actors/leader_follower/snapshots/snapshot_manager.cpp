@@ -16,17 +16,17 @@ constexpr auto retry_after = std::chrono::seconds{1};
 constexpr auto retry_when_full_after = std::chrono::seconds{10};
 constexpr auto flush_poll_interval = std::chrono::milliseconds{20};
 constexpr auto request_ttl = std::chrono::seconds{30};
-constexpr duration retention_check_min =
-    std::chrono::seconds{1};  // between two looks at what is too old
+// Minimum interval between checks for log entries past the retention age.
+constexpr duration retention_check_min = std::chrono::seconds{1};
 constexpr duration retention_check_max = std::chrono::minutes{10};
 constexpr std::uint64_t force_snapshot_bytes =
-    UINT64_MAX / 2;  // as many bytes of entries call for a snapshot
+    UINT64_MAX / 2;  // Assigning this value to bytes_since_snapshot forces a snapshot.
 
 snapshot_name name_of(const snapshot_info& info, snapshot_kind kind) {
   return {info.id.index, info.id.salt, kind};
 }
 
-/// What roles that ended left half taken.
+/// Deletes the partial files of abandoned snapshots, except the file `except`.
 status remove_abandoned(const log_files& files, const std::string& except) {
   auto names = list_snapshots(*files.storage, files.directory);
   if (!names) return names.error();
@@ -40,19 +40,22 @@ status remove_abandoned(const log_files& files, const std::string& except) {
 
 }  // namespace
 
-/// What is written next, and what became of it.
+/// The state shared with the executor job that writes a snapshot: the next chunk and the result of
+/// the write.
 struct snapshot_manager::chunk_writer {
   std::shared_ptr<log_files> files;
   std::string path;
   std::shared_ptr<file> handle;
   std::uint64_t offset = 0;
   std::string bytes;
-  std::uint64_t records = 0;  ///< so far
+  std::uint64_t records = 0;  ///< Number of records encoded so far.
   bool is_last = false;
   status outcome = done{};
-  std::shared_ptr<record_cursor> cursor = {};  ///< null: filled by the owner
-  snapshot_info info = {};                     ///< with `from`
-  std::size_t bytes_max = 0;                   ///< with `from`
+  /// The engine cursor from which the job reads records, or null if the role actor fills the
+  /// chunks.
+  std::shared_ptr<record_cursor> cursor = {};
+  snapshot_info info = {};    ///< Used only with `cursor`.
+  std::size_t bytes_max = 0;  ///< The chunk size. Used only with `cursor`.
 
   void run() noexcept {
     outcome = files->allocation_gate.enter([this]() -> status {
@@ -109,7 +112,8 @@ void snapshot_manager::attach(caf::actor owner, replica_store& store, const grou
   schedule_retention_check();
 }
 
-/// Entries become too old also where nothing happens. A quiet group's roles have no other timer.
+/// Schedules periodic log compaction. Entries exceed the retention age even in an idle group, and
+/// the roles of a quiescent group have no other timer.
 void snapshot_manager::schedule_retention_check() {
   const auto wait =
       std::clamp<duration>(limits_.retention.age / 8, retention_check_min, retention_check_max);
@@ -156,11 +160,12 @@ bool snapshot_manager::is_redundant(const snapshot_info& info) const {
 
 bool snapshot_manager::is_due() const {
   const auto* last = newest();
-  // What is lost no more is told by entries that a snapshot makes needless.
+  // Wait for pending loss journal updates. After a crash, the updates could be repeated only from
+  // the entries that the snapshot would compact.
   if (store_->losses && !store_->losses->is_idle()) return false;
   if (store_->applied < store_->consistent_index || ports_.clock->now() < not_before_) return false;
   if (last != nullptr && is_redundant(*last)) return true;
-  // A disk that was full may have space again: found out by trying.
+  // After a failed flush, try again: a full disk may have free space by now.
   if (auto* on_disk = stored(); on_disk != nullptr && !on_disk->flushed_index()) return true;
   if (store_->applied.is_none() || (last != nullptr && last->id.index >= store_->applied))
     return false;
@@ -169,8 +174,9 @@ bool snapshot_manager::is_due() const {
   return store_->bytes_since_snapshot >= std::max(limits_.snapshot_bytes, bytes_min);
 }
 
-/// A full disk gets space when the log forgets what a snapshot covers: if that takes less than it
-/// gives, going by the last one. While one is sent, the log forgets nothing behind it.
+/// Returns true if the disk is full and a snapshot would probably free more log space than the
+/// snapshot occupies, judging by the previous snapshot's size. Returns false during a snapshot
+/// transfer, which blocks compaction.
 bool snapshot_manager::would_free_space() const {
   if (!store_->log->is_full() || stored() != nullptr || !pinned_.empty()) return false;
   const auto* last = newest();
@@ -181,7 +187,8 @@ bool snapshot_manager::would_free_space() const {
 
 void snapshot_manager::advance() {
   if (!owner_) return;
-  if (store_->log->is_full()) compact();  // the log keeps more than it has to, while there is space
+  // On a full disk, drop the entries kept only for retention.
+  if (store_->log->is_full()) compact();
   const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
   const bool can_start =
       store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
@@ -223,7 +230,8 @@ void snapshot_manager::start_periodic() {
   await_state_flush();
 }
 
-/// The records as they are at this moment, read by the jobs.
+/// Starts a full snapshot of a disk-based state. The executor jobs read the records through a
+/// point-in-time cursor.
 void snapshot_manager::start_full() {
   prepare({});
   current_.consistent_index = current_.id.index;
@@ -248,7 +256,8 @@ void snapshot_manager::await_state_flush() {
   write_chunk();
 }
 
-/// The next slots' records, and the end when there are no more.
+/// Encodes the records of the next slots into the chunk buffer, followed by the end block if the
+/// scan is complete.
 void snapshot_manager::fill_chunk() {
   auto& bytes = writer_->bytes;
   bytes.clear();
@@ -317,7 +326,7 @@ void snapshot_manager::on_finalized() {
   writer_.reset();
   ports_.log->write(severity::info, "snapshot_taken",
                     {{"index", current_.id.index.value},
-                     {"complete", current_.consistent_index.value},
+                     {"consistent_index", current_.consistent_index.value},
                      {"records", current_.records},
                      {"bytes", current_.bytes}});
   retained_.insert(retained_.begin(), current_);
@@ -333,7 +342,7 @@ void snapshot_manager::abort(const failure& error) {
   const bool full = error.code == errc::disk_full;
   not_before_ = ports_.clock->now() + (full ? retry_when_full_after : retry_after);
   if (!full) return;
-  // Half a snapshot would take the space that others could use.
+  // Delete the partial snapshot to free disk space.
   ports_.executor->run(
       lane::bulk,
       [files = files_] {
@@ -344,7 +353,7 @@ void snapshot_manager::abort(const failure& error) {
 
 void snapshot_manager::add(snapshot_info installed) {
   installed.installed = true;
-  // What is being taken is of a state that is no more.
+  // Abandon any snapshot in progress, because the installation has replaced the state.
   if (owner_token_) attach(owner_, *store_, limits_);
   std::erase_if(retained_, [&](const snapshot_info& s) { return s.id == installed.id; });
   retained_.insert(retained_.begin(), installed);
@@ -379,7 +388,8 @@ void snapshot_manager::discard(const snapshot_id& id) {
   advance();
 }
 
-/// Keeps the newest, one more as long as the log reaches back to it, and those that are being sent.
+/// Compacts the log and deletes old snapshots. Keeps the newest snapshot, the second newest while
+/// the log reaches back to that snapshot, and the snapshots being sent.
 void snapshot_manager::compact() {
   if (retained_.empty()) return;
   auto up_to = retained_.front().id.index;
@@ -400,7 +410,7 @@ void snapshot_manager::compact() {
   ports_.executor->run(
       lane::bulk,
       [files = files_, obsolete = std::move(obsolete)] {
-        // What stays is deleted after the next opening.
+        // Files that cannot be removed now are deleted at the next start.
         (void)files->allocation_gate.enter([&]() -> status {
           for (const auto& path : obsolete) (void)files->storage->remove(path);
           return files->storage->sync_directory(files->directory);

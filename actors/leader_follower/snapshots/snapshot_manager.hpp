@@ -1,20 +1,23 @@
 #pragma once
-/// A replica's snapshots: takes them piece by piece beside the replica's work, keeps the newest
-/// two, and lets the log forget what they cover.
+/// Snapshotting and log compaction for a Raft replica (Raft thesis, chapter 5). The manager takes
+/// snapshots in the background, keeps the newest two and compacts the log entries that the
+/// snapshots cover. The manager belongs to the store and is used by one role at a time.
 ///
-/// Part of the store and, like it, used by one role at a time. Taking one walks the state by
-/// slots, one piece a turn: each is written and synced on the bulk lane before the next is made, at
-/// most `snapshot_rate` bytes a second, so that neither the loop nor the log's syncs wait for long
-/// and no more than one piece is in memory. The state changes meanwhile: see snapshot_format.hpp
-/// why that is right. It gets its name only once the log here is durable up to `complete`. A role
-/// that ends leaves what it was taking; the next begins anew. Errors: a disk that is full or fails
-/// is reported, and tried again after a while.
+/// An in-memory state is saved as a fuzzy snapshot: the manager scans the records in chunks while
+/// entries continue to be applied (snapshot_format.hpp explains why this is correct). Each chunk is
+/// written and synced on the executor's bulk lane before the next chunk is built, at up to
+/// `snapshot_rate` bytes per second. This pacing bounds the delay for the event loop and for log
+/// syncs, and keeps only one chunk in memory. The file gets its final name once the log is synced
+/// up to the snapshot's consistent index.
 ///
-/// Of a state that lies on the disk by itself (persistent_state.hpp) no records are written: once
-/// they are durable there, a small file is, which names them. One with the records is taken only to
-/// be sent, off this thread, and deleted when nobody wants it any more.
+/// For a disk-based state (persistent_state.hpp), the manager flushes the engine and writes only a
+/// small file that references the engine's files. A full snapshot is written only to be sent to a
+/// follower, and is deleted when no longer needed.
 ///
-/// Invariant: the log is never cut behind what the newest snapshot covers.
+/// A role change abandons the snapshot in progress. After a disk error or a full disk, the manager
+/// logs the failure and retries later.
+///
+/// Invariant: the log is never compacted beyond the newest snapshot.
 
 #include "actors/leader_follower/group.hpp"
 #include "runtime/storage/log/log_files.hpp"
@@ -30,30 +33,33 @@ struct replica_store;
 
 class snapshot_manager {
  public:
-  /// `found`: those that may be used, the newest first.
+  /// `found` lists the usable snapshots on disk, newest first.
   snapshot_manager(const ports& node_ports, std::shared_ptr<log_files> files,
                    std::vector<snapshot_info> found);
   ~snapshot_manager();
   snapshot_manager(const snapshot_manager&) = delete;
   snapshot_manager& operator=(const snapshot_manager&) = delete;
 
-  /// Names the role that owns the store from now on.
+  /// Makes the role actor `owner` the receiver of all callbacks. Abandons any snapshot in progress
+  /// and releases all pins.
   void attach(caf::actor owner, replica_store& store, const group_limits& limits);
-  /// Begins, or ends, taking one when it is time. Cheap; called whenever something was applied or
+  /// Starts or finishes a snapshot if one is due. Cheap; call whenever entries were applied or
   /// became durable.
   void advance();
-  /// One that a leader sent is in place and installed.
+  /// Registers a snapshot that was received from the leader and installed.
   void add(snapshot_info installed);
-  /// Sent ones stay, and entries after them, until they are released.
+  /// Retains a snapshot, and the log entries after the snapshot, until unpin(). Used during a
+  /// transfer.
   void pin(const snapshot_id& id);
   void unpin(const snapshot_id& id);
 
-  /// It does not verify where it was sent: sets it aside and takes another at once.
+  /// Quarantines a snapshot that failed verification on a follower, and starts a new snapshot.
   void discard(const snapshot_id& id);
 
   const snapshot_info* newest() const { return retained_.empty() ? nullptr : &retained_.front(); }
-  /// The newest that can be sent; null: there is none yet. One is taken, if need be, and stays for
-  /// a while: to be called as long as somebody needs it.
+  /// Returns the newest snapshot that can be sent to a follower, or null if none exists yet. For a
+  /// disk-based state, starts a full snapshot if necessary and retains that snapshot for a limited
+  /// time. Call repeatedly while the snapshot is needed.
   const snapshot_info* request_sendable();
   bool is_in_progress() const { return phase_ != phase::idle; }
   const std::shared_ptr<log_files>& files() const { return files_; }
@@ -77,7 +83,8 @@ class snapshot_manager {
   bool is_due() const;
   bool would_free_space() const;
   bool is_requested() const;
-  /// Kept for a follower that needs it no more, and the records lie on the disk twice.
+  /// Returns true if `info` is a full snapshot that duplicates a disk-based state and that no
+  /// follower needs any more.
   bool is_redundant(const snapshot_info& info) const;
   void start_periodic();
   void start_full();
@@ -94,7 +101,7 @@ class snapshot_manager {
 
   understudy::ports ports_;
   std::shared_ptr<log_files> files_;
-  std::vector<snapshot_info> retained_;  ///< the newest first
+  std::vector<snapshot_info> retained_;  ///< Newest first.
   std::multiset<snapshot_id> pinned_;
   std::shared_ptr<owner_token> owner_token_;
   caf::actor owner_;
@@ -102,7 +109,7 @@ class snapshot_manager {
   group_limits limits_;
 
   phase phase_ = phase::idle;
-  snapshot_info current_;  ///< being taken
+  snapshot_info current_;  ///< The snapshot in progress.
   std::uint32_t next_slot_ = 0;
   std::shared_ptr<chunk_writer> writer_;
   time_point not_before_;

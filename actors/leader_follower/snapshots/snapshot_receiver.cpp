@@ -40,13 +40,14 @@ namespace {
 using rules::chunk_verdict;
 using rules::snapshot_chunk;
 
-constexpr std::uint64_t snapshot_bytes_max = std::uint64_t{1} << 40;  // of what a leader may claim
+// The largest snapshot size accepted from a leader.
+constexpr std::uint64_t snapshot_bytes_max = std::uint64_t{1} << 40;
 
-/// Of what is received so much is synced at a time: each sync holds up those of the logs on this
-/// disk, and so would one of all of it.
+/// The download is synced after this many chunks. Every sync delays the log syncs on the same disk,
+/// but a single sync of the whole file would delay the logs for too long.
 constexpr std::uint64_t chunks_per_sync = 16;
 
-/// What a job on the disk found or did.
+/// The result of a disk job for a snapshot download.
 struct job_result {
   status outcome = understudy::done{};
   std::uint64_t written_bytes = 0;
@@ -77,7 +78,8 @@ void send_reply(follower_actor* self, node_id to, const snapshot_id& id, std::ui
   });
 }
 
-/// To be run here after a job: calls `then(outcome)` if this role still receives the same snapshot.
+/// Marks the download as busy and returns the completion task for `job`. The task calls
+/// on_done(*job) if the job succeeded and the role is still receiving the same snapshot.
 template <class Then>
 task after_job(follower_actor* self, const std::shared_ptr<job_result>& job, Then on_done) {
   self->state.incoming_snapshot->busy = true;
@@ -88,11 +90,11 @@ task after_job(follower_actor* self, const std::shared_ptr<job_result>& job, The
     if (job->outcome) return on_done(*job);
     self->node().ports.log->write(severity::warning, "snapshot_not_received",
                                   {{"error", job->outcome.error().text}});
-    download.reset();  // the leader asks again how far it is
+    download.reset();  // The leader will query the offset again.
   }};
 }
 
-/// Runs `work(files, outcome)` off this thread, then `then(outcome)` here.
+/// Runs work(files, job) on the executor, then on_done(job) in the follower actor.
 template <class Work, class Then>
 void run_disk_job(follower_actor* self, Work work, Then on_done) {
   auto job = std::make_shared<job_result>();
@@ -104,8 +106,8 @@ void run_disk_job(follower_actor* self, Work work, Then on_done) {
       self->handle(), after_job(self, job, std::move(on_done)));
 }
 
-/// The same, for work that takes long: again and again until it returns a status, or until this
-/// role no longer receives that snapshot. Its successor may be at the same files.
+/// Like run_disk_job(), but calls `work` repeatedly until `work` returns a status. Stops early if
+/// the download is abandoned, because the next role may be using the same files.
 template <class Work, class Then>
 void run_stepped_job(follower_actor* self, Work work, Then on_done) {
   auto job = std::make_shared<job_result>();
@@ -117,7 +119,7 @@ void run_stepped_job(follower_actor* self, Work work, Then on_done) {
         bool has_more = false;
         job->outcome = files->allocation_gate.enter([&]() -> status {
           if (keep_alive.expired())
-            return failure{errc::wrong_owner, "nobody waits for it any more"};
+            return failure{errc::wrong_owner, "the snapshot installation was cancelled"};
           const auto outcome = work(*files, *job);
           has_more = !outcome;
           return outcome.value_or(done{});
@@ -127,15 +129,17 @@ void run_stepped_job(follower_actor* self, Work work, Then on_done) {
       self->handle(), after_job(self, job, std::move(on_done)));
 }
 
-/// What a failed sync covered can be read, but may never reach the disk, and a later sync would say
-/// nothing of it: the file goes, and the transfer begins anew.
+/// Syncs the file, and deletes the file if the sync fails. After a failed fsync, the data may be
+/// readable but never reach the disk, and a later fsync would not report the error. The transfer
+/// must therefore restart.
 status sync_or_remove(disk& storage, const std::string& path, file& written) {
   auto synced = written.sync();
   if (!synced) (void)storage.remove(path);
   return synced;
 }
 
-/// Keeps what is there of this snapshot, and deletes what is there of others.
+/// Opens the download file of snapshot `id` and truncates the file to the verified prefix. Deletes
+/// partial downloads of other snapshots.
 status prepare_file(const log_files& files, const snapshot_id& id, job_result& job) {
   auto& disk = *files.storage;
   auto names = list_snapshots(disk, files.directory);
@@ -158,14 +162,14 @@ struct received_chunk {
   std::uint64_t offset = 0;
   std::string bytes;
   std::uint64_t checksum = 0;
-  bool needs_sync = false;  ///< with all before it
+  bool needs_sync = false;  ///< If true, sync the file after writing this chunk.
 
   std::uint64_t end() const { return offset + bytes.size(); }
 };
 
 status write_chunk(const log_files& files, const snapshot_id& id, const received_chunk& received) {
   if (chunk_checksum(id, received.offset, received.bytes) != received.checksum)
-    return failure{errc::corrupted, "a part of a snapshot was damaged on its way"};
+    return failure{errc::corrupted, "a snapshot chunk was corrupted in transit"};
   const auto path = path_of(files, id, snapshot_kind::incoming);
   auto opened = files.storage->open(path, open_mode::read_write);
   if (!opened) return opened.error();
@@ -173,7 +177,7 @@ status write_chunk(const log_files& files, const snapshot_id& id, const received
   return written && received.needs_sync ? sync_or_remove(*files.storage, path, **opened) : written;
 }
 
-/// 0: they lie in memory.
+/// Returns the directory number of a disk-based state, or 0 for an in-memory state.
 std::uint64_t store_number_of(state& records) {
   auto* stored = records.persistence();
   return stored != nullptr ? stored->name().number : 0;
@@ -187,8 +191,8 @@ state_destination destination_of(follower_actor* self) {
           store_number_of(*self->store().state)};
 }
 
-/// The first of the entries committed here that the group, by the epochs of a snapshot, has
-/// committed others instead of.
+/// Returns the first locally committed index whose epoch differs from the epoch in the snapshot's
+/// history `group_epochs`, or nullopt if no divergence is found.
 std::optional<log_index> first_diverged_index(const replica_store& store,
                                               const epoch_history& group_epochs) {
   const auto differs = [&](log_index index) {
@@ -202,7 +206,8 @@ std::optional<log_index> first_diverged_index(const replica_store& store,
   return index;
 }
 
-/// Everything is on the disk and loaded. No entry was taken meanwhile.
+/// Replaces the follower's state with a snapshot that is durable and fully loaded. The follower has
+/// accepted no entries since loading began.
 void install(follower_actor* self, node_id leader, loaded_snapshot& snapshot) {
   auto& s = self->state;
   auto& store = self->store();
@@ -224,12 +229,13 @@ void install(follower_actor* self, node_id leader, loaded_snapshot& snapshot) {
   self->node().ports.log->write(severity::event,
                                 self->node().name + " caught up by a snapshot of " +
                                     std::to_string(snapshot.info.records) + " records");
-  // Freeing a large state takes its time: not on this thread.
+  // Free the old state on a background thread, because freeing a large state is slow.
   self->node().ports.executor->run(
       lane::idle,
       [old_state, old_number, records = destination_of(self).records] {
         old_state->reset();
-        if (old_number != 0) (void)remove_state(records, old_number);  // else at next opening
+        // On failure, the next start removes the files.
+        if (old_number != 0) (void)remove_state(records, old_number);
       },
       self->handle(), task{});
   send_reply(self, leader, id, total_bytes, true);
@@ -237,18 +243,20 @@ void install(follower_actor* self, node_id leader, loaded_snapshot& snapshot) {
 
 void resume(follower_actor* self, node_id leader);
 
-/// The snapshot takes the place of everything that is not committed here.
+/// Records all uncommitted entries in the loss journal, because the snapshot will replace the
+/// entries. Returns true if the installation can start now. Otherwise resume() runs after the
+/// journal write.
 bool prepare_install(follower_actor* self, node_id leader) {
   auto& download = *self->state.incoming_snapshot;
   download.busy = true;
-  const auto reason = "a snapshot of leader " + self->name_of(leader) + " took its place";
+  const auto reason = "a snapshot of leader " + self->name_of(leader) + " replaced the entry";
   const bool journaled = truncation_journal::ensure_journaled_after(
       self, self->store().commit, reason, [self, leader, id = download.id](bool succeeded) {
         auto& current = self->state.incoming_snapshot;
         if (!current || current->id != id) return;
         current->busy = false;
         if (succeeded) return resume(self, leader);
-        current.reset();  // the leader asks again how far it is
+        current.reset();  // The leader will query the offset again.
       });
   if (journaled) download.busy = false;
   return journaled;
@@ -259,7 +267,8 @@ void resume(follower_actor* self, node_id leader) {
   if (download.written_bytes < download.total_bytes || download.total_bytes == 0)
     return send_reply(self, leader, download.id, download.written_bytes, false);
   if (!rules::needs_snapshot(*self->store().log, self->store().commit, download.id)) {
-    coverage_mark(coverage_point::snapshot_obsolete);  // entries of another leader were faster
+    // The log has caught up through entries from another leader.
+    coverage_mark(coverage_point::snapshot_obsolete);
     send_reply(self, leader, download.id, download.total_bytes, true);
     self->state.incoming_snapshot.reset();
     return;

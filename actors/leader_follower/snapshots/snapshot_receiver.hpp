@@ -1,15 +1,17 @@
 #pragma once
-/// The follower's side of catching up by snapshot: writes what the leader sends to a file, part by
-/// part, and goes on from it once it is whole.
+/// The follower's side of Raft's InstallSnapshot (Raft thesis, 5.1): writes the chunks from the
+/// leader to a file and installs the snapshot once the file is complete.
 ///
-/// Driven by this side: each answer says how far the file is durable, and the leader sends what
-/// follows. A file that a crash, or another leader's turn, left behind is gone on with from the end
-/// of its last whole block. All work on the disk is done on the bulk lane; append requests and
-/// votes are handled meanwhile. Receives SnapshotChunk; sends SnapshotReply.
+/// The follower drives the transfer: each reply carries the number of bytes written, and the leader
+/// sends the chunk at that offset. After a crash or a leader change, a partial download of the same
+/// snapshot resumes from the last complete block. Disk I/O runs on the executor, so the follower
+/// keeps handling heartbeats and votes.
 ///
-/// Invariant: the store is replaced only by a verified snapshot that this replica still needs at
-/// that moment (rules::needs_snapshot); a crash at any point leaves either the former store or the
-/// new one.
+/// Receives: SnapshotChunk. Sends: SnapshotReply.
+///
+/// Invariants: the store is replaced only by a verified snapshot that the replica still needs at
+/// that moment (rules::needs_snapshot()). A crash at any point leaves either the old store or the
+/// new store.
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"
@@ -26,19 +28,21 @@ namespace understudy {
 
 namespace rules {
 
-/// Whether a follower lacks what a snapshot holds. Where its log has the same entry at the
-/// snapshot's index, or has committed it, installing would only take acknowledged entries away.
+/// Returns true if the follower should install the snapshot `offered`. Returns false if the
+/// follower has committed the snapshot's index or has the snapshot's last entry in the log, because
+/// installing would then only discard acknowledged entries.
 bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& offered);
 
-/// A snapshot being received. A part is taken only where the last one ended.
+/// The state of a snapshot that a follower is receiving. Chunks are accepted only in order.
 struct snapshot_download {
   snapshot_id id;
-  std::uint64_t total_bytes = 0;  ///< bytes
+  std::uint64_t total_bytes = 0;  ///< The size of the snapshot file.
   std::uint64_t written_bytes =
-      0;                    ///< bytes from the beginning; after a crash, what is whole of them
-  bool busy = false;        ///< the disk is at work on it
-  bool installing = false;  ///< it is whole, and takes the place of what is here
-  std::shared_ptr<const void> keep_alive{};  ///< held while what is loaded may be of use
+      0;  ///< The length of the file so far. After a crash, the length of the verified prefix.
+  bool busy = false;        ///< True while a disk job for this download is running.
+  bool installing = false;  ///< True once the file is complete and is replacing the local state.
+  /// The installation job stops when this token is released.
+  std::shared_ptr<const void> keep_alive{};
 };
 
 struct snapshot_chunk {
@@ -50,11 +54,12 @@ struct snapshot_chunk {
 };
 
 enum class chunk_verdict : unsigned char {
-  start_new,      ///< another snapshot than the one being received: look what is there of it
-  accept,         ///< write it
-  resend_offset,  ///< early, late or damaged: tell the leader how far this follower is
-  ignore,         ///< the disk is at work; the answer follows
+  start_new,      ///< The chunk belongs to a new snapshot: look for a partial file to resume.
+  accept,         ///< The chunk is the next in order: write the chunk.
+  resend_offset,  ///< The chunk is empty or out of order: send the leader the expected offset.
+  ignore,         ///< A disk job is running and will reply on completion.
 };
+/// Decides how to handle `chunk`, given the download in progress, if any.
 chunk_verdict check_chunk(const std::optional<snapshot_download>& download,
                           const snapshot_chunk& chunk);
 
@@ -62,7 +67,8 @@ chunk_verdict check_chunk(const std::optional<snapshot_download>& download,
 
 namespace snapshot_receiver {
 
-/// `from` leads, and the snapshot is of its epoch.
+/// Handles one snapshot chunk. The caller must have checked that `from` is the leader of the
+/// current epoch.
 void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk, const sender& from);
 
 }  // namespace snapshot_receiver

@@ -69,7 +69,7 @@ void finish(leader_actor* self, outgoing_snapshot& transfer) {
                 [&](const outgoing_snapshot& other) { return &other == &transfer; });
 }
 
-/// Reads the next part and sends it when the follower is still at the same place.
+/// Reads the next chunk and sends the chunk, unless the follower's offset changed during the read.
 void send_next(leader_actor* self, outgoing_snapshot& transfer) {
   const auto& limits = self->group().limits;
   transfer.last_sent_at = self->now();
@@ -99,7 +99,7 @@ void send_next(leader_actor* self, outgoing_snapshot& transfer) {
       });
 }
 
-/// Not before the part before it has had its time at the rate that is allowed.
+/// Sends the next chunk as soon as the snapshot rate limit allows.
 void send_when_due(leader_actor* self, outgoing_snapshot& transfer) {
   const auto wait = transfer.next_send_at - self->now();
   const auto rate =
@@ -119,7 +119,8 @@ void send_when_due(leader_actor* self, outgoing_snapshot& transfer) {
               });
 }
 
-/// What a witness needs to know of the entries that the log no longer has.
+/// Builds an in-memory snapshot for a witness, containing only the epoch history and the group
+/// configuration.
 outgoing_snapshot witness_snapshot(leader_actor* self) {
   const auto& store = self->store();
   const auto index = store.applied;
@@ -135,7 +136,7 @@ outgoing_snapshot witness_snapshot(leader_actor* self) {
   return transfer;
 }
 
-/// Of a replica: the newest snapshot on the disk, which stays until it is sent.
+/// Returns a transfer of the newest snapshot on disk, and pins that snapshot.
 outgoing_snapshot newest_snapshot(snapshot_manager& manager) {
   outgoing_snapshot transfer;
   transfer.info = *manager.request_sendable();
@@ -151,7 +152,7 @@ void maybe_start(leader_actor* self, follower_progress& peer) {
   if (!peer.witness && (manager == nullptr || manager->request_sendable() == nullptr)) return;
   if (auto* transfer = find_transfer(self, peer.node)) {
     if (!transfer->installed) return;
-    finish(self, *transfer);  // it has lost it again
+    finish(self, *transfer);  // The follower installed a snapshot, but needs another.
   }
   const bool reachable =
       self->now() - peer.last_contact <= 2 * self->node().timing.election_timeout_min;
@@ -196,7 +197,7 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
       follower->on_snapshot_installed(transfer->info.id.index);
     return replicator::send_missing_entries(self);
   }
-  // The answer to a part sent twice: what follows is on its way already.
+  // Ignore a duplicate reply, because the next chunk is already in flight.
   if (transfer->started && reply.getOffset() == transfer->offset &&
       transfer->last_sent_at > self->now() - resend_interval / 2)
     return;
@@ -218,7 +219,7 @@ void tick(leader_actor* self, duration timeout) {
       finish(self, transfer);
     } else if (!transfer.installed && self->now() - transfer.last_sent_at > resend_interval) {
       transfer.started = false;
-      send_chunk(self, transfer, {}, 0);  // asks how far it is
+      send_chunk(self, transfer, {}, 0);  // An empty chunk queries the follower's offset.
     }
   }
 }

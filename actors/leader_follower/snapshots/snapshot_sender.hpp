@@ -1,14 +1,17 @@
 #pragma once
-/// The leader's side of catching up by snapshot: sends its newest one to followers that lack
-/// entries which the log no longer has.
+/// The leader's side of Raft's InstallSnapshot (Raft thesis, 5.1): sends the newest snapshot to
+/// followers that need entries that the log has already compacted.
 ///
-/// One part is on its way to a follower at a time, read off this thread, at most `snapshot_rate`
-/// bytes a second; the follower says what it wants next. At most `transfers_max` followers are sent
-/// to at once, the others wait for their turn. A witness is sent one without records, which is made
-/// when it is wanted, is small, and waits for no turn. Append requests, beats and the entries of
-/// the other followers do not wait for any of it. Until the follower has caught up from the log,
-/// that snapshot and the log after it stay. One that falls silent loses its turn. Receives
-/// SnapshotReply; sends SnapshotChunk.
+/// Each transfer has one chunk in flight and is limited to `snapshot_rate` bytes per second. The
+/// follower's reply names the next offset. Chunks are read on the executor, so transfers do not
+/// delay heartbeats or replication to other followers.
+///
+/// At most `snapshot_transfers_max` transfers run concurrently, and further followers wait. A
+/// witness receives a small snapshot without records, which is built on demand and is exempt from
+/// that limit. The snapshot and the subsequent log entries stay pinned until the follower has
+/// caught up. A transfer to an unreachable follower is aborted.
+///
+/// Receives: SnapshotReply. Sends: SnapshotChunk.
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"
@@ -23,31 +26,38 @@ namespace understudy {
 
 struct follower_progress;
 
-/// A snapshot on its way to a follower.
+/// The leader's state for one snapshot transfer.
 struct outgoing_snapshot {
   node_id follower;
   snapshot_info info;
-  std::string witness_bytes;  ///< the snapshot itself, of a witness; else it lies on the disk
-  std::uint64_t offset = 0;   ///< durable there
-  bool started = false;       ///< it has told how far it is, and what follows is on its way
-  bool installed = false;     ///< and now it catches up from the log
+  /// The in-memory snapshot for a witness. Empty if the snapshot is read from disk.
+  std::string witness_bytes;
+  std::uint64_t offset = 0;  ///< The number of bytes that the follower has written.
+  /// True once the follower has reported an offset and chunks are being sent.
+  bool started = false;
+  /// True once the follower has installed the snapshot and is catching up from the log.
+  bool installed = false;
+  /// The index that the follower must reach before the snapshot is unpinned.
   log_index catch_up_index;
-  time_point last_sent_at;  ///< newest thing sent
-  time_point next_send_at;  ///< by the rate that is allowed
+  time_point last_sent_at;  ///< When the last chunk or offset query was sent.
+  time_point next_send_at;  ///< The earliest time for the next chunk under the rate limit.
 };
 
 namespace snapshot_sender {
 
-/// The follower lacks entries that are no longer in the log: gives it a turn when there is one.
+/// Starts a snapshot transfer to `peer`, which needs compacted entries. Does nothing if the
+/// follower is unreachable, no snapshot is ready or the limit on concurrent transfers is reached.
 void maybe_start(leader_actor* self, follower_progress& peer);
 void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from);
-/// With every beat: repeats what was not answered, ends what nobody waits for any more.
+/// Queries the offset of stalled transfers, and ends the transfers whose follower has caught up or
+/// has been unreachable for `timeout`. Call on every heartbeat.
 void tick(leader_actor* self, duration timeout);
 
-/// It is followed no more.
+/// Cancels the snapshot transfer to the follower `to`, if any.
 void cancel(leader_actor* self, node_id to);
 
-/// How much of a snapshot has arrived there, in percent; 0: none is on its way.
+/// Returns the percentage of the snapshot that the follower `to` has received, or 0 if no transfer
+/// is in progress.
 unsigned percent_sent(const leader_actor& self, node_id to);
 
 }  // namespace snapshot_sender

@@ -12,9 +12,9 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// Announcements are repeated. Neighbours may miss one, and a switch that has just started drops
-/// all. The machine of a dead active may still answer for the address, and whoever asks then learns
-/// the wrong machine.
+/// The schedule for repeating address announcements (gratuitous ARP). Neighbors can miss an
+/// announcement, and a switch that has just started drops all packets. Also, the host of a dead
+/// active process may still answer ARP requests and thus spread the wrong MAC address.
 constexpr std::array<milliseconds, 2> initial_announce_delays{milliseconds{10}, milliseconds{100}};
 constexpr milliseconds announce_burst_interval{250};
 constexpr milliseconds announce_burst_duration{5000};
@@ -43,14 +43,16 @@ void announce_periodically(active_actor* self) {
   });
 }
 
-/// A condition of this node, rather than somebody's wish, ends it.
+/// Returns true if a health check or the link has failed on this node, in which case stepping down
+/// is not graceful.
 bool has_local_fault(active_actor* self) {
   const auto& local = self->view().local;
   return !local.health_error.empty() || !local.link_error.empty();
 }
 
-/// The addresses off, then the next role. Says so to the others at once: they need not wait.
-/// `planned`: it has time, and goes on renewing meanwhile.
+/// Releases the virtual IPs and then transitions to `next`. Notifies the peers immediately, so that
+/// the takeover need not wait for a timeout. If `planned` is true, the node keeps extending the
+/// hold deadline during the release.
 void release_and_step_down(active_actor* self, role next, std::string reason,
                            bool planned = false) {
   if (self->is_exiting() || self->state.draining) return;
@@ -58,38 +60,38 @@ void release_and_step_down(active_actor* self, role next, std::string reason,
     self->state.draining = true;
   else
     self->begin_exit();
-  self->vip().release(
-      self->handle(), [self, next, planned, reason = std::move(reason)](const status& released) {
-        auto& view = self->view();
-        if (released && planned) view.previous.graceful = !has_local_fault(self);
-        view.last_active_period = active_period{self->epoch(), self->state.started_at, self->now()};
-        // Who still has them must not let others believe that they are free.
-        if (!released)
-          self->log_event(self->node().name +
-                          " cannot let go of the address: " + released.error().text);
-        else if (self->state.tally)
-          self->broadcast<message::LeaseRelease>(
-              self->epoch(), [](auto) {}, true);
-        for (const auto& [node, peer] : view.peers)
-          if (peer.role == message::FailoverRole::ACTIVE && peer.epoch >= self->epoch() &&
-              !peer.left_at && self->state.successor != node)
-            self->report_overlap(node, peer);
-        if (!self->state.successor.is_none() && view.last_active_period)
-          view.last_active_period.reset();
-        if (next == role::ineligible || !view.local.selection.selected)
-          self->broadcast_heartbeat(true);
-        self->transition_to(next, reason);
-      });
+  self->vip().release(self->handle(), [self, next, planned,
+                                       reason = std::move(reason)](const status& released) {
+    auto& view = self->view();
+    if (released && planned) view.previous.graceful = !has_local_fault(self);
+    view.last_active_period = active_period{self->epoch(), self->state.started_at, self->now()};
+    // Release the lease only if the addresses were removed. Otherwise a peer could add the
+    // addresses too.
+    if (!released)
+      self->log_event(self->node().name + " cannot release the address: " + released.error().text);
+    else if (self->state.tally)
+      self->broadcast<message::LeaseRelease>(
+          self->epoch(), [](auto) {}, true);
+    for (const auto& [node, peer] : view.peers)
+      if (peer.role == message::FailoverRole::ACTIVE && peer.epoch >= self->epoch() &&
+          !peer.left_at && self->state.successor != node)
+        self->report_overlap(node, peer);
+    if (!self->state.successor.is_none() && view.last_active_period)
+      view.last_active_period.reset();
+    if (next == role::ineligible || !view.local.selection.selected) self->broadcast_heartbeat(true);
+    self->transition_to(next, reason);
+  });
 }
 
-/// Both at once would be two; who was not scheduled in time has lost it. Before anything else.
-/// One that drains waits for its owner, which lets go by itself when the time is over.
+/// Steps down if the hold deadline has passed, because another node may be active by then. Message
+/// handlers call this function first. Returns true if the role is ending. A draining node takes no
+/// action here, because the VIP manager removes the addresses at the deadline.
 bool step_down_if_expired(active_actor* self) {
   if (self->is_exiting() || self->state.draining) return true;
   if (self->now() < self->state.held_until) return false;
   release_and_step_down(self, role::passive,
                         self->state.tally ? "no majority renewed the lease in time"
-                                          : "it was itself not scheduled in time");
+                                          : "the process was paused beyond the hold deadline");
   return true;
 }
 
@@ -100,7 +102,8 @@ void extend_hold(active_actor* self, time_point until) {
   self->vip().hold_until(until);
 }
 
-/// Safety "heartbeat": as long as the others would wait; longer when nobody is there to take over.
+/// Returns the hold deadline in heartbeat mode: one heartbeat timeout from now, which is how long
+/// the peers wait before taking over. Allows ten timeouts if no peer could take over.
 time_point heartbeat_hold_deadline(active_actor* self) {
   const auto timeout = self->timing().heartbeat_timeout();
   const bool alone = self->group().selector_name.empty() &&
@@ -114,7 +117,7 @@ void hand_over_to(active_actor* self, node_id successor, role next, const std::s
   auto& s = self->state;
   s.successor = successor;
   s.handover_reason = reason;
-  // By value: with a lease it is called after the addresses have gone.
+  // Captures by value, because in lease mode the lambda runs after the addresses are released.
   const auto send_handover = [self, successor](bool already_released) {
     const auto epoch = self->view().highest_epoch.next();
     self->send_to<message::Handover>(successor, epoch, [&](message::Handover::Builder handover) {
@@ -123,7 +126,8 @@ void hand_over_to(active_actor* self, node_id successor, role next, const std::s
     });
   };
   if (s.tally || self->group().release_before_handover) {
-    // Never two: the addresses go before the other may have them.
+    // Release the addresses before the handover, so that two nodes never hold the addresses at
+    // once.
     s.draining = true;
     self->vip().release(self->handle(),
                         [self, next, reason, send_handover](const status& released) {
@@ -140,18 +144,19 @@ void hand_over_to(active_actor* self, node_id successor, role next, const std::s
                         });
     return;
   }
-  // The successor's first beat as active ends this one; until then it goes on answering.
+  // Keep serving until the successor's first heartbeat as active makes this node step down.
   send_handover(false);
   const auto generation = ++s.handover_generation;
   self->after(self->timing().heartbeat_timeout(), [self, generation, next, reason] {
     if (self->is_exiting() || self->state.handover_generation != generation) return;
     self->state.successor = {};
     if (next == role::ineligible) return release_and_step_down(self, next, reason, true);
-    check_eligibility(self);  // what it was told meanwhile
+    check_eligibility(self);  // The conditions may have changed during the handover.
   });
 }
 
-/// To the best that can take over; without one the addresses just go.
+/// Hands over to the highest-ranked eligible peer. If no peer is eligible, only releases the
+/// addresses.
 void step_down_gracefully(active_actor* self, role next, const std::string& reason) {
   if (self->is_exiting() || self->state.draining || !self->state.successor.is_none()) return;
   const auto successor = self->best_successor();
@@ -169,7 +174,8 @@ void on_handover_request(active_actor* self, const understudy::sender& from) {
   hand_over_to(self, from.node, role::passive, self->node().name_of(from.node) + " is preferred");
 }
 
-/// While it drains: another's newer claim leaves it only the time that it has.
+/// Stops extending the hold deadline if a peer with a higher-ranked claim becomes active while this
+/// node is draining.
 void abort_drain_if_outranked(active_actor* self, node_id from, const peer_view& peer) {
   const rules::claim own_claim{self->epoch(), self->group().priority, self->node().id};
   if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at &&
@@ -192,13 +198,15 @@ void on_heartbeat(active_actor* self, node_id from, const peer_view& peer) {
   auto& s = self->state;
   if (s.draining) return abort_drain_if_outranked(self, from, peer);
   if (step_down_if_expired(self)) return;
-  // Possible when a majority has forgotten what it promised: disks were lost.
+  // A peer knows of an activation in a newer epoch. This can happen if a majority of the nodes lost
+  // their lease files.
   if (self->view().previous.epoch > self->epoch() && peer.role != message::FailoverRole::ACTIVE)
     return release_and_step_down(self, role::passive,
                                  previous_active_name(self) + " was active with a newer epoch");
   if (peer.role != message::FailoverRole::ACTIVE || peer.left_at) {
     if (s.rival != from) return;
-    // It has let go: whoever learned that the address is there must learn anew.
+    // The rival has stepped down. Announce again to correct neighbors that cached the rival's MAC
+    // address.
     s.rival = {};
     start_announce_burst(self);
     return;
@@ -210,11 +218,11 @@ void on_heartbeat(active_actor* self, node_id from, const peer_view& peer) {
     const bool planned = s.successor == from;
     return release_and_step_down(
         self, problem.empty() ? role::passive : role::ineligible,
-        planned ? s.handover_reason : name + " is active with a newer claim");
+        planned ? s.handover_reason : name + " is active with a higher-ranked claim");
   }
   if (std::exchange(s.rival, from) != from)
-    self->log_event(name + " is active too, and will let go: the claim of " + self->node().name +
-                    " (epoch " + to_string(self->epoch()) + ") is newer, or of higher priority");
+    self->log_event(name + " is also active and will step down: the claim of " + self->node().name +
+                    " (epoch " + to_string(self->epoch()) + ") has a higher epoch or priority");
   self->send_heartbeat(from);
   self->vip().announce();
 }
@@ -248,15 +256,17 @@ void on_address_event(active_actor* self, const vip_event& event) {
       self->node()
           .metrics
           ->make_counter("understudy_vip_duplicates_total",
-                         "A stranger said that it has the address", {{"group", self->group().name}})
+                         "Number of times that a host outside the group claimed the address",
+                         {{"group", self->group().name}})
           .add();
-      self->log_event("duplicate address: " + event.reason + ", which is no member; " +
+      self->log_event("duplicate address: " + event.reason + ", which is not in the group; " +
                       self->node().name + " announces it again");
       return self->vip().announce();
     }
     case vip_event_kind::mac_changed: return start_announce_burst(self);
     case vip_event_kind::link_down:
-    case vip_event_kind::link_up: return;  // the seat makes a condition of it
+    // The role supervisor reports link changes through node_conditions.
+    case vip_event_kind::link_up: return;
   }
 }
 
@@ -264,7 +274,8 @@ void acquire_addresses(active_actor* self) {
   self->vip().acquire(self->state.held_until, self->handle(), [self](const status& released) {
     if (self->is_exiting() || released) return;
     self->view().campaign_not_before = self->now() + std::chrono::seconds{1};
-    self->view().conflict_probe_done = false;  // somebody may have them on this very interface
+    // Another program may have added the addresses to this interface.
+    self->view().conflict_probe_done = false;
     release_and_step_down(self, role::passive, released.error().text);
   });
 }
@@ -300,8 +311,8 @@ caf::behavior active(active_actor* self) {
        .on_handover =
            [self] {
              if (self->best_successor().is_none())
-               return self->log_event("nobody can take over from " + self->node().name);
-             step_down_gracefully(self, role::passive, "an operator asked for it");
+               return self->log_event("no node can take over from " + self->node().name);
+             step_down_gracefully(self, role::passive, "an operator requested a handover");
            },
        .on_address_event = [self](const vip_event& event) { on_address_event(self, event); }},
       std::move(table));

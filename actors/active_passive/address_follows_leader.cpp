@@ -18,10 +18,10 @@ using active_passive::role_changed;
 using active_passive::selection;
 using active_passive::selection_changed;
 
-/// Lets a node hold a service's addresses only while its replica of the service leads. Watches the
-/// service's seat on this node, and tells the seat of the group that holds the addresses who is to
-/// be active. While the service's seat is down the node is not to be active: what led may lead no
-/// more. Hears duty_changed from the group's seat: one that was started anew is told again.
+/// Selects this node for the virtual IPs exactly while the local replica leads the service. The
+/// actor watches the replica and sends selection_changed to the role supervisor of the virtual IP
+/// group. The node is not selected while the replica is down, because leadership may have moved.
+/// The actor resends the selection on every role_changed, to update a restarted role supervisor.
 class leader_watcher final : public node_actor {
  public:
   leader_watcher(caf::actor_config& config, node_ptr node, std::string service, std::string group,
@@ -30,7 +30,7 @@ class leader_watcher final : public node_actor {
         service_(std::move(service)),
         group_(std::move(group)),
         interval_(interval),
-        selection_{false, "the replica of " + service_ + " does not run"} {
+        selection_{false, "the replica of " + service_ + " is not running"} {
     set_down_handler([this](const caf::down_msg& down) { on_down(down); });
   }
 
@@ -68,7 +68,7 @@ class leader_watcher final : public node_actor {
   void on_down(const caf::down_msg& down) {
     if (!replica_ || down.source != replica_.address()) return;
     replica_ = nullptr;
-    selection_ = {false, "the replica of " + service_ + " does not run"};
+    selection_ = {false, "the replica of " + service_ + " is not running"};
     notify_supervisor();
     after(interval_, [this] { watch_replica(); });
   }
@@ -76,7 +76,7 @@ class leader_watcher final : public node_actor {
   void on_leader_changed(node_id leader, understudy::epoch epoch) {
     const auto suffix = " leads " + service_ + ", epoch " + to_string(epoch);
     if (leader == node().id)
-      selection_ = {true, "it" + suffix};
+      selection_ = {true, "this node" + suffix};
     else if (leader.is_none())
       selection_ = {false, "no leader of " + service_ + " is known"};
     else
@@ -92,7 +92,8 @@ class leader_watcher final : public node_actor {
   std::string service_;
   std::string group_;
   duration interval_;
-  caf::actor replica_;  ///< the service's seat; null: none runs
+  /// The local replica of the service, or null while the replica is not running.
+  caf::actor replica_;
   selection selection_;
 };
 
@@ -121,7 +122,7 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
                                                                          group->timing.heartbeat);
                           return group->listener;
                         }},
-                   {.name = "seat", .start = [node, group](caf::actor_system& actors) {
+                   {.name = "role supervisor", .start = [node, group](caf::actor_system& actors) {
                       return active_passive::spawn_role_supervisor(actors, node, *group);
                     }}};
   return spawn_supervisor(system, node, std::move(spec)).root;

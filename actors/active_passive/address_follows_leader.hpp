@@ -1,12 +1,12 @@
 #pragma once
-/// Virtual addresses that follow the leader of a service: with failover "active-passive" and
-/// replication "leader-follower" the leader is the active.
+/// Virtual IPs that follow the leader of a service (failover = "active-passive" with replication =
+/// "leader-follower").
 ///
-/// An active-passive group of the service's nodes decides who holds the addresses, so two never do
-/// as far as its lease goes. The election of the service only says which node may stand. A leader
-/// that leads no more lets go and hands over to the one that does; a leader that dies is followed
-/// once its lease is over. Who may stand, and how long a lease lasts: election_rules.hpp and
-/// lease_rules.hpp.
+/// An active-passive group of the service's nodes decides which node holds the addresses, so the
+/// group's lease prevents two holders. The service's leader election only selects the node that may
+/// campaign. A deposed leader releases the addresses and hands over to the new leader. If a leader
+/// crashes, the new leader takes over after the lease has expired. See election_rules.hpp and
+/// lease_rules.hpp for the rules.
 
 #include "runtime/config/address_config.hpp"
 #include "runtime/node/context.hpp"
@@ -20,11 +20,13 @@
 
 namespace understudy {
 
-/// Of the group, in status, events and metrics: "kv-address".
+/// Returns the name of the service's virtual IP group in status output, events and metrics, for
+/// example "kv-address".
 std::string leader_address_name(const std::string& service);
 
-/// This node's part of it. Started after the service's seat, so that it is stopped before it: then
-/// the addresses go in order.
+/// Spawns the local actors of the service's virtual IP group. Start these actors after the
+/// service's replica, so that a shutdown releases the addresses gracefully before the replica
+/// stops.
 caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
                                 const std::string& service, const address_config& config,
                                 const std::shared_ptr<vip_manager>& vip);

@@ -28,7 +28,8 @@ rules::lease_tally make_lease_tally(role_base* self) {
 
 namespace {
 
-/// Passive again; the next claim not before a while that other claimants do not share.
+/// Ends the candidacy. A random backoff before the next campaign keeps competing candidates from
+/// colliding again.
 void abandon_candidacy(candidate_actor* self, std::string reason) {
   const auto timeout = static_cast<std::uint64_t>(self->timing().heartbeat_timeout().count());
   const auto backoff = self->node().ports.random->between(timeout / 2, timeout * 2);
@@ -60,7 +61,7 @@ void fence_previous_active(candidate_actor* self) {
   if (!self->group().fence || handoff.handed_over || handoff.previous.is_none())
     return become_active(self);
   const auto& victim = self->node().name_of(handoff.previous);
-  self->log_event(self->node().name + " has " + victim + " fenced, epoch " +
+  self->log_event(self->node().name + " is fencing " + victim + ", epoch " +
                   to_string(self->epoch()));
   self->group().fence({self->group().name, victim, self->epoch(), self->transition_reason()},
                       self->handle(), [self, victim](bool succeeded, const std::string& reason) {
@@ -68,7 +69,7 @@ void fence_previous_active(candidate_actor* self) {
                         if (!succeeded)
                           return abandon_candidacy(self,
                                                    "fencing " + victim + " failed: " + reason);
-                        // It may have taken longer than the lease that was there before it.
+                        // Fencing may have outlasted the lease.
                         if (self->state.tally && self->state.tally->held_until() <= self->now())
                           return abandon_candidacy(self, "the lease ended while fencing " + victim);
                         become_active(self);
@@ -90,14 +91,15 @@ void on_lease_reply(candidate_actor* self, message::LeaseReply::Reader reply,
   if (const understudy::epoch granted_epoch{reply.getGrantedEpoch()};
       granted_epoch > self->epoch()) {
     self->view().highest_epoch = std::max(self->view().highest_epoch, granted_epoch);
-    abandon_candidacy(self, self->node().name_of(from.node) + " has promised a newer epoch");
+    abandon_candidacy(self,
+                      self->node().name_of(from.node) + " has granted a lease in a newer epoch");
   }
 }
 
 void on_tick(candidate_actor* self, duration lateness) {
   auto& s = self->state;
   const auto campaign_timeout = self->timing().lease * 2 + self->timing().heartbeat_timeout() * 2;
-  if (lateness > duration{0}) return abandon_candidacy(self, "it was itself not scheduled");
+  if (lateness > duration{0}) return abandon_candidacy(self, "the process was paused");
   if (!s.fencing && self->now() - s.started_at > campaign_timeout)
     return abandon_candidacy(self, "no majority granted the lease");
   if (s.tally) request_lease(self, *s.tally);
@@ -105,7 +107,7 @@ void on_tick(candidate_actor* self, duration lateness) {
 
 void on_heartbeat(candidate_actor* self, node_id from, const peer_view& peer) {
   if (peer.role != message::FailoverRole::ACTIVE || peer.left_at) return;
-  // The one that hands over is still active, with its old epoch.
+  // During a handover, the previous node is still active in the older epoch.
   if (self->handoff().handed_over && peer.epoch < self->epoch()) return;
   abandon_candidacy(self, self->node().name_of(from) + " is active");
 }
@@ -121,7 +123,8 @@ caf::behavior candidate(candidate_actor* self) {
   if (self->group().safety == safety::lease) s.tally = make_lease_tally(self);
   dispatch_table table{
       {on<message::LeaseReply>(std::bind_front(on_lease_reply, self)),
-       // The active may take a claimant for able to follow it; this one may be about to give up.
+       // The active node may choose a candidate as the successor. Defer the Handover to the next
+       // role, because this candidacy may be about to fail.
        on_frame<message::Handover>(
            [self](const frame& f, const understudy::sender&) { self->defer_to_next_role(f); })}};
   auto behavior = self->serve_role(

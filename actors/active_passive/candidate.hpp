@@ -1,10 +1,13 @@
 #pragma once
-/// Gathers what a node needs before it may take the address: the grants of a majority with safety
-/// "lease", and with a fence its confirmation that the former active is off.
+/// The candidate role of an active-passive group, which completes the preconditions for taking the
+/// virtual IPs. In lease mode, the candidate needs grants from a majority. If fencing is
+/// configured, the candidate must also fence the previously active node.
 ///
-/// Sends Beat, LeaseRequest to every node each heartbeat, LeaseRelease when it gives up. Receives
-/// LeaseAnswer, Beat. Gives way to an active that is heard, unless that one hands over.
-/// Errors: a fence that fails, or no majority in time: passive again, after a random while.
+/// The role sends FailoverHeartbeat and, in lease mode, LeaseRequest to all nodes once per
+/// heartbeat interval, and LeaseRelease when giving up. The role receives LeaseReply and
+/// FailoverHeartbeat. The candidate yields to any active peer except the peer that is handing over.
+/// If fencing fails or no majority grants the lease in time, the node becomes passive and waits for
+/// a random backoff.
 
 #include "actors/active_passive/lease_rules.hpp"
 #include "actors/active_passive/role_actor.hpp"
@@ -13,14 +16,15 @@ namespace understudy::active_passive {
 
 struct candidate_state {
   time_point started_at{};
-  std::optional<rules::lease_tally> tally;  ///< safety "lease"
+  std::optional<rules::lease_tally> tally;  ///< Set only in lease mode.
   bool fencing = false;
 };
 
 using candidate_actor = role_actor<candidate_state, message::FailoverRole::CANDIDATE>;
 caf::behavior candidate(candidate_actor* self);
 
-/// One round: asks every node of the group, this one too. Also for the active, which renews.
+/// Starts a lease round by sending LeaseRequest to every node of the group, including the local
+/// node. The active role also uses this function to renew the lease.
 void request_lease(role_base* self, rules::lease_tally& tally);
 rules::lease_tally make_lease_tally(role_base* self);
 

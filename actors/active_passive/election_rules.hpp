@@ -1,9 +1,10 @@
 #pragma once
-/// Which node is active, that is, holds the virtual addresses, and when a passive one takes over:
-/// rules without actors, clocks or I/O. What keeps two from being active: lease_rules.hpp.
+/// The election rules of an active-passive group: which node holds the virtual IPs, and when a
+/// passive node takes over. The rules use no actors, clocks or I/O. lease_rules.hpp has the rules
+/// that prevent two active nodes.
 ///
-/// Source: VRRP (RFC 9568) for missed intervals and skew by priority; Raft for the epoch that
-/// decides between two.
+/// Source: VRRP (RFC 9568) for missed heartbeats and the skew time by priority, and Raft for the
+/// epoch that resolves conflicts.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -16,52 +17,63 @@
 
 namespace understudy::active_passive::rules {
 
-/// What an active puts forward. Of two the one with the newer epoch stays; with the same epoch (two
-/// that took over on two sides of a partition) the higher priority, then the smaller node id.
+/// The claim of an active node to the virtual IPs. The claim with the higher epoch wins. Equal
+/// epochs occur after takeovers on both sides of a network partition; then the higher priority
+/// wins, and finally the lower node id.
 struct claim {
   understudy::epoch epoch;
   unsigned priority = 0;
   node_id node;
 };
+/// Returns true if the claim `lhs` wins against `rhs`.
 bool outranks(const claim& lhs, const claim& rhs);
 
-/// A node that could take over.
+/// A node that is eligible to take over.
 struct contender {
   unsigned priority = 0;
   node_id node;
 };
-/// How many of the others come before `own`.
+/// Returns the number of `others` that precede `own` in the takeover order (higher priority first,
+/// then lower node id).
 std::size_t rank(const contender& own, const std::vector<contender>& others);
 
 struct takeover_timing {
   duration heartbeat;
   unsigned missed_heartbeats = 3;
 
-  /// Silence after which an active is taken for gone.
+  /// Returns the time without a heartbeat after which the active node is presumed dead.
   duration timeout() const { return heartbeat * missed_heartbeats; }
-  /// A contender waits two intervals for each one that comes before it in rank.
+  /// Returns the additional takeover delay (VRRP's skew time): two heartbeat intervals per
+  /// preceding contender.
   duration skew(std::size_t rank) const { return heartbeat * 2 * static_cast<int>(rank); }
-  /// How late its own timer may be before a node doubts itself rather than the others.
+  /// Returns the timer lateness above which a node assumes a local pause instead of suspecting the
+  /// peers.
   duration pause_max() const { return heartbeat + heartbeat / 2; }
 };
 
-/// What a passive knows about the active.
+/// The observations of a passive node about the active node.
 struct active_observation {
-  time_point listening_since{};            ///< it heard nothing, or was not scheduled, before
-  std::optional<time_point> last_contact;  ///< the last beat of an active
-  std::optional<time_point> left_at;       ///< it said goodbye, or its machine refuses it
+  /// The start of the observation. Missing heartbeats before this time, for example during a local
+  /// pause, do not count.
+  time_point listening_since{};
+  /// The arrival time of the active node's last heartbeat.
+  std::optional<time_point> last_contact;
+  /// The time at which the active node announced its departure or its port refused a datagram.
+  std::optional<time_point> left_at;
 };
-/// When to take over if nothing more is heard until then.
+/// Returns the time at which a passive node with the given `rank` takes over if no further
+/// heartbeat arrives.
 time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing,
                              std::size_t rank);
 
-/// How long two were active at once, when the other's claim reaches the one that yields: both have
-/// been since the later of their starts, and the one that yields until `own_ended_ago` before now.
+/// Returns how long two nodes were both active. The local node was active for `own_active_for` and
+/// stepped down `own_ended_ago` before now. The other node is still active and has been active for
+/// `other_active_for`.
 duration overlap_duration(duration own_active_for, duration own_ended_ago,
                           duration other_active_for);
 
-/// Stops a node from preempting after it became active `most` times within the window. It still
-/// takes over when nobody is active.
+/// Flap damping: suppresses preemption after a node has become active `activations_max` times
+/// within `window`. A damped node still takes over if no node is active.
 class flap_damper {
  public:
   flap_damper(unsigned activations_max, duration window)
@@ -72,7 +84,7 @@ class flap_damper {
  private:
   unsigned activations_max_;
   duration window_;
-  std::deque<time_point> activations_;  ///< the newest `most_`
+  std::deque<time_point> activations_;  ///< The times of the last `activations_max_` activations.
 };
 
 }  // namespace understudy::active_passive::rules

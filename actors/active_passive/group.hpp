@@ -1,5 +1,6 @@
 #pragma once
-/// The nodes that keep one set of virtual addresses, as each of them sees it. Immutable.
+/// The immutable settings of an active-passive group on one node. A group is the set of nodes that
+/// share a set of virtual IPs.
 
 #include "messages/ids.hpp"
 #include "runtime/cluster/node_status.hpp"
@@ -18,16 +19,20 @@
 
 namespace understudy::active_passive {
 
+/// The mechanism that keeps two nodes from being active at the same time.
 enum class safety : unsigned char {
-  heartbeat,  ///< two nodes suffice; on two sides of a partition there may be two actives
-  lease,      ///< active only with the lease of a majority of the group's nodes
+  /// Heartbeat mode. Two nodes suffice, but a network partition can produce two active nodes.
+  heartbeat,
+  lease,  ///< Lease mode. A node is active only while holding a lease from a majority of the group.
 };
 
 struct group_timing {
   duration heartbeat = std::chrono::milliseconds{20};
-  unsigned missed_heartbeats = 3;  ///< intervals without a beat: the active is taken for gone
+  /// The number of missed heartbeats after which the active node is presumed dead.
+  unsigned missed_heartbeats = 3;
   duration lease = std::chrono::milliseconds{100};
-  std::int64_t drift_ppm = 10'000;  ///< no clock runs faster or slower than that
+  /// The assumed maximum drift of any clock, in parts per million.
+  std::int64_t drift_ppm = 10'000;
   duration preempt_delay = std::chrono::seconds{1};
   duration announce_interval = std::chrono::seconds{60};
   duration flap_window = std::chrono::seconds{60};
@@ -36,29 +41,31 @@ struct group_timing {
   duration heartbeat_timeout() const { return heartbeat * missed_heartbeats; }
 };
 
-/// "Make sure that the former active is off." Called before an address is assumed from an active
-/// that did not let go by itself.
+/// A request to fence the previously active node, for example by powering the host off. A candidate
+/// issues the request before taking the virtual IPs, unless the previous node handed over.
 struct fence_request {
   std::string group;
-  std::string victim;       ///< a node's name
-  understudy::epoch epoch;  ///< of the one that takes over
+  std::string victim;       ///< The name of the node to fence.
+  understudy::epoch epoch;  ///< The epoch of the node that takes over.
   std::string reason;
 };
 using fence_callback = std::function<void(bool succeeded, const std::string& reason)>;
 using fence_function =
     std::function<void(const fence_request&, caf::actor receiver, fence_callback callback)>;
 
-/// The newest active that is known of.
+/// The most recent activation that a node knows of.
 struct previous_active {
-  node_id node;  ///< none: nobody knows of one
+  node_id node;  ///< A null id if no activation is known.
   understudy::epoch epoch;
-  bool graceful = false;  ///< it let go on purpose, and nothing had failed
+  /// True if the node released the addresses voluntarily and without a local fault.
+  bool graceful = false;
 
-  /// Keeps the newer of the two.
+  /// Replaces this value with `other` if `other` has a higher epoch. For the same activation,
+  /// combines the `graceful` flags.
   void merge(const previous_active& other);
 };
 
-/// What an active begins with.
+/// The argument of group::on_activation: the new epoch and the previously active node.
 struct activation {
   understudy::epoch epoch;
   previous_active previous;
@@ -68,27 +75,31 @@ struct group {
   std::string name;
   active_passive::safety safety = safety::heartbeat;
   group_timing timing;
-  unsigned priority = 100;  ///< this node's, 1 to 254
-  bool preempt = false;     ///< a node of higher priority asks the active to hand over
-  bool witness = false;     ///< grants leases, never stands
-  /// The name of what decides whether this node is to be active, such as "the leader of kv". It
-  /// tells the seat by choice_changed; until then the node is not active. Empty: the group chooses
-  /// by priority.
+  unsigned priority = 100;  ///< The takeover priority of this node, from 1 to 254.
+  /// If true, a passive node with a higher priority requests a handover from the active node.
+  bool preempt = false;
+  bool witness = false;  ///< If true, this node grants leases but never becomes active.
+  /// The display name of an external selector that chooses the active node, such as "the leader of
+  /// kv". The selector sends selection_changed to the role supervisor, and the node does not
+  /// campaign before being selected. If empty, the group elects the active node by priority.
   std::string selector_name;
-  /// Hands over only once the addresses are off, with heartbeats too: nobody holds them meanwhile.
+  /// If true, the active node releases the addresses before handing over, even in heartbeat mode.
+  /// No node holds the addresses during the handover.
   bool release_before_handover = false;
-  std::shared_ptr<vip_manager> vip;  ///< null: witness
-  fence_function fence;              ///< null: none
-  /// Called by an active before it assumes the addresses; may be null.
+  std::shared_ptr<vip_manager> vip;  ///< Null on a witness.
+  fence_function fence;              ///< Null if fencing is not configured.
+  /// Called when this node becomes active, before the addresses are added. May be null.
   std::function<void(const activation&)> on_activation;
-  std::shared_ptr<node_status_table> node_table;  ///< gets who is heard; may be null
-  caf::actor listener;                            ///< hears duty_changed; may be null
-  std::string directory;                          ///< of its promises, on the node's disk
+  /// Receives the liveness of the peers. May be null.
+  std::shared_ptr<node_status_table> node_table;
+  caf::actor listener;  ///< Receives role_changed. May be null.
+  /// The directory of the lease file, relative to the node's data directory.
+  std::string directory;
   actor_key supervisor_key;
 };
 using group_ptr = std::shared_ptr<const group>;
 
-/// With the safety and the times that its table of the configuration file says.
+/// Creates a group with the safety mode and the timing from `config`.
 inline group make_group(std::string name, const group_config& config) {
   group result;
   result.name = std::move(name);

@@ -9,17 +9,17 @@ namespace understudy::active_passive {
 std::string to_string(role r) {
   switch (r) {
     case role::passive: return "passive";
-    case role::candidate: return "claimant";
+    case role::candidate: return "candidate";
     case role::active: return "active";
-    case role::ineligible: return "aside";
+    case role::ineligible: return "ineligible";
   }
   return "unknown";
 }
 
 std::string node_conditions::ineligible_reason() const {
-  if (stopping) return "the node stops";
-  if (witness) return "it is a witness";
-  if (maintenance) return "it is in maintenance";
+  if (stopping) return "the node is shutting down";
+  if (witness) return "the node is a witness";
+  if (maintenance) return "the node is in maintenance";
   if (!link_error.empty()) return link_error;
   return health_error;
 }

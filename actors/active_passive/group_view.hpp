@@ -1,6 +1,7 @@
 #pragma once
-/// What a node knows of its group, passed from role to role: the others as they were last heard,
-/// the newest epoch, and its own last time as active.
+/// The state of an active-passive group as seen by one node: the last heartbeat of each peer, the
+/// highest epoch, and the node's own last active period. Each role passes the view on to the next
+/// role.
 
 #include "actors/active_passive/election_rules.hpp"
 #include "actors/active_passive/group.hpp"
@@ -15,15 +16,17 @@ namespace understudy::active_passive {
 
 struct peer_view {
   message::FailoverRole role = message::FailoverRole::INELIGIBLE;
-  understudy::epoch epoch;  ///< of its last beat
+  understudy::epoch epoch;  ///< The epoch in the peer's last heartbeat.
   unsigned priority = 0;
   std::optional<time_point> last_contact;
-  std::optional<time_point> active_since;  ///< first heard as active, without a break
-  std::optional<time_point> left_at;       ///< said goodbye, or refused
+  std::optional<time_point> active_since;  ///< The start of the peer's current active period.
+  /// The time at which the peer announced its departure or its port refused a datagram.
+  std::optional<time_point> left_at;
   hardware_address mac_address{};
 };
 
-/// This node's last time as active, for telling how long two were.
+/// The last period in which this node was active, used to measure an overlap with another active
+/// node.
 struct active_period {
   understudy::epoch epoch;
   time_point started_at{};
@@ -31,27 +34,31 @@ struct active_period {
 };
 
 struct group_view {
-  understudy::epoch highest_epoch;  ///< heard or used
+  understudy::epoch highest_epoch;  ///< The highest epoch that this node has seen or used.
   std::map<node_id, peer_view> peers;
   node_conditions local;
-  std::string
-      address_conflict;  ///< who has the address and is no member, as a probe found; empty: nobody
+  /// Describes a holder of the virtual IP outside the group, as found by a probe. Empty if there is
+  /// no conflict.
+  std::string address_conflict;
   time_point listening_since{};
-  time_point
-      campaign_not_before{};  ///< not before: a claim failed, or an address could not be added
-  /// When one that was heard as active was first heard as something else: it holds them no more.
+  /// The end of the backoff after a failed campaign or a failure to add an address.
+  time_point campaign_not_before{};
+  /// The last time at which a previously active peer advertised another role, which shows that the
+  /// peer has released the addresses.
   time_point peer_released_at{};
-  bool conflict_probe_done = false;  ///< whether somebody has the address was found out
+  /// True once the network has been probed for an address conflict.
+  bool conflict_probe_done = false;
   std::optional<active_period> last_active_period;
-  previous_active previous;  ///< the newest active known of, this node perhaps
+  previous_active previous;  ///< The most recent known activation, possibly of this node.
   rules::flap_damper damper{0, {}};
 
-  /// The active of the newest claim among those heard within `silence`; none: nobody.
+  /// Returns the active peer with the highest-ranked claim among the peers that sent a heartbeat
+  /// within `timeout`, or a null id if there is no such peer.
   node_id current_active(time_point now, duration timeout) const;
-  /// Those that could take over, heard within `silence`.
+  /// Returns the passive and candidate peers that sent a heartbeat within `timeout`.
   std::vector<rules::contender> contenders(time_point now, duration timeout) const;
   bool is_member_mac(const hardware_address& mac) const;
-  /// Why this node cannot be active now; empty: it can.
+  /// Returns the reason why this node cannot be active, or an empty string if the node is eligible.
   std::string ineligible_reason() const;
 };
 

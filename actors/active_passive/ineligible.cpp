@@ -13,10 +13,10 @@ void check_eligibility(ineligible_actor* self) {
   if (self->is_exiting()) return;
   if (self->view().local.stopping) {
     self->broadcast_heartbeat(true);
-    return self->quit();  // no role follows
+    return self->quit();  // The node is shutting down, so no role follows.
   }
   if (self->view().ineligible_reason().empty())
-    self->transition_to(role::passive, "nothing is wrong any more");
+    self->transition_to(role::passive, "the node is eligible again");
 }
 
 void schedule_conflict_probe(ineligible_actor* self) {
@@ -45,7 +45,7 @@ caf::behavior ineligible(ineligible_actor* self) {
                         .on_conditions_changed = [self] { check_eligibility(self); },
                         .on_handover = {},
                         .on_address_event = {}});
-  check_eligibility(self);  // what was wrong may have passed while the role before this one ended
+  check_eligibility(self);  // The cause may have cleared during the role change.
   if (!self->is_exiting()) schedule_conflict_probe(self);
   return behavior;
 }

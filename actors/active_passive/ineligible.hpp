@@ -1,9 +1,10 @@
 #pragma once
-/// Stands aside while something forbids this node to be active: a failing check, its link down,
-/// maintenance, a stranger that has the address; for ever when it is a witness.
+/// The ineligible role of an active-passive group. A node has this role while a failed health
+/// check, a link failure, maintenance mode or an address conflict prevents the node from being
+/// active. A witness has this role permanently.
 ///
-/// Sends Beat, so that the others know; receives Beat. While a machine outside of the group has the
-/// address, it asks the network again every two seconds.
+/// The role sends and receives FailoverHeartbeat. During an address conflict (a host outside the
+/// group uses the virtual IP), the role probes the network every two seconds.
 
 #include "actors/active_passive/role_actor.hpp"
 

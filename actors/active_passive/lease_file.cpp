@@ -30,10 +30,10 @@ frame to_frame(const lease_record& record, const file& handle) {
   });
 }
 
-/// Nothing when the slot holds no whole promise.
+/// Decodes one slot. Returns nullopt if the slot does not contain a complete record.
 std::optional<lease_record> read_slot(const slot& bytes, const file& handle) {
   std::optional<lease_record> record;
-  // A slot is longer than what it holds: the reader stops at the padding, after the first frame.
+  // The slot is padded after the first frame. Ignore the error that the padding causes.
   wire_reader reader{{.bytes_max = slot_bytes}};
   (void)reader.consume(
       bytes,
@@ -70,11 +70,13 @@ result<lease_record> load_lease_record(disk& from, const std::string& directory)
     if (auto record = read_slot(slots[i], **file); record && record->sequence > newest.sequence)
       newest = *record;
   }
-  // The very first write, to slot 1, may have been cut short; slot 0 is written after it.
+  // A torn first write, which goes to slot 1, is harmless. Slot 0 is written only after the first
+  // write has completed.
   if (newest.sequence == 0 && !is_blank(slots[0]))
-    return failure{errc::corrupted, lease_file_path(directory) +
-                                        " is damaged: what this node has promised is unknown. Stop "
-                                        "the whole group, wait for a lease, and remove the file"};
+    return failure{errc::corrupted,
+                   lease_file_path(directory) +
+                       " is corrupted: the node's last lease grant is unknown. Stop "
+                       "the whole group, wait for one lease duration, and remove the file"};
   return newest;
 }
 
@@ -91,7 +93,8 @@ status save_lease_record(disk& to, const std::string& directory, const lease_rec
     return written;
   if (auto synced = (*file)->sync(); !synced) return synced;
   if (record.sequence > 2) return done{};
-  // Until the second is kept, the names themselves may not be.
+  // Sync the directory entries for the first two records, because the file's name may not be
+  // durable before then.
   if (auto directory_synced = to.sync_directory(directory); !directory_synced)
     return directory_synced;
   return to.sync_directory("");

@@ -1,12 +1,14 @@
 #pragma once
-/// A node's last promise on its disk, in two slots of one file that are written in turn: a write
-/// cut short leaves the former one. Blocks: called at start or from a job of the executor.
+/// The file that stores the last lease grant of a node.
 ///
-/// What was read from a copy (a backup that was put back) may not be the last promise: then it
-/// names no holder, so that this node grants nothing to anybody for a whole lease.
+/// The file has two slots that are written alternately, so a torn write leaves the previous record
+/// intact. The functions block, so call the functions only at startup or from an executor job.
 ///
-/// Errors: those of the disk; corrupted: there was a promise and none can be read. Then nobody
-/// knows what this node has promised, and it must not grant.
+/// A file that was restored from a backup may lack the latest grant. A record from such a copy is
+/// loaded without a holder, so that the node grants no lease for one full lease duration.
+///
+/// The functions return disk errors. Loading returns errc::corrupted if a record was written but no
+/// slot is readable. The node's last grant is then unknown, and the node must not grant leases.
 
 #include "actors/active_passive/lease_rules.hpp"
 #include "runtime/ports/disk.hpp"
@@ -14,14 +16,14 @@
 namespace understudy::active_passive {
 
 struct lease_record {
-  std::uint64_t sequence = 0;  ///< 0: nothing was ever kept
+  std::uint64_t sequence = 0;  ///< 0 if no record has ever been saved.
   rules::lease_grant grant;
   bool maintenance = false;
 };
 
 result<lease_record> load_lease_record(disk& from, const std::string& directory);
-/// Durable when it returns. `directory` lies directly in the node's data directory. `kept.sequence`
-/// is one more than that of the last one kept.
+/// Writes and syncs `record`. `directory` must be a direct child of the node's data directory, and
+/// `record.sequence` must be the previous sequence plus one.
 status save_lease_record(disk& to, const std::string& directory, const lease_record& record);
 
 }  // namespace understudy::active_passive

@@ -18,10 +18,11 @@ void lease_granter::handle_request(message::LeaseRequest::Reader request,
                                    const understudy::sender& from) {
   const grant_request pending{from.reply_address(), {from.epoch, from.node}, request.getRound()};
   const auto requested_lease = microseconds{request.getLeaseMicros()};
-  // It would rely on more than is granted here.
+  // Reject, because the requester would rely on the lease for longer than this node honors the
+  // grant.
   if (requested_lease > group_->timing.lease)
     return send_reply(pending, false, group_->timing.lease);
-  // What is being written may be somebody's promise; a grant meanwhile would not be remembered.
+  // The write in progress may hold a grant to another node, and would not record a grant made now.
   if (writing_) return send_reply(pending, false);
   evaluate(pending);
 }
@@ -52,7 +53,7 @@ void lease_granter::set_maintenance(bool enabled) {
 }
 
 void lease_granter::persist() {
-  if (writing_) return;  // written() looks again
+  if (writing_) return;  // on_persisted() starts the next write if necessary.
   writing_ = true;
   lease_record next{durable_.sequence + 1, unsaved_grant_.value_or(durable_.grant), maintenance_};
   host_.run_job(
@@ -64,7 +65,7 @@ void lease_granter::persist() {
 }
 
 void lease_granter::on_persisted(const lease_record& record, const status& saved) {
-  if (!saved) throw std::runtime_error{"a promise cannot be kept: " + saved.error().text};
+  if (!saved) throw std::runtime_error{"cannot write the lease file: " + saved.error().text};
   writing_ = false;
   durable_ = record;
   ledger_.on_persisted(record.grant);

@@ -1,10 +1,10 @@
 #pragma once
-/// Grants leases on one node, and keeps what it promised. Part of the seat, so it outlives each
-/// role.
+/// Grants leases on one node of an active-passive group and persists the grants. The role
+/// supervisor owns the granter, so the granter outlives role changes.
 ///
-/// Answers LeaseRequest and LeaseRelease. While a promise is being written nothing is granted.
-/// Errors: a promise that cannot be written throws: the seat ends and is started anew from what the
-/// disk holds.
+/// The granter handles LeaseRequest and LeaseRelease, and sends LeaseReply. Requests are rejected
+/// while the lease file is being written. A write error throws an exception, after which the role
+/// supervisor restarts from the state on disk.
 
 #include <understudy/actor.hpp>
 
@@ -23,7 +23,8 @@ class lease_granter {
 
   void handle_request(message::LeaseRequest::Reader request, const understudy::sender& from);
   void handle_release(const understudy::sender& from);
-  /// Keeps an epoch that this node uses without a lease, so that it uses it only once.
+  /// Persists an epoch in which this node becomes active without a lease, so that the node does not
+  /// reuse the epoch after a restart.
   void persist_epoch(understudy::epoch epoch);
   void set_maintenance(bool enabled);
 
@@ -44,12 +45,13 @@ class lease_granter {
 
   node_actor& host_;
   group_ptr group_;
-  lease_record durable_;  ///< durable
+  lease_record durable_;  ///< The record that was last synced to disk.
   rules::lease_ledger ledger_;
   bool maintenance_;
   bool writing_ = false;
-  std::optional<rules::lease_grant> unsaved_grant_;  ///< to be written
-  std::optional<grant_request> waiting_request_;     ///< for what is being written
+  std::optional<rules::lease_grant> unsaved_grant_;  ///< A grant that is not durable yet.
+  /// The request that waits for the write in progress.
+  std::optional<grant_request> waiting_request_;
 };
 
 }  // namespace understudy::active_passive

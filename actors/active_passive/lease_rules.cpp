@@ -8,7 +8,8 @@ grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point n
   if (requested.epoch < durable_.epoch) return grant_decision::rejected;
   if (requested.epoch == durable_.epoch && requested.holder != durable_.holder)
     return grant_decision::rejected;
-  // Another may rely on this node's grant; so may, after a start, the one it promised to last.
+  // Another node may still rely on the current grant. After a restart, that node is the holder
+  // stored on disk.
   if (now < expires_at_ && requested.holder != current_.holder) return grant_decision::rejected;
   if (requested != durable_) return grant_decision::persist_first;
   current_ = requested;

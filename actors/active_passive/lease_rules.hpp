@@ -1,14 +1,19 @@
 #pragma once
-/// The lease: who may be active, by majority, and until when by whose clock. Rules without actors,
-/// clocks or I/O.
+/// The rules of the majority lease, which guarantees at most one active node in an active-passive
+/// group. The rules use no actors, clocks or I/O.
 ///
-/// Each node of the group grants at most one lease at a time. A grant lasts `lease` by the clock of
-/// the node that gives it, from the moment it is given; the holder counts from the moment it asked,
-/// by its own clock, shortened for the drift of both. So the holder has stopped by itself, even if
-/// it hears nothing, before any node may grant the lease to another. Promises (epoch, holder) are
-/// durable before they are told. A node that starts remembers what it promised but not when, so it
-/// grants nothing for a whole lease, except again to the same. Source: Gray and Cheriton 1989;
-/// Lamport's Paxos for the promises.
+/// Each node grants the lease to at most one holder at a time. The granter counts the lease
+/// duration on its own clock from the time of the grant. The holder counts on its own clock from
+/// the time of the request, and shortens the duration to allow for the drift of both clocks. The
+/// holder therefore steps down, even when isolated, before any granter can grant the lease to
+/// another node.
+///
+/// A granter persists each new (epoch, holder) pair before replying. The time of the grant is not
+/// persisted, so for one lease duration after a restart, the node grants the lease only to the
+/// recorded holder.
+///
+/// Source: Gray and Cheriton 1989 for leases, and the promises of Lamport's Paxos for the durable
+/// grants.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -21,8 +26,8 @@ namespace understudy::active_passive::rules {
 
 constexpr std::int64_t million = 1'000'000;
 
-/// How long a holder may rely on a lease, from its request, by its own clock, when no clock runs
-/// more than `drift_ppm` fast or slow.
+/// Returns how long the holder may rely on a lease, measured from the request on the holder's
+/// clock. Assumes that no clock drifts by more than `drift_ppm`.
 constexpr duration hold_time(duration lease, std::int64_t drift_ppm) {
   return duration{lease.count() / (million + drift_ppm) * (million - drift_ppm)};
 }
@@ -36,47 +41,50 @@ struct lease_grant {
 enum class grant_decision : unsigned char {
   granted,
   rejected,
-  persist_first,  ///< make the promise durable, call promised(), then judge again
+  /// The caller must persist the grant, call on_persisted(), and evaluate the request again.
+  persist_first,
 };
 
-/// What one node has promised and granted.
+/// The granter's side of the lease protocol: the durable grant and the expiry of the current grant.
 class lease_ledger {
  public:
-  /// `kept`: from the disk; `now`: of this start.
+  /// Creates a ledger from the grant stored on disk. `now` is the startup time, from which the
+  /// stored grant counts as valid for one more `lease`.
   lease_ledger(const lease_grant& durable, time_point now, duration lease)
       : durable_(durable), current_(durable), lease_(lease), expires_at_(now + lease) {}
 
-  /// Judges a request for that epoch by that node; granted: the grant begins now.
+  /// Decides a lease request. If the result is `granted`, the lease starts at `now`.
   grant_decision evaluate(const lease_grant& requested, time_point now);
-  /// It is durable now.
+  /// Records that the grant `durable` has been synced to disk.
   void on_persisted(const lease_grant& durable);
-  /// The holder of that epoch no longer needs it.
+  /// Ends the current grant early if the current grant equals `grant`.
   void release(const lease_grant& grant);
 
   const lease_grant& durable_grant() const { return durable_; }
-  /// Who has this node's grant at that time; none: nobody.
+  /// Returns the holder of this node's grant, or a null id if the grant has expired at `now`.
   node_id holder(time_point now) const { return now < expires_at_ ? current_.holder : node_id{}; }
 
  private:
   lease_grant durable_;
-  lease_grant current_;  ///< who may rely on this node until ends_
+  lease_grant current_;  ///< The grant that is valid until `expires_at_`.
   duration lease_;
   time_point expires_at_;
 };
 
-/// What a claimant or holder has asked for and got.
+/// The requester's side of the lease protocol: counts the grants of each round and computes the
+/// expiry of the lease.
 class lease_tally {
  public:
-  /// `members`: of the group, all of which grant. `first_round`: by chance, so that answers to
-  /// a former actor's requests are not taken for answers to this one's.
+  /// Creates a tally for a group of `member_count` granters. `first_round` should be random, so
+  /// that replies to an earlier actor's requests do not match this tally's rounds.
   lease_tally(std::size_t member_count, duration hold, std::uint64_t first_round)
       : member_count_(member_count), hold_time_(hold), round_(first_round) {}
 
-  /// Begins a round; returns its number.
+  /// Starts a round of lease requests and returns the round number.
   std::uint64_t start_round(time_point now);
-  /// Counts a grant. True: a majority has granted that round.
+  /// Records a grant. Returns true if a majority has granted the lease in `round`.
   bool record_grant(std::uint64_t round, node_id granter);
-  /// Until when the lease is held; the clock's beginning when it never was.
+  /// Returns the expiry of the lease, or time_point{} if no majority has granted the lease yet.
   time_point held_until() const { return held_until_; }
 
  private:

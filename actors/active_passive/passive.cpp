@@ -12,7 +12,8 @@ std::string format_ms(duration length) {
          " ms";
 }
 
-/// The active as this node last knew it, heard lately or not.
+/// Returns the peer that most recently sent a heartbeat as active, even if that heartbeat has timed
+/// out. Returns null if no peer is recorded as active.
 const std::pair<const node_id, peer_view>* last_active(group_view& view) {
   const std::pair<const node_id, peer_view>* newest = nullptr;
   for (const auto& peer : view.peers)
@@ -22,7 +23,8 @@ const std::pair<const node_id, peer_view>* last_active(group_view& view) {
   return newest;
 }
 
-/// When one that said goodbye while active, or was refused, did so.
+/// Returns the latest time at which a peer announced its departure or refused a datagram, or
+/// nullopt if no peer has left.
 std::optional<time_point> latest_departure(group_view& view) {
   std::optional<time_point> newest;
   for (const auto& [node, peer] : view.peers)
@@ -30,7 +32,8 @@ std::optional<time_point> latest_departure(group_view& view) {
   return newest;
 }
 
-/// While one that comes before this node is about to take over, until it is given up or silent.
+/// Returns the time until which this node yields to higher-ranked candidates: one heartbeat timeout
+/// after the last heartbeat of such a candidate.
 time_point defer_to_candidates_until(passive_actor* self) {
   const rules::contender own{self->group().priority, self->node().id};
   time_point until{};
@@ -51,8 +54,8 @@ time_point takeover_deadline(passive_actor* self) {
              left_at && *left_at > view.listening_since) {
     observed.left_at = left_at;
   } else if (!self->group().selector_name.empty() && view.peer_released_at > view.listening_since) {
-    observed.left_at =
-        view.peer_released_at;  // only this node may stand: there is nobody to leave time to
+    // Only the selected node may campaign, so there is no need to wait for a successor.
+    observed.left_at = view.peer_released_at;
   }
   return std::max({rules::takeover_deadline(observed, self->takeover_timing(), self->own_rank()),
                    view.campaign_not_before, defer_to_candidates_until(self)});
@@ -63,7 +66,8 @@ void check_takeover(passive_actor* self);
 void schedule_takeover_check(passive_actor* self) {
   if (!self->view().local.selection.selected) return;
   const auto generation = ++self->state.timer_generation;
-  // While another is heard or a probe is out, no time by itself is the right one.
+  // While a peer is active or a probe is running, the deadline may be in the past. Poll once per
+  // heartbeat interval instead of spinning.
   const bool blocked = !self->current_active().is_none() || self->state.probing;
   const auto delay_min = blocked ? self->timing().heartbeat : duration{0};
   self->after(std::max(takeover_deadline(self) - self->now(), delay_min), [self, generation] {
@@ -74,14 +78,14 @@ void schedule_takeover_check(passive_actor* self) {
 void become_candidate(passive_actor* self) {
   const auto* active = last_active(self->view());
   role_handoff handoff;
-  std::string reason = "nobody is active";
+  std::string reason = "no node is active";
   if (active != nullptr) {
     const auto& [node, peer] = *active;
     const auto& name = self->node().name_of(node);
     handoff.previous = node;
     reason = peer.left_at
                  ? name + " is gone"
-                 : name + " was not heard for " + format_ms(self->now() - *peer.last_contact);
+                 : name + " sent no heartbeat for " + format_ms(self->now() - *peer.last_contact);
   }
   self->transition_to(role::candidate, self->takeover_reason(reason), handoff);
 }
@@ -94,7 +98,8 @@ void check_takeover(passive_actor* self) {
   become_candidate(self);
 }
 
-/// Asks the active to hand over when this node is preferred and has been so for long enough.
+/// Requests a handover if this node has had a higher priority than the active node for at least
+/// `preempt_delay`.
 void maybe_preempt(passive_actor* self) {
   auto& s = self->state;
   const auto& timing = self->timing();
@@ -113,7 +118,7 @@ void maybe_preempt(passive_actor* self) {
 
 void on_tick(passive_actor* self, duration lateness) {
   if (lateness > duration{0}) {
-    // This node was not scheduled: it may have missed beats that were sent.
+    // The local process was paused and may have missed heartbeats, so restart the timeout.
     self->view().listening_since = self->now();
     schedule_takeover_check(self);
   }
@@ -123,7 +128,8 @@ void on_tick(passive_actor* self, duration lateness) {
 void on_heartbeat(passive_actor* self, node_id from, const peer_view& peer) {
   if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at) {
     self->report_overlap(from, peer);
-    // When it lets go in order, its successor has this long before others claim too.
+    // If the active node now hands over, the successor gets a full timeout before this node
+    // campaigns.
     self->view().listening_since = self->now();
   }
   schedule_takeover_check(self);
@@ -142,7 +148,8 @@ void on_handover(passive_actor* self, bool graceful, const understudy::sender& f
                       handoff);
 }
 
-/// A machine outside of the group may have the addresses. Taking them would only make two holders.
+/// Makes the node ineligible if a host outside the group uses the virtual IPs, because a takeover
+/// would create a duplicate address.
 void on_conflict_probe_result(passive_actor* self, const std::vector<hardware_address>& holders) {
   self->state.probing = false;
   self->view().conflict_probe_done = true;
@@ -159,7 +166,7 @@ void probe_for_conflict(passive_actor* self) {
     if (self->is_exiting()) return;
     if (self->find_address_conflict(holders).empty())
       return on_conflict_probe_result(self, holders);
-    // A member's interface may have a new hardware address: its next beats tell.
+    // The unknown MAC address may be a peer's new address. Wait for the peer's next heartbeats.
     self->after(timeout, [self, holders] {
       if (!self->is_exiting()) on_conflict_probe_result(self, holders);
     });
@@ -188,7 +195,7 @@ caf::behavior passive(passive_actor* self) {
              check_eligibility();
              if (self->is_exiting()) return;
              if (!self->group().selector_name.empty())
-               self->broadcast_heartbeat();  // it may be the one now
+               self->broadcast_heartbeat();  // This node may have just been selected.
              schedule_takeover_check(self);
            },
        .on_handover = {},

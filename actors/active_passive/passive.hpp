@@ -1,10 +1,15 @@
 #pragma once
-/// Waits, and takes over when the active's beats stop, when the active says goodbye, or when its
-/// machine reports that the process is gone. Each preferred peer makes it wait longer.
+/// The passive role of an active-passive group, which waits to take over the virtual IPs.
 ///
-/// Sends Beat; with preempt, and preferred for preempt_delay, HandOverRequest. Receives Beat,
-/// HandOver. At the first start it asks the network whether a stranger has the addresses. A node
-/// that was itself not scheduled for a while listens again before it declares anybody dead.
+/// The node becomes a candidate when the active node's heartbeats time out, when the active node
+/// announces its departure, or when the active node's host reports that the process is gone. Each
+/// higher-ranked peer delays the takeover. After a local pause, the node restarts the timeout
+/// before declaring the active node dead.
+///
+/// The role sends FailoverHeartbeat, and receives FailoverHeartbeat and Handover. If preemption is
+/// enabled and this node has had a higher priority than the active node for `preempt_delay`, the
+/// role sends HandoverRequest. At the first start, the role probes the network for a host outside
+/// the group that uses the virtual IPs.
 
 #include "actors/active_passive/role_actor.hpp"
 
@@ -12,8 +17,8 @@ namespace understudy::active_passive {
 
 struct passive_state {
   time_point started_at{};
-  time_point handover_requested_at{};  ///< the active to hand over
-  std::uint64_t timer_generation = 0;  ///< tells the present timer from former ones
+  time_point handover_requested_at{};  ///< The time of the last HandoverRequest.
+  std::uint64_t timer_generation = 0;  ///< Invalidates earlier takeover timers.
   bool probing = false;
 };
 

@@ -47,9 +47,9 @@ std::string role_base::takeover_reason(const std::string& reason) const {
 
 std::string role_base::find_address_conflict(const std::vector<hardware_address>& holders) {
   for (const auto& mac : holders) {
-    if (mac == vip().mac_address()) return "another program has set the address on this machine";
+    if (mac == vip().mac_address()) return "another program has added the address on this machine";
     if (!view().is_member_mac(mac))
-      return "the address is in use by a stranger, " + understudy::to_string(mac);
+      return "the address is in use by a foreign host, " + understudy::to_string(mac);
   }
   return {};
 }
@@ -78,7 +78,7 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bo
   }
 }
 
-// An active's beats carry its own epoch; the others' the newest that they know of.
+// The active node advertises its own epoch. All other roles advertise the highest known epoch.
 understudy::epoch role_base::heartbeat_epoch() const {
   return advertised_role_ == message::FailoverRole::ACTIVE ? epoch_ : view_->highest_epoch;
 }
@@ -98,7 +98,7 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
   if (from.node == node().id || !node().has_node(from.node)) return;
   auto& peer = view().peers[from.node];
   const bool was_active = peer.role == message::FailoverRole::ACTIVE && !peer.left_at;
-  // Datagrams may overtake each other: an active's older claim does not undo its newer one.
+  // Datagrams can be reordered. Ignore a heartbeat from an older epoch of the active peer.
   if (was_active && from.epoch < peer.epoch) return;
   peer.role = heartbeat.getRole();
   peer.epoch = from.epoch;
@@ -119,14 +119,14 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                          {heartbeat.getLastActiveEpoch()},
                          heartbeat.getLastActiveGraceful()});
   view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
-  const auto peer_state = peer;  // what is done about it may change the view
+  const auto peer_state = peer;  // Copy, because the callback may modify the view.
   if (callbacks_.on_heartbeat) callbacks_.on_heartbeat(from.node, peer_state);
 }
 
 void role_base::on_connection_refused(node_id node) {
   const auto it = view().peers.find(node);
   if (it == view().peers.end() || it->second.left_at) return;
-  // One that came up again is heard before long, and that takes this back.
+  // If the peer has restarted, the peer's next heartbeat clears `left_at` again.
   it->second.left_at = now();
   const auto peer_state = it->second;
   if (callbacks_.on_heartbeat) callbacks_.on_heartbeat(node, peer_state);
@@ -155,10 +155,12 @@ void role_base::report_overlap(node_id rival, const peer_view& peer_state) {
   node()
       .metrics
       ->make_counter("understudy_vip_overlap_seconds_total",
-                     "Time in which another node was active too", labels)
+                     "Time during which this node and another node were both active", labels)
       .add(std::chrono::duration<double>(length).count());
   node()
-      .metrics->make_counter("understudy_vip_overlaps_total", "Times that two were active", labels)
+      .metrics
+      ->make_counter("understudy_vip_overlaps_total",
+                     "Number of times that this node and another node were both active", labels)
       .add();
 }
 
@@ -183,7 +185,8 @@ caf::behavior role_base::exiting_behavior() {
           },
           [this](const local_message& msg) {
             if (msg.get<exit_permitted>() != nullptr) return quit();
-            // The seat keeps the conditions for the next role.
+            // Do not defer node_conditions: the supervisor passes the current value to the next
+            // role.
             if (msg.get<node_conditions>() == nullptr) append_bounded(*deferred_, msg);
           }};
 }
@@ -209,7 +212,7 @@ caf::behavior role_base::serve_role(role_callbacks callbacks, dispatch_table ext
          if (callbacks_.on_address_event) callbacks_.on_address_event(notice.event);
        },
        [this](const peer_connection_refused& notice) { on_connection_refused(notice.node); }},
-      [](const frame&) {});  // for a role that has ended, or is yet to come
+      [](const frame&) {});  // Drop frames that only another role handles.
 }
 
 }  // namespace understudy::active_passive

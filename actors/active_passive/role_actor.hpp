@@ -1,10 +1,15 @@
 #pragma once
-/// Base of passive, claimant, active and aside: beats to the others, hears theirs, speaks under its
-/// seat's address, and ends by retire().
+/// The base class of the four role actors of an active-passive group: passive, candidate, active
+/// and ineligible.
 ///
-/// Owns the view of the group while it lives. Time: one tick each heartbeat. A late tick means that
-/// this node was not scheduled: then it listens again before it judges others. From begin_ending()
-/// on it handles no more messages; the next role gets them. So none is lost.
+/// A role actor broadcasts a FailoverHeartbeat once per heartbeat interval, records the heartbeats
+/// of the other nodes, and sends all frames under the address of the role supervisor. The role
+/// actor owns the group_view until transition_to() returns the view to the supervisor.
+///
+/// A late tick means that the local process was paused and may have missed heartbeats. The
+/// callbacks receive the lateness, so that a role can wait for new heartbeats before suspecting a
+/// peer. After begin_exit(), the actor queues incoming messages for the next role, so a role change
+/// loses no message.
 
 #include <understudy/actor.hpp>
 
@@ -16,20 +21,22 @@
 
 namespace understudy::active_passive {
 
-/// What a role is started with.
+/// The constructor arguments of a role actor.
 struct role_args {
   node_ptr node;
   group_ptr group;
   caf::actor supervisor;
   view_box view;
-  std::string reason;  ///< why the role before it ended
+  std::string reason;  ///< The reason why the previous role ended.
   understudy::active_passive::role_handoff handoff;
 };
 
-/// What a role does with what every role hears. Each may be empty.
+/// The role-specific handlers for the events that every role receives. Each callback may be empty.
 struct role_callbacks {
   std::function<void(node_id, const peer_view&)> on_heartbeat;
-  std::function<void(duration lateness)> on_tick;  ///< late: beyond what is usual, else 0
+  /// Called once per heartbeat interval. `lateness` is 0 unless the tick was more than
+  /// takeover_timing::pause_max() late.
+  std::function<void(duration lateness)> on_tick;
   std::function<void()> on_conditions_changed;
   std::function<void()> on_handover;
   std::function<void(const vip_event&)> on_address_event;
@@ -50,21 +57,24 @@ class role_base : public node_actor {
     return {timing().heartbeat, timing().missed_heartbeats};
   }
   bool is_exiting() const { return exiting_; }
-  /// The epoch that this role's frames carry.
+  /// Returns the epoch for which this role campaigns or is active.
   understudy::epoch epoch() const { return epoch_; }
   void set_epoch(understudy::epoch e) { epoch_ = e; }
 
+  /// Returns the peer that is active according to recent heartbeats, or a null id if no peer is.
   node_id current_active() { return view().current_active(now(), timing().heartbeat_timeout()); }
-  /// How many that could take over come before this node.
+  /// Returns the number of eligible peers that precede this node in the takeover order.
   std::size_t own_rank();
-  /// The first of those that could take over; none: nobody is heard that could.
+  /// Returns the first eligible peer in the takeover order, or a null id if no eligible peer has
+  /// sent a recent heartbeat.
   node_id best_successor();
 
   template <class Body, class Fill>
   void send_to(node_id to, understudy::epoch frame_epoch, Fill&& fill) {
     (void)send_frame<Body>({to, group_->supervisor_key}, frame_epoch, std::forward<Fill>(fill), 16);
   }
-  /// To every other member and, when `self`, to this node's own seat.
+  /// Sends a frame to every other node of the group, and also to the local role supervisor if
+  /// `include_self` is true.
   template <class Body, class Fill>
   void broadcast(understudy::epoch frame_epoch, Fill&& fill, bool include_self = false) {
     const auto f =
@@ -75,33 +85,39 @@ class role_base : public node_actor {
 
   void send_heartbeat(node_id to);
   void broadcast_heartbeat(bool leaving = false);
-  /// Since when this node is active; for beats.
+  /// Records when this node became active. Heartbeats report the time elapsed since then.
   void set_active_since(time_point when) { active_since_ = when; }
 
-  /// Why it takes over: who chose it, if anybody, and what happened.
+  /// Returns `reason`, prefixed with the reason of the external selector (see group::selector_name)
+  /// if the group has a selector.
   std::string takeover_reason(const std::string& reason) const;
-  /// What a probe found that is no member: "the address is in use by ..."; empty: nothing.
+  /// Describes an address conflict, given the MAC addresses that replied to a probe for the virtual
+  /// IP. Returns an empty string if all `holders` are peers in this group.
   std::string find_address_conflict(const std::vector<hardware_address>& holders);
   void log_event(const std::string& text);
-  /// Reports how long this node and `rival` were active at once, once per term.
+  /// Logs and counts how long this node and `rival` were both active (split brain). Reports at most
+  /// once per active period.
   void report_overlap(node_id rival, const peer_view& peer_state);
 
-  /// Gives the view back, and ends once the seat sends nothing more. No role speaks after it.
+  /// Ends this role and asks the supervisor to start `next`. Returns the group view to the
+  /// supervisor, so the caller must not use the view or send frames afterwards. The actor quits on
+  /// receiving exit_permitted.
   void transition_to(role next, std::string reason,
                      understudy::active_passive::role_handoff next_handoff = {});
-  /// No further ticks, and no messages but the answers to what is under way.
+  /// Stops the ticks and defers all further messages to the next role. Only the completions of
+  /// operations in progress still run.
   void begin_exit();
-  /// The next role handles this first.
+  /// Queues `message` for the next role, which receives the queue before any newer message.
   template <class Message>
   void defer_to_next_role(Message message) {
     append_bounded(*deferred_, local_message{std::move(message)});
   }
 
-  /// The behavior of a role; begins beating.
+  /// Starts the heartbeats and returns the behavior of the role.
   caf::behavior serve_role(role_callbacks callbacks, dispatch_table extra_handlers = {});
 
  protected:
-  /// Of a role that ends.
+  /// Returns the behavior that the actor uses after begin_exit().
   caf::behavior exiting_behavior();
 
  private:
@@ -124,7 +140,7 @@ class role_base : public node_actor {
   std::shared_ptr<message_list> deferred_ = std::make_shared<message_list>();
 };
 
-/// A role with its state: State dies with the role.
+/// A role actor with role-specific state. The `State` is destroyed when the role ends.
 template <class State, message::FailoverRole AdvertisedRole>
 class role_actor final : public role_base {
  public:

@@ -23,15 +23,15 @@ caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node
 role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
     : node_actor(config, std::move(node)), group_(std::move(group)) {
   set_down_handler([this](const caf::down_msg& down) { on_role_down(down); });
-  // While the promises are being read there is no role; opened() ends the seat then.
+  // No role runs while the lease file is loading. In that case on_lease_file_loaded() quits.
   set_stop_handler([this] { update_conditions([](node_conditions& c) { c.stopping = true; }); });
 }
 
 void role_supervisor::on_exit() {
   node_actor::on_exit();
   if (role_actor_) caf::anon_send_exit(role_actor_, caf::exit_reason::kill);
-  role_actor_ = nullptr;  // it holds its seat
-  // The addresses go, whatever ended the seat: no role is left to hold them.
+  role_actor_ = nullptr;  // Break the reference cycle with the role actor.
+  // Release the virtual IPs for every exit reason, because no role remains to manage the addresses.
   if (group_->vip) {
     group_->vip->watch({}, {});
     group_->vip->release({}, {});
@@ -48,7 +48,7 @@ caf::behavior role_supervisor::make_behavior() {
     conditions_.selection = {false, group_->selector_name + " is not known yet"};
   if (group_->vip) {
     group_->vip->watch(handle(), [this](const vip_event& event) { on_address_event(event); });
-    if (!group_->vip->is_link_up()) conditions_.link_error = "its link is down";
+    if (!group_->vip->is_link_up()) conditions_.link_error = "the network link is down";
   }
   load_lease_file();
   dispatch_table table{{on<message::LeaseRequest>([this](message::LeaseRequest::Reader request,
@@ -115,7 +115,7 @@ void role_supervisor::start_role(role next, view_box view, std::string reason,
   current_role_ = next;
   transition_reason_ = reason;
   node().ports.log->write(severity::info, "role_started",
-                          {{"group", group_->name}, {"role", to_string(next)}, {"why", reason}});
+                          {{"group", group_->name}, {"role", to_string(next)}, {"reason", reason}});
   switch (next) {
     case role::passive:
       role_actor_ = system().spawn<passive_actor>(std::move(args), passive);
@@ -133,7 +133,7 @@ void role_supervisor::start_role(role next, view_box view, std::string reason,
     case role::ineligible:
       if (!group_->witness)
         node().ports.log->write(severity::event,
-                                group_->name + ": " + node().name + " stands aside: " + reason);
+                                group_->name + ": " + node().name + " is ineligible: " + reason);
       role_actor_ = system().spawn<ineligible_actor>(std::move(args), ineligible);
       break;
   }
@@ -155,7 +155,8 @@ void role_supervisor::on_role_finished(const role_finished& finished) {
   post(role_actor_, exit_permitted{});
 }
 
-// A role is replaced only once it is down: until then it could still send.
+// The next role starts only after the previous role actor has terminated, so that two roles never
+// send frames at the same time.
 void role_supervisor::on_role_down(const caf::down_msg& down) {
   if (!role_actor_ || down.source != role_actor_.address()) return;
   role_actor_ = nullptr;
@@ -197,7 +198,7 @@ void role_supervisor::send_to_role(local_message msg) {
   append_bounded(deferred_, std::move(msg));
 }
 
-/// For status: who is active, and who is heard.
+/// Records the active node and the liveness of the sender for status reports.
 void role_supervisor::track_heartbeat(const frame& f) {
   const auto from = f.head().from.node;
   if (from == node().id || !node().has_node(from)) return;

@@ -1,14 +1,19 @@
 #pragma once
-/// A node's stable address in an active-passive group: holds exactly one role actor on one view of
-/// the group, starts the next when a role retires, and grants leases whatever the role is.
+/// The actor that represents one node in an active-passive (virtual IP failover) group.
 ///
-/// Owns the view between two roles, the promises on the disk, the conditions (health, link,
-/// maintenance) that its roles read, and what comes between two roles: the next one gets it.
-/// Receives everything addressed to the group on this node; LeaseRequest, LeaseRelease and
-/// StatusRequest it answers itself. Tells the group's listener of every change. Errors: a role that
-/// crashes, or promises that cannot be read or kept, end the seat with an error, the addresses
-/// released: its supervisor starts it anew, with backoff. On user_shutdown the role winds down
-/// first (an active hands over), then the seat ends.
+/// The supervisor has a stable address and runs one role actor at a time. When a role finishes, the
+/// supervisor starts the next role with the same group_view. The supervisor owns the lease granter,
+/// the node conditions (health, link, maintenance) and, during a role change, the view and the
+/// queued messages.
+///
+/// The supervisor receives all messages for the group on this node. LeaseRequest, LeaseRelease and
+/// StatusRequest are handled here in every role; other frames are forwarded to the role actor. Each
+/// role change is sent to group::listener as role_changed.
+///
+/// If a role crashes, or the lease file cannot be read or written, the supervisor releases the
+/// virtual IPs and exits with an error. The parent supervisor then restarts this actor with
+/// backoff. On user_shutdown, the role finishes first (an active node hands over), and then the
+/// supervisor exits.
 
 #include <understudy/actor.hpp>
 
@@ -30,7 +35,7 @@ class role_supervisor final : public node_actor {
   role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group);
 
   void on_exit() override;
-  const char* name() const override { return "active-passive seat"; }
+  const char* name() const override { return "active-passive role supervisor"; }
 
  protected:
   caf::behavior make_behavior() override;
@@ -55,12 +60,13 @@ class role_supervisor final : public node_actor {
   node_conditions conditions_;
   caf::actor role_actor_;
   understudy::active_passive::role current_role_ = role::passive;
-  understudy::epoch epoch_;  ///< of the present term as active, else the newest known
-  node_id active_node_;      ///< as last heard from beats that passed here
+  /// The epoch of this node while active, otherwise the highest known epoch.
+  understudy::epoch epoch_;
+  node_id active_node_;  ///< The active peer according to the forwarded heartbeats.
   std::string transition_reason_;
   std::map<node_id, node_status> nodes_;
   std::optional<role_finished> pending_transition_;
-  message_list deferred_;  ///< for the next role
+  message_list deferred_;  ///< Messages queued for the next role.
 };
 
 }  // namespace understudy::active_passive

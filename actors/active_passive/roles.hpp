@@ -1,19 +1,21 @@
 #pragma once
-/// The roles of a node in an active-passive group, and what ends each. A role never turns into
-/// another: it reports `retired` to its seat and ends; the seat checks the edge here and starts the
-/// next role on the same view of the group.
+/// The roles of a node in an active-passive group, the legal transitions, and the local messages
+/// between a role and the role supervisor.
 ///
-///             nobody active is heard          has the lease, has fenced
-///   passive --------------------------> claimant ------------------> active
-///    ^  |  ^                               |  |                       |  |
-///    |  |  +-- another is, or refused -----+  |                       |  |
-///    |  |  +-- a newer claim, lease or time over, handed over --------+  |
-///    |  v                                     v                          v
-///   aside <---- a check fails, link down, maintenance, the address is a stranger's
+/// A role actor never changes its own role. The actor sends role_finished to the supervisor and
+/// exits. The supervisor checks is_legal_transition() and starts the next role with the same
+/// group_view.
 ///
-/// Something else may choose the active, such as a leader's election. Then a passive node that is
-/// not chosen does not stand, and an active or claimant becomes passive when another node is
-/// chosen.
+///   passive    -> candidate   no active node sends heartbeats, or the active node hands over
+///   candidate  -> active      the lease is granted and fencing has succeeded (if configured)
+///   candidate  -> passive     another node is active, or the lease or the fencing failed
+///   active     -> passive     a higher-ranked claim, an expired hold time, or a handover
+///   any role   -> ineligible  failed health check, link down, maintenance, or address conflict
+///   ineligible -> passive     the cause has cleared
+///
+/// An external selector, such as the leader election of a service, may choose the active node. A
+/// passive node then campaigns only while selected, and an active node or candidate becomes passive
+/// when no longer selected.
 
 #include "messages/ids.hpp"
 #include "runtime/caf/post.hpp"
@@ -47,16 +49,17 @@ constexpr bool is_legal_transition(role from, role to) {
 struct group_view;
 using view_box = std::shared_ptr<std::unique_ptr<group_view>>;
 
-/// What a role tells the one that it asks for.
+/// The data that a finishing role passes to the next role.
 struct role_handoff {
-  understudy::epoch epoch;   ///< that it stands for or has; 0: the next one
-  bool handed_over = false;  ///< by the active, in order
-  node_id previous;          ///< the active before
-  time_point held_until{};   ///< lease: the claimant's
+  /// The epoch to campaign for or to be active in. 0 means the next unused epoch.
+  understudy::epoch epoch;
+  bool handed_over = false;  ///< True if the active node initiated the takeover.
+  node_id previous;          ///< The previously active node.
+  time_point held_until{};  ///< In lease mode, the expiry of the lease that the candidate obtained.
 };
 
-/// Messages that came while no role could handle them, in order. If there are too many, the newest
-/// are kept.
+/// The messages that arrived during a role change, in arrival order. append_bounded() drops the
+/// oldest message when the queue is full.
 using message_list = std::deque<local_message>;
 inline void append_bounded(message_list& queue, local_message msg) {
   constexpr std::size_t messages_max = 256;
@@ -64,53 +67,58 @@ inline void append_bounded(message_list& queue, local_message msg) {
   if (queue.size() > messages_max) queue.pop_front();
 }
 
-/// A role's last word to its seat. Whatever the seat sends before it reads this is not handled by
-/// the role any more: it is added to `unheard`, and the next role gets it.
+/// The last message from a role actor to the supervisor. Messages that reach the role actor
+/// afterwards are appended to `deferred` and delivered to the next role.
 struct role_finished {
   role next;
-  std::string reason;  ///< plain words: "a was not heard for 63 ms"
+  std::string reason;  ///< Human-readable, for example "a sent no heartbeat for 63 ms".
   understudy::active_passive::role_handoff handoff;
   view_box view;
   std::shared_ptr<message_list> deferred;
 };
 
-/// Whether this node is the one to be active, where something else than the group says so (see
-/// group::chosen_by).
+/// The decision of an external selector on whether this node should be active (see
+/// group::selector_name).
 struct selection {
   bool selected = true;
-  std::string reason;  ///< plain words: "b leads kv, epoch 7"
+  std::string reason;  ///< Human-readable, for example "b leads kv, epoch 7".
   friend bool operator==(const selection&, const selection&) = default;
 };
 
-/// Why a node cannot be active now. The seat keeps them; each role reads them when it begins, and
-/// is told when they change.
+/// The local conditions that can prevent a node from being active. The supervisor owns the
+/// conditions, and sends a copy to the role actor at the start and after every change.
 struct node_conditions {
-  bool stopping = false;  ///< the node ends in order: an active hands over, then says goodbye
+  /// True during a graceful shutdown. An active node hands over and then announces its departure.
+  bool stopping = false;
   bool witness = false;
   bool maintenance = false;
-  std::string health_error;  ///< what a health check says
-  std::string link_error;    ///< what the interface says
-  /// Another is to be active: no problem, but a passive does not stand meanwhile.
+  std::string health_error;  ///< The failure of a health check. Empty if all checks pass.
+  std::string link_error;    ///< The failure of the network interface. Empty if the link is up.
+  /// The decision of the external selector. An unselected node stays eligible but does not
+  /// campaign.
   active_passive::selection selection;
 
-  /// The first that holds; empty: it can be active.
+  /// Returns the first condition that prevents this node from being active, or an empty string if
+  /// the node is eligible.
   std::string ineligible_reason() const;
 };
 
-// From the seat to its role.
-struct exit_permitted {};    ///< to one that has retired: nothing more will come, it may end
-struct handover_command {};  ///< an operator wants another to be active
+// Messages from the supervisor to the role actor.
+/// Acknowledges role_finished. No further message follows, so the role actor may quit.
+struct exit_permitted {};
+struct handover_command {};  ///< An operator's request to make another node active.
 struct address_notification {
   vip_event event;
 };
 
-// To the seat, from parts of the same process.
-/// From the network: the machine of `node` says that no process listens there.
+// Messages to the supervisor from other components of the same process.
+
+/// Reports that the host of `node` refused a datagram, which means that the process is not running.
 struct peer_connection_refused {
   node_id node;
 };
 struct health_changed {
-  std::string health_error;  ///< empty: all is well
+  std::string health_error;  ///< Empty if all health checks pass.
 };
 struct maintenance_changed {
   bool enabled = false;
@@ -119,14 +127,15 @@ struct selection_changed {
   active_passive::selection current;
 };
 
-/// From the seat to the group's listener, whenever the role changes.
+/// Sent by the supervisor to group::listener on every role change.
 struct role_changed {
   std::string group;
   role new_role = role::passive;
   understudy::epoch epoch;
   std::string reason;
 };
-/// understudy_vip_active, understudy_vip_epoch and understudy_vip_takeovers_total of the group.
+/// Updates the group's metrics understudy_vip_active, understudy_vip_epoch and
+/// understudy_vip_takeovers_total.
 void update_role_metrics(metrics& registry, const role_changed& change);
 
 }  // namespace understudy::active_passive

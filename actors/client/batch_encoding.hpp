@@ -18,7 +18,7 @@ namespace understudy {
 /// The fields of a SubmitBatch that come from the client and not from the batch.
 struct batch_header {
   request_sequence first_open;  ///< The client needs no reply below this sequence number.
-  std::uint64_t timestamp = 0;  ///< The current time, for `SubmitBatch.born`.
+  std::uint64_t timestamp = 0;  ///< The current time, for `SubmitBatch.firstSentAt`.
   std::chrono::milliseconds timeout{0};
   /// Applies if the batch's options name no acknowledgement level; nullopt: the service's level.
   std::optional<acknowledgement> default_acknowledge;

@@ -2,14 +2,14 @@
 /// Client-side coordination of leaderless replicas (`coordinator = "client"`).
 ///
 /// The client sends each write batch to all replicas and names one replica as the executor. The
-/// other replicas keep the batch as a standby copy. If the executor fails, the client tells the
-/// next executor to execute its copy. Each replica replies once the write is on its disk, and the
-/// client counts these replies until they form the write quorum.
+/// other replicas keep the batch as a standby copy. If the executor fails, the client asks the next
+/// executor to execute its copy. Each replica replies once the write is on its disk, and the client
+/// counts these replies until they form the write quorum.
 ///
 /// The coordinator is active only while LeaderChanged lists replicas. For all other services,
 /// `choose_executor` returns none and every batch goes to the replica on the client's node.
 ///
-/// Sends SubmitBatch and ExecuteCopy to the replicas.
+/// Sends SubmitBatch and ExecuteStandby to the replicas.
 
 #include "actors/client/client_channel.hpp"
 #include "actors/client/write_quorum.hpp"
@@ -47,7 +47,7 @@ class client_coordinator {
   /// Sends `batch` to all replicas. Returns the result of the send to `executor`.
   [[nodiscard]] errc send_to_replicas(fanout& state, node_id executor, const frame& batch);
 
-  /// Tells `executor` to execute its standby copy of the batch that begins with request `first`.
+  /// Asks `executor` to execute its standby copy of the batch that begins with request `first`.
   [[nodiscard]] errc execute_standby_copy(fanout& state, node_id executor, session_id session,
                                           request_sequence first);
 

@@ -40,8 +40,9 @@ class client_session {
   /// Closes the current session if its id is `expired`.
   void on_expired(session_id expired);
 
-  /// Returns the hybrid logical clock timestamp for `SubmitBatch.born`. The timestamp is never
-  /// older than the session, even if this node's wall clock is behind the clocks of other nodes.
+  /// Returns the hybrid logical clock timestamp for `SubmitBatch.firstSentAt`. The timestamp is
+  /// never older than the session, even if this node's wall clock is behind the clocks of other
+  /// nodes.
   std::uint64_t timestamp_now() const;
 
  private:

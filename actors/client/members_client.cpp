@@ -30,19 +30,20 @@ void members_client::submit(change_request change, milliseconds timeout, callbac
   send_attempt(id);
 }
 
-/// And once more after a while.
+/// Sends one attempt and schedules the next attempt. Completes the change if its deadline has
+/// passed.
 void members_client::send_attempt(std::uint64_t id) {
   auto it = pending_.find(id);
   if (it == pending_.end()) return;
   auto& pending = it->second;
   if (node_->ports.clock->now() >= pending.deadline) {
-    const auto reason = pending.last_reply_text.empty() ? std::string{"nobody has answered"}
+    const auto reason = pending.last_reply_text.empty() ? std::string{"no reply was received"}
                                                         : pending.last_reply_text;
     if (pending.outstanding_nonces.empty())
-      return finish(id, {change_outcome::kind::rejected, "not done in time: " + reason});
+      return finish(id, {change_outcome::kind::rejected, "the change timed out: " + reason});
     return finish(id, {change_outcome::kind::unknown,
-                       "it may or may not have been done, or be done later (" + reason +
-                           "): list the members, or ask for the same again"});
+                       "the change may or may not have been applied, and may still be applied (" +
+                           reason + "): list the members, or repeat the command"});
   }
   const auto nonce = ++last_nonce_;
   pending.outstanding_nonces.insert(nonce);
@@ -69,7 +70,8 @@ void members_client::handle_reply(message::ConfChangeReply::Reader reply, const 
     const auto outcome = reply.getOutcome();
     if (outcome == message::ConfChangeReply::Outcome::DONE)
       return finish(id, {change_outcome::kind::done, pending.last_reply_text});
-    // A copy that was taken is in force by now, or another leader's: this answer is about neither.
+    // A rejection is conclusive only if no other attempt is outstanding, because an outstanding
+    // attempt may still be applied.
     if (outcome == message::ConfChangeReply::Outcome::REJECTED &&
         pending.outstanding_nonces.empty())
       return finish(id, {change_outcome::kind::rejected, pending.last_reply_text});

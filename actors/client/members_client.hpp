@@ -1,13 +1,16 @@
 #pragma once
-/// Asks for a change of a group's members until it is committed or refused. Lives inside its host
-/// actor and is used only from its context.
+/// Submits membership changes of a Raft group and retries each change until the change is committed
+/// or rejected. The client lives inside a host actor and must be used only from that actor's
+/// context.
 ///
-/// Sends MembersRequest to the seat on its own node, which passes it on to the leader, again and
-/// again until the answer or the timeout comes: a change that is in force already is answered as
-/// done, so that copies do no harm. Each call ends exactly once:
-///   done     it is committed
-///   refused  certainly not done
-///   unknown  the timeout passed, and a copy may have been, or may still be, taken
+/// Sends ConfChangeRequest to the replica on its own node, which forwards the request to the
+/// leader. Receives ConfChangeReply. Retries are safe, because the leader reports a change that is
+/// already in effect as done.
+///
+/// Each change gets exactly one outcome:
+/// - done: the change is committed.
+/// - rejected: the change was certainly not applied.
+/// - unknown: the timeout expired, and an attempt may have been applied or may still be applied.
 
 #include "messages/handlers.hpp"
 #include "runtime/node/context.hpp"
@@ -26,10 +29,10 @@
 
 namespace understudy {
 
-/// What became of something that an operator asked for.
+/// The outcome of an administrative operation, such as a membership change.
 struct change_outcome {
   enum class kind { done, rejected, unknown } status = kind::unknown;
-  std::string text;  ///< for people
+  std::string text;  ///< A human-readable explanation.
 };
 
 class members_client : public std::enable_shared_from_this<members_client> {
@@ -39,15 +42,19 @@ class members_client : public std::enable_shared_from_this<members_client> {
     partition_id partition = {};
     message::ConfChangeAction action = message::ConfChangeAction::ADD;
     std::string node;
-    std::string address;   ///< add: "host:port"; empty: as the configuration files say
-    bool witness = false;  ///< add: to become one
+    /// For ADD: the node's "host:port". Empty selects the address in the configuration file.
+    std::string address;
+    bool witness = false;  ///< For ADD: true adds the node as a witness.
   };
   using callback = std::function<void(const change_outcome&)>;
 
-  /// `key`: under which the host listens; it passes MembersReply to handler() and runs tasks.
+  /// Creates a client. `key` is the host's key in the node's actor registry. The host must dispatch
+  /// frames to handler() and must run `understudy::task` messages.
   static std::shared_ptr<members_client> make(node_ptr node, caf::actor host, actor_key key);
 
+  /// Returns the handler for ConfChangeReply, which the host must add to its dispatch table.
   typed_handler handler();
+  /// Submits `change`. Calls `on_done` exactly once, in the host's context.
   void submit(change_request change, std::chrono::milliseconds timeout, callback on_done);
 
  private:
@@ -55,8 +62,8 @@ class members_client : public std::enable_shared_from_this<members_client> {
     change_request change;
     time_point deadline;
     callback on_done;
-    std::set<std::uint64_t> outstanding_nonces;  ///< copies under way
-    std::string last_reply_text;                 ///< the newest answer's text
+    std::set<std::uint64_t> outstanding_nonces;  ///< The attempts that have no reply yet.
+    std::string last_reply_text;                 ///< The text of the most recent reply.
   };
 
   members_client(node_ptr node, caf::actor host, actor_key key)

@@ -13,7 +13,8 @@ namespace understudy {
 
 namespace {
 
-/// A partition's share of what a whole batch takes, about.
+/// Estimates the size in words of `part` requests out of a batch of `whole` requests and `words`
+/// words.
 std::size_t proportional_words(std::size_t words, std::size_t part, std::size_t whole) {
   return words * part / whole + 32;
 }
@@ -26,14 +27,16 @@ log_index index_of_token(log_index tagged) {
   return {tagged.value / partitions_max};
 }
 
-/// What was seen, behind its partition (2 bytes).
+/// Prefixes the version vector `seen` with the partition index (2 bytes, big-endian) to form a
+/// session token.
 std::string tag_with_partition(std::string_view seen, std::uint32_t partition) {
   if (seen.empty()) return {};
   std::string tagged{static_cast<char>(partition >> 8), static_cast<char>(partition)};
   return tagged.append(seen);
 }
 
-/// Empty: it is another partition's.
+/// Returns the version vector in the session token `tagged`, or an empty string if the token
+/// belongs to another partition.
 std::string untag_for_partition(std::uint32_t partition, const std::string& tagged) {
   return tagged.starts_with(tag_with_partition("-", partition).substr(0, 2)) ? tagged.substr(2)
                                                                              : std::string{};
@@ -65,7 +68,8 @@ std::shared_ptr<partitioned_client> partitioned_client::make(node_ptr node, caf:
   std::shared_ptr<partitioned_client> client{
       new partitioned_client{std::move(node), std::move(host), key, std::move(settings), partitions,
                              std::move(on_outcome)}};
-  // Its session is open by the time that it is needed; those of many partitions open when they are.
+  // With one partition, open the session now, so that the first request need not wait. With several
+  // partitions, each session opens on first use.
   if (partitions <= 1) (void)client->get_or_create_partition(0);
   return client;
 }
@@ -109,11 +113,12 @@ std::vector<typed_handler> partitioned_client::handlers() {
   return all;
 }
 
-/// Answers of seats that this client never asked are for other clients of the same host.
+/// Passes a frame to the client of the sender's partition. Ignores frames from replicas that this
+/// client has not contacted, because those frames are for other clients of the same host.
 void partitioned_client::dispatch(const frame& f, const sender& from) {
   const auto it = partition_by_replica_.find(from.actor);
   if (it == partition_by_replica_.end()) return;
-  // By index: a callback may ask another partition for the first time.
+  // Look up the handlers in each iteration, because a callback may add a partition to the map.
   for (std::size_t i = 0; i < partition_states_.at(it->second).handlers.size(); ++i)
     if (const auto handler = partition_states_.at(it->second).handlers[i]; handler.type == f.type())
       return handler.run(f, from);
@@ -160,7 +165,8 @@ request_sequence partitioned_client::submit(std::size_t count, const fill_functi
   return first;
 }
 
-/// Its client numbers the requests, and bounds them, as this one would.
+/// Passes the batch directly to the only service_client, which assigns the sequence numbers and
+/// enforces `pending_max`.
 request_sequence partitioned_client::submit_unpartitioned(std::size_t count,
                                                           const fill_function& fill,
                                                           std::size_t words_hint,
@@ -224,7 +230,7 @@ void partitioned_client::on_partition_outcome(std::uint32_t partition,
   finish_scatter(sequence, std::move(scatter));
 }
 
-/// What the answer has seen is marked with its partition.
+/// Reports an outcome after tagging its log index and session token with the partition.
 void partitioned_client::report_outcome(request_sequence sequence, const outcome& result,
                                         std::uint32_t partition) {
   const bool indexed = partitions_ > 1 && !result.index.is_none();
@@ -259,7 +265,8 @@ void partitioned_client::finish_scatter(request_sequence sequence, scatter_reque
     } catch (const kj::Exception& e) {
       scatter.worst_outcome = outcome_kind::unknown;
       scatter.reason = message::Reason::MALFORMED;
-      scatter.text = std::string{"the replies cannot be read: "} + e.getDescription().cStr();
+      scatter.text =
+          std::string{"cannot merge the replies of the partitions: "} + e.getDescription().cStr();
     }
   outcome combined{.kind = outcome_kind::done, .text = {}, .reply = merged, .age = scatter.age};
   if (scatter.worst_outcome) {
@@ -270,7 +277,7 @@ void partitioned_client::finish_scatter(request_sequence sequence, scatter_reque
     if (scatter.succeeded > 0) {
       combined.kind = outcome_kind::unknown;
       combined.text = std::to_string(scatter.succeeded) + " of " + std::to_string(partitions_) +
-                      " partitions have executed it; " + scatter.text;
+                      " partitions executed the request; " + scatter.text;
     }
   }
   on_outcome_(sequence, combined);

@@ -1,6 +1,7 @@
 #pragma once
-/// Whether a replica of this node still reads its disk. Until it has, it answers nobody: a way in
-/// that knows it can tell its clients to come back later, instead of having them wait for nothing.
+/// Indicates whether a local replica is still loading its data from disk. A loading replica replies
+/// to no request. A frontend can check this state and ask its clients to retry later instead of
+/// letting the clients wait for a timeout.
 
 #include "messages/ids.hpp"
 #include "runtime/node/context.hpp"
@@ -9,12 +10,15 @@
 
 namespace understudy {
 
-/// A seat is listed in its node's directory under this key, too, while its disk is read.
+/// Returns the additional key under which `replica` is listed in the node's actor registry while
+/// the replica is loading.
+/// @internal
 inline actor_key loading_key(actor_key replica) {
   return actor_key_of("opening/" + std::to_string(replica.value));
 }
 
-/// `seat`: see seat_key(). False: it has read everything, or is not there.
+/// Returns true if the replica with the key `replica` (see replica_key()) is loading. Returns false
+/// if the replica has finished loading or does not exist.
 inline bool is_loading(const node_context& node, actor_key replica) {
   return static_cast<bool>(node.registry->find(loading_key(replica)));
 }

@@ -196,7 +196,7 @@ void service_client::on_session_expired(pending_batch& batch) {
   } else {
     complete_remaining(batch,
                        failure_outcome(outcome_kind::unknown, message::Reason::SESSION_EXPIRED,
-                                       "the session expired while it was retried"));
+                                       "the session expired while the request was being retried"));
   }
   session_.open();
 }
@@ -300,15 +300,15 @@ void service_client::time_out(pending_batch& batch) {
   if (not_executed)
     complete_remaining(
         batch, failure_outcome(outcome_kind::rejected, message::Reason::NO_LEADER,
-                               "nobody took it within " + details +
+                               "no leader accepted the request within " + details +
                                    (no_leader_reason_.empty() ? "" : ": " + no_leader_reason_)));
   else if (batch.read_only)
-    complete_remaining(
-        batch, failure_outcome(outcome_kind::rejected, message::Reason::TIMED_OUT,
-                               "no answer within " + details + "; it only reads: send it again"));
+    complete_remaining(batch, failure_outcome(outcome_kind::rejected, message::Reason::TIMED_OUT,
+                                              "request timed out after " + details +
+                                                  "; the request is read-only and safe to retry"));
   else
     complete_remaining(batch, failure_outcome(outcome_kind::unknown, message::Reason::TIMED_OUT,
-                                              "no outcome within " + details));
+                                              "request timed out after " + details));
 }
 
 /// Returns the length of the batch's timeout as text, followed by the known causes of the timeout.
@@ -317,7 +317,7 @@ std::string service_client::describe_timeout(const pending_batch& batch) const {
       std::to_string((options_.timeout + transfer_time(batch.encoded.size())) / 1ms) + " ms";
   if (batch.attempts.is_poison())
     text += "; " + std::to_string(attempt_history::leader_crashes_max) +
-            " nodes that had it failed, so it was sent to no other";
+            " nodes failed while holding the request, so it was not sent to another node";
   if (const auto quorum = coordinator_.describe_quorum(batch.first_pending()); !quorum.empty())
     text += "; " + quorum;
   return text;

@@ -4,23 +4,18 @@
 ///
 /// The client sends batches to the replica on its own node, whatever the role of that replica. The
 /// client retries a request under the same session and sequence number until a reply arrives or the
-/// request times out (Raft thesis, 6.3). A failover therefore only delays a request.
+/// request times out (Raft thesis, 6.3). A failover therefore only delays a request. Each request
+/// gets exactly one outcome; see outcome_kind.
 ///
-/// Each request gets exactly one outcome:
-///   done      The request was executed, and the outcome holds the reply.
-///   rejected  The request was certainly not executed. A read-only request that times out is also
-///             rejected, because the request changed nothing and can be sent again.
-///   unknown   The request may or may not have been executed, usually after a timeout.
-///
-/// Order: the requests of one batch execute in order. Concurrent batches execute in any order.
-/// Time: a periodic tick drives retries and timeouts, and stops while the client is idle. A batch
-/// gets half a second more per megabyte, both between retries and until its timeout.
-/// Backpressure: beyond `open_max` pending requests, the client rejects batches as overloaded.
+/// - Order: the requests of one batch execute in order. Concurrent batches execute in any order.
+/// - Time: a periodic tick drives retries and timeouts, and stops while the client is idle. A batch
+///   gets half a second more per megabyte, both between retries and until its timeout.
+/// - Backpressure: beyond `pending_max` pending requests, the client rejects batches as overloaded.
 ///
 /// This class decides when to retry and which outcome a reply means. The other jobs are delegated:
-///   client_session      opens the session
-///   pending_batches     holds the batches, each with its deadline and its `attempt_history`
-///   client_coordinator  sends writes to all leaderless replicas (`coordinator = "client"`)
+/// - `client_session` opens the session.
+/// - `pending_batches` holds the batches, each with its deadline and its `attempt_history`.
+/// - `client_coordinator` sends writes to all leaderless replicas (`coordinator = "client"`).
 ///
 /// Sends WatchLeader and SubmitBatch. Receives SessionOpened, LeaderChanged and ReplyBatch.
 
@@ -49,31 +44,47 @@
 
 namespace understudy {
 
-enum class outcome_kind { done, rejected, unknown };
+/// The three possible outcomes of a request.
+enum class outcome_kind {
+  /// The request was executed, and the outcome holds the reply.
+  done,
+  /// The request was certainly not executed. A read-only request that times out is also rejected,
+  /// because the request changed nothing and can be sent again.
+  rejected,
+  /// The request may or may not have been executed, usually after a timeout.
+  unknown
+};
 
 /// The result of one request. The views are valid only during the outcome callback.
 struct outcome {
+  /// Whether the request was executed.
   outcome_kind kind;
+  /// The machine-readable cause, if the request is rejected or unknown.
   message::Reason reason = message::Reason::NONE;
   /// A human-readable explanation, if the request is rejected or unknown.
   std::string text;
   /// If done: the reply as a Cap'n Proto stream message, aligned to 8 bytes.
   std::string_view reply;
   /// If done: the log index that covers everything the request read or wrote, or 0 if unknown. Pass
-  /// the index as `read_policy::after` to get read-your-writes, on any node.
+  /// the index as read_policy::min_index to get read-your-writes, on any node.
   log_index index{};
   /// If done by a read that is not linearizable: the staleness of the read, or nullopt if unknown.
   /// The read saw every write that was acknowledged at least this long before the request arrived.
   std::optional<duration> age = {};
-  /// Replaces `index` for services with several writers. Pass the value as `read_policy::seen`.
+  /// Replaces `index` for leader-leader and leaderless services. Pass the value as
+  /// read_policy::min_vector.
   std::string_view session_token = {};
-  /// If done with `submit_options::records_were`: the current digest of the records.
+  /// If done with submit_options::if_match: the digest of the records after the request.
   std::uint64_t etag = 0;
 };
 
+/// Submits requests to one group of replicas, with retries, deduplication and timeouts. Use
+/// partitioned_client for a service that may have several partitions.
 class service_client : public std::enable_shared_from_this<service_client> {
  public:
+  /// The settings of a client.
   struct options {
+    /// The name of the service.
     std::string service;
     /// The local actor that receives the batches, such as a router (`router_key`). None selects the
     /// service's replica.
@@ -100,8 +111,12 @@ class service_client : public std::enable_shared_from_this<service_client> {
   /// Returns the handlers that the host must add to its dispatch table.
   std::vector<typed_handler> handlers();
 
-  /// Submits `count` requests as one batch. `fill(i, request)` sets the type and body of request
-  /// `i`. The outcome callback runs before this function returns only if the client is overloaded.
+  /// Submits `count` requests as one batch. The outcome callback runs before this function returns
+  /// only if the client is overloaded.
+  /// @param count the number of requests.
+  /// @param fill a function `fill(i, request)` that sets the type and body of request `i`.
+  /// @param words_hint the expected size of the batch in 8-byte words.
+  /// @param batch_options the consistency and durability options of the batch.
   /// @returns the sequence number of the first request. The other requests follow consecutively.
   request_sequence submit(std::size_t count,
                           const std::function<void(std::size_t, message::Request::Builder)>& fill,

@@ -1,10 +1,14 @@
 #pragma once
-/// Leaderless with coordinator = "client": the owners that a client sends its requests to, and
-/// which of them have told that a request's entry is on their disks. Pure.
+/// Counts write acknowledgements for a client that coordinates leaderless replicas (`coordinator =
+/// "client"`). Tracks the serving replicas and, for each request, the replicas that have stored the
+/// request's log entry on disk. The class has no clock and sends nothing.
 ///
-/// Two owners that did not hear each other may have executed one request: only answers that name
-/// the same entry add up. What an owner has told ends with its absence: started anew, it may take
-/// back an entry that nobody else had (actors/leaderless/divergent_tail.hpp).
+/// Two replicas that cannot reach each other may both execute the same request, each creating its
+/// own entry. Only acknowledgements of the same entry count towards one quorum.
+///
+/// The acknowledgements of a replica are dropped when the replica stops serving. After a restart,
+/// the replica may truncate an entry that no other replica has stored (see
+/// actors/leaderless/divergent_tail.hpp).
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -21,21 +25,25 @@ class write_quorum {
  public:
   struct replica {
     node_id node;
-    time_point serving_since;  ///< it takes requests
+    time_point serving_since;  ///< When the client learned that the replica accepts requests.
   };
 
-  /// Those that take requests now.
+  /// Replaces the list of serving replicas, and drops the acknowledgements of all replicas that are
+  /// not in `nodes`.
   void set_replicas(const std::vector<node_id>& nodes, time_point now);
   const std::vector<replica>& replicas() const { return replicas_; }
-  /// Whether that one was among them before something was sent to all.
+  /// Returns true if `node` has been serving continuously since before `sent_at`, and so was a
+  /// recipient of a batch that was sent to all replicas at that time.
   bool was_serving_at(node_id node, time_point sent_at) const;
 
-  /// `by` has the request's entry on its disk. True: so have `needed` owners.
+  /// Records that `replica_id` has stored `entry`, the log entry of `request`, on disk.
+  /// @returns true if at least `needed` serving replicas have acknowledged the same entry.
   bool record_ack(request_sequence request, std::uint64_t entry, node_id replica_id,
                   std::size_t needed);
-  /// The request has its outcome.
+  /// Drops the acknowledgements of a completed request.
   void erase(request_sequence request) { requests_.erase(request); }
-  /// "1 of 2 owners have it on their disks"; empty: none has told so.
+  /// Describes how many of the required replicas have acknowledged `request`, for an error message.
+  /// Returns an empty string if no replica has acknowledged the request.
   std::string describe_progress(request_sequence request) const;
 
  private:

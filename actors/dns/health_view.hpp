@@ -1,10 +1,10 @@
 #pragma once
-/// What several nodes see of the same targets, and what follows from it. Pure.
+/// Combines the health check results of several nodes by majority vote. Performs no I/O.
 ///
-/// A target is down when more than half of the nodes with a fresh view of it say so, this node
-/// included. A node alone goes by its own checks. If two nodes disagree, the target stays. So one
-/// broken checker takes nothing away. A view is fresh for `fresh_for` after it was heard. What
-/// arrives late or twice changes nothing.
+/// A target is down if more than half of the nodes that have a current result, including the local
+/// node, report the target as down. A tie counts as up, so one faulty checker cannot remove a
+/// target that another node reaches. An isolated node uses only the local results. A peer's report
+/// expires `ttl` after arrival. Reordered and duplicate reports are ignored.
 
 #include "messages/ids.hpp"
 #include "runtime/cluster/health_check.hpp"
@@ -17,14 +17,14 @@
 
 namespace understudy::dns {
 
-using check_states = std::vector<check_state>;  ///< one per target, in the configuration's order
+using check_states = std::vector<check_state>;  ///< One state per target, in configuration order.
 
 struct health_votes {
   std::size_t up = 0;
   std::size_t down = 0;
 
   bool has_votes() const { return up + down > 0; }
-  bool is_healthy() const { return down <= up; }  ///< what nobody knows lives
+  bool is_healthy() const { return down <= up; }  ///< A tie, or no votes at all, counts as healthy.
 };
 
 class health_view {
@@ -36,14 +36,17 @@ class health_view {
   const check_states& local() const { return local_; }
 
   struct view_version {
-    std::uint64_t incarnation = 0;  ///< another after each start; which is newer it does not tell
-    std::uint64_t sequence = 0;     ///< grows within an incarnation
+    /// Identifies one start of the sending process. Incarnations are not ordered.
+    std::uint64_t incarnation = 0;
+    std::uint64_t sequence = 0;  ///< Increases with each report of an incarnation.
   };
-  /// Takes another node's view. False: it is not newer than the one that is known.
+  /// Stores the report of a peer. Returns false, and changes nothing, if the report is stale or a
+  /// duplicate.
   bool merge(node_id from, view_version version, check_states states, time_point now);
-  /// Forgets views that are no longer fresh. True: there were some.
+  /// Erases the peer reports that have reached the TTL. Returns true if a report was erased.
   bool expire(time_point now);
 
+  /// Returns the votes for each target, in configuration order.
   std::vector<health_votes> count_votes() const;
 
  private:
@@ -56,9 +59,9 @@ class health_view {
   std::map<node_id, peer_view> peers_;
   struct peer_history {
     view_version newest;
-    std::set<std::uint64_t> past_incarnations;  ///< incarnations before it
+    std::set<std::uint64_t> past_incarnations;  ///< The incarnations seen before `newest`.
   };
-  std::map<node_id, peer_history> history_;  ///< kept when a view expires
+  std::map<node_id, peer_history> history_;  ///< Outlives the expiry of a peer's report.
 };
 
 }  // namespace understudy::dns

@@ -20,7 +20,7 @@ class zone_actor final : public node_actor {
  public:
   zone_actor(caf::actor_config& config, node_ptr node, zone_actor_setup setup);
 
-  const char* name() const override { return "zone keeper"; }
+  const char* name() const override { return "zone actor"; }
   caf::behavior make_behavior() override;
   void on_exit() override;
 
@@ -45,18 +45,18 @@ class zone_actor final : public node_actor {
   bool serving_ = false;
   time_point startup_deadline_;
   std::uint64_t sequence_ = 0;
-  std::uint32_t serial_ = 0;  ///< the highest that any node has answered with
+  std::uint32_t serial_ = 0;  ///< The highest SOA serial known to have been served by any node.
   caf::actor checker_;
 };
 
 constexpr int broadcasts_per_ttl = 4;
 
-/// The highest serial that this node has answered with, on its disk. Without it the serial would
-/// shrink when a node restarts after its clock was set back, and secondaries would keep the old
-/// zone.
+/// The file that stores the highest SOA serial that this node has served. Without the file, a
+/// restart after a backward clock step would decrease the serial, and secondary name servers would
+/// keep the old zone.
 constexpr auto serial_path = "zone-serial";
 
-/// 0: none is kept, or it cannot be read.
+/// Returns the stored SOA serial, or 0 if the file is missing or unreadable.
 std::uint32_t load_serial(disk& from) {
   auto text = read_whole_file(from, serial_path, 16);
   std::uint32_t serial = 0;
@@ -74,7 +74,8 @@ zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_s
   for (const auto& target : setup_.targets) {
     longest = std::max(longest, target.check.timeout);
     alive_gauges_.push_back(node().metrics->make_gauge(
-        "understudy_backend_alive", "1 while the nodes' checks say that it lives",
+        "understudy_backend_alive",
+        "1 if the backend is healthy by majority vote of the nodes, else 0",
         {{"backend", target.name}}));
     alive_gauges_.back().set(1);
   }
@@ -180,7 +181,7 @@ void zone_actor::update_zone() {
 
 void zone_actor::publish_answers() {
   setup_.answers->set(answer_table::build(setup_.zone, healthy_, serial_));
-  // Without the file the zone is answered all the same.
+  // Ignore write errors, because the node can serve the zone without the serial file.
   node().ports.executor->run(lane::bulk,
                              [disk = node().ports.disk, serial = std::to_string(serial_) + "\n"] {
                                (void)replace_file(*disk, serial_path, serial);
@@ -188,8 +189,9 @@ void zone_actor::publish_answers() {
                              handle(), {});
 }
 
-/// Secondaries and monitors take a zone for old when its serial shrinks, as a clock may that was
-/// set.
+/// Returns the cluster time in seconds, but at least the previous serial plus one. The clock can
+/// step backward, and secondary name servers and monitors treat a zone with a lower serial as
+/// stale.
 std::uint32_t zone_actor::next_serial() const {
   constexpr std::int64_t second_ms = 1000;
   return std::max(serial_ + 1, static_cast<std::uint32_t>(node().cluster_time_ms() / second_ms));
@@ -200,7 +202,7 @@ void zone_actor::log_backend_change(std::size_t backend, const health_votes& vot
   auto text = "backend " + setup_.targets[backend].name + " is " +
               (votes.is_healthy() ? "up" : "down") + ": " +
               std::to_string(votes.is_healthy() ? votes.up : votes.down) + " of " +
-              std::to_string(total) + (total == 1 ? " node says so" : " nodes say so");
+              std::to_string(total) + (total == 1 ? " node agrees" : " nodes agree");
   if (!votes.is_healthy() && !down_reasons_[backend].empty())
     text += " (" + down_reasons_[backend] + ")";
   node().ports.log->write(severity::event, text);

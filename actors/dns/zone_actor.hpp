@@ -1,13 +1,16 @@
 #pragma once
-/// Keeps the answers of a zone: only backends that live are in them.
+/// The actor that keeps a DNS zone up to date, so that answers contain only healthy backends.
 ///
-/// An actor per node, listed under zone_keeper_key(). Owns a checker and this node's view of the
-/// backends. Takes check_changed from its checker and CheckView frames from the other nodes'
-/// keepers; sends its own view to them on every change and, so that silence means something,
-/// several times per heartbeat_silence_max, after which a view is stale. When the set of the living
-/// changes it makes a new table of answers and puts it where the responder looks. Writes an event
-/// for people. Before the first table the responder fails every query: it comes with the first
-/// results of all own checks, or with another node's view, at the latest after the longest timeout.
+/// Each node runs one zone actor, registered under zone_actor_key(). The actor owns a health
+/// checker and a health_view. The actor receives check_changed from the checker and exchanges
+/// HealthReport frames with the zone actors of the other nodes. A report expires after the
+/// heartbeat timeout, so the actor sends a report on every change and also several times per
+/// timeout.
+///
+/// When the set of healthy backends changes, the actor logs an event and publishes a new answer
+/// table to the DNS responders. The responders fail all queries until the first table exists. The
+/// actor publishes the first table once every backend has a local or remote check result, or at the
+/// latest after the longest check timeout plus one heartbeat interval.
 
 #include "actors/dns/health_view.hpp"
 #include "actors/node/health/health_checker.hpp"
@@ -27,14 +30,14 @@ namespace understudy::dns {
 
 struct backend_info {
   std::string name;
-  bool healthy = true;  ///< it stands in the answers, as far as it goes by health
-  check_state local_state = check_state::unknown;  ///< what this node's checks say
+  bool healthy = true;  ///< The result of the majority vote of all nodes.
+  check_state local_state = check_state::unknown;  ///< The result of this node's own health check.
   health_votes votes;
-  std::string reason;  ///< the result that turned the own state down
+  std::string reason;  ///< The probe failure that made `local_state` down.
 };
 
-/// What a node knows of its backends, for the status page. Thread-safe: the zone keeper writes,
-/// HTTP threads read.
+/// The backend states that the status API reports. Thread-safe: the zone actor writes the table and
+/// the HTTP threads read the table.
 class backend_table {
  public:
   std::vector<backend_info> snapshot() const {
@@ -53,11 +56,12 @@ class backend_table {
 
 struct zone_actor_setup {
   dns::zone zone;
-  std::vector<check_target> targets;  ///< one per backend of the zone, in its order
+  /// One health check per backend, in the order of the zone's backends.
+  std::vector<check_target> targets;
   std::shared_ptr<understudy::prober> prober;
   std::shared_ptr<answer_table_holder> answers;
   std::shared_ptr<backend_table> table;
-  std::shared_ptr<void> responders;  ///< lives as long as the keeper: the responder
+  std::shared_ptr<void> responders;  ///< Keeps the DNS responders alive until the zone actor exits.
 };
 
 actor_key zone_actor_key();

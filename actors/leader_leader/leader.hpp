@@ -1,9 +1,10 @@
 #pragma once
-/// The seat of a service of which every node takes writes (replication "leader-leader"): executes
-/// what the clients of its node ask, by itself, also when it reaches nobody.
+/// The replica of a service with replication "leader-leader" (multi-leader replication). Every node
+/// is a leader that executes the requests of its own clients, even when no peer is reachable.
 ///
-/// After a start it first gets what the leaders that it hears had then, for begin_max at most. One
-/// that finds only nodes of another cluster takes no requests: its data directory may be theirs.
+/// After a start, the leader first catches up with the reachable peers, for at most
+/// `catch_up_timeout`. A leader that finds only nodes of another cluster does not serve requests,
+/// because its data directory may belong to a different cluster.
 
 #include "actors/leader_leader/session_barrier.hpp"
 #include "actors/multi_writer/replica_base.hpp"
@@ -22,7 +23,7 @@ class leader final : public multi_writer::replica_base {
 
   using multi_writer::replica_base::replica_base;
 
-  const char* name() const override { return "leader-leader seat"; }
+  const char* name() const override { return "leader-leader replica"; }
   void on_exit() override;
 
  private:

@@ -22,15 +22,17 @@ void session_barrier::submit(const frame& request, const sender& from) {
   auto bytes = text_of(batch.getMinVector());
   const auto seen = bytes.empty() ? crdt::version_vector{} : crdt::version_vector::decode(bytes);
   if (!seen)
-    return execute_(request, from,
-                    rejection{message::Reason::MALFORMED, "what the client has seen is malformed"});
+    return execute_(
+        request, from,
+        rejection{message::Reason::MALFORMED, "the client's version vector is malformed"});
   held_request next{request, from, *seen, std::nullopt, self_.now()};
   if (bounded) next.staleness_max = std::chrono::microseconds{batch.getStalenessMicros()};
   if (covers_client_vector(next) && is_fresh(next)) return execute_(request, from, std::nullopt);
   if (bytes_ + request.size() > group_.limits.pending_request_bytes)
-    return execute_(request, from,
-                    rejection{message::Reason::OVERLOADED,
-                              "too many requests wait for what other leaders have, try again"});
+    return execute_(
+        request, from,
+        rejection{message::Reason::OVERLOADED,
+                  "too many requests are waiting for writes from other leaders, try again"});
   const duration timeout = std::chrono::milliseconds{batch.getTimeoutMillis()};
   next.deadline += covers_client_vector(next) ? 2 * duration{self_.node().timing.leader_heartbeat}
                                               : timeout * 9 / 10;
@@ -55,7 +57,8 @@ void session_barrier::release_ready() {
     else
       execute_(each.request, each.from,
                rejection{message::Reason::UNREACHABLE,
-                         "this node has not got what its client has seen at another one"});
+                         "this replica has not yet received the writes that the client saw at "
+                         "another replica"});
   }
   held_requests_.insert(held_requests_.begin(), std::make_move_iterator(left.begin()),
                         std::make_move_iterator(left.end()));

@@ -1,10 +1,11 @@
 #pragma once
-/// Holds requests until this leader has what their clients have seen at another one, and reads with
-/// a bound until it knows that it is not older.
+/// Provides session guarantees (read-your-writes, monotonic reads) and bounded staleness for a
+/// leader-leader replica. Runs inside the replica's actor.
 ///
-/// Part of a seat's actor. So a client that moves reads its own writes, and never goes back. What
-/// has waited almost as long as its client does is refused. Reads of a bound wait for one answer of
-/// the others only: without one they are executed, and say that this leader may be too old.
+/// The barrier holds a request until the replica has applied the client's version vector, and
+/// rejects the request shortly before the client's timeout. A read with a staleness bound waits for
+/// one status round with the peers. If the replica is still too stale, the read goes to the
+/// executor, which rejects it.
 
 #include "actors/multi_writer/anti_entropy.hpp"
 #include "runtime/service/execute.hpp"
@@ -33,7 +34,8 @@ class session_barrier {
 
   /// A SubmitBatch.
   void submit(const frame& request, const sender& from);
-  /// More is here, or known of the others; or a beat has passed.
+  /// Executes or rejects the held requests that are ready or overdue. Called on each heartbeat and
+  /// whenever replication makes progress.
   void release_ready();
 
  private:

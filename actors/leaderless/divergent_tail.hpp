@@ -1,11 +1,11 @@
 #pragma once
-/// Entries that an owner takes back when it comes back: pure.
+/// Finds the divergent tail of a restarted leaderless replica's log. Pure: no actor, no I/O.
 ///
-/// An owner that is killed may have written its last entries to its disk and sent them to nobody.
-/// Their clients were told nothing, and have gone to the next owner, which has executed their
-/// requests. With both entries a counter would count twice. So whoever comes back, and finds that
-/// all other owners have gone on without its last entries, removes these from its log. Not while
-/// one of the others is missing: that one may have them, and then a client may have been told.
+/// A replica that crashes may have stored its last entries without sending them to any peer. The
+/// clients got no reply and retried at the next replica, which executed the requests again. Keeping
+/// both entries would increment a counter twice. The restarted replica therefore truncates the
+/// entries that no peer has. Truncation requires a status from every peer: a missing peer may have
+/// the entries, in which case a client may have received an acknowledgement.
 
 #include "actors/multi_writer/log_directory.hpp"
 #include "actors/multi_writer/store.hpp"
@@ -14,7 +14,8 @@
 
 namespace understudy::leaderless {
 
-/// From where on the log is to be cut: none: nowhere. `others`: what each other owner has.
+/// Returns the first index to truncate, or none if the whole log is kept. `peer_vectors` has the
+/// version vector of each other replica.
 log_index first_divergent_index(const multi_writer::log_directory& log,
                                 const multi_writer::store::local_tail& tail,
                                 const std::vector<crdt::version_vector>& peer_vectors);

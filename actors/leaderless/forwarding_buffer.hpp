@@ -1,10 +1,11 @@
 #pragma once
-/// Requests that reach an owner from another node although a different owner executes them.
+/// Buffers requests that another node sends to this replica while a different replica is the
+/// executor.
 ///
-/// Either that node will hear so in a moment, and send them there, or it cannot reach the other
-/// owner. So they are held for a moment, and then taken: by then this owner can learn what the
-/// other one has executed. Who goes on like that is not kept waiting again. Bounded in bytes: what
-/// is too much is dropped, and comes again.
+/// Either the sending node is about to switch to the executor, or the node cannot reach the
+/// executor. The buffer holds such requests briefly, which gives this replica time to receive the
+/// executor's entries, and then releases them for execution. Later requests from the same node
+/// bypass the buffer. Requests beyond the byte limit are dropped, and their clients retry.
 
 #include <understudy/actor.hpp>
 

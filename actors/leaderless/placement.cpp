@@ -89,11 +89,12 @@ status store_or_verify_placement(disk& storage, const std::string& directory,
   if (!stored) return stored.error();
   if (!*stored) return store(storage, directory, path, configured);
   if (**stored == configured) return done{};
-  return failure{errc::invalid_config,
-                 "the records of " + directory.substr(0, directory.find('/')) + " are on " +
-                     describe(**stored) + ", and now " + describe(configured) +
-                     " are to have them: copies do not move. Set nodes and replicas as they were. "
-                     "If a wrong file made only this directory, empty only this one"};
+  return failure{
+      errc::invalid_config,
+      "the records of " + directory.substr(0, directory.find('/')) + " are on " +
+          describe(**stored) + ", but the configuration places them on " + describe(configured) +
+          ": rebalancing is not supported. Restore the previous nodes and replicas settings. "
+          "If a wrong configuration file created only this directory, empty only this directory"};
 }
 
 }  // namespace understudy::leaderless

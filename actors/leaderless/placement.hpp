@@ -1,11 +1,14 @@
 #pragma once
-/// The table of owners: from which nodes, and how many copies, the owners of each partition follow.
+/// The placement of a leaderless service: the nodes, the number of partitions and the replication
+/// factor, which together determine the replicas of each partition.
 ///
-/// One value for a service. It is stored beside the service's data when a node first runs it, as
-/// copies do not move yet: with another table requests would go to owners that lack the records.
-/// Nodes also say which one they go by (OwnerState.table). The file is text, one line each: format,
-/// version of the table, partitions, replicas, nodes by name. Errors: invalid_config when the
-/// configuration says something else than the file; corrupted; newer_format; what the disk reports.
+/// A node stores the placement beside the service's data on the first start. Rebalancing is not
+/// supported, so a changed placement would route requests to replicas that lack the records. Nodes
+/// compare placements through ReplicaAvailability.placementHash. The file is text with one line
+/// each for format, version, partitions, replicas and node names.
+///
+/// Errors: invalid_config if the configuration differs from the file, corrupted, newer_format, and
+/// disk errors.
 
 #include <understudy/error.hpp>
 

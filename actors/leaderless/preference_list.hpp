@@ -1,9 +1,10 @@
 #pragma once
-/// Which nodes own a partition, and which of them executes its requests. Pure.
+/// Computes the preference list of a partition (Dynamo, section 4.3) and selects the executor, the
+/// replica that executes the partition's requests. Pure: no actor, no I/O.
 ///
-/// Owners follow from the configuration, and who executes from what the owners say, so nobody is
-/// elected. Two nodes may have heard different things: then two owners execute at once, and the
-/// rules of several writers (runtime/crdt) say what becomes of their writes.
+/// The preference list follows from the configuration, and the executor follows from the readiness
+/// that the replicas report, so there is no election. If nodes disagree, two replicas execute
+/// concurrently, and the conflict rules of runtime/crdt merge their writes.
 
 #include "messages/ids.hpp"
 #include "runtime/service/partition.hpp"
@@ -29,8 +30,9 @@ struct replica_status {
   bool alive = false;          ///< as an owner on another node
   bool suspected = false;      ///< it is suspected: what comes of it now is late
   bool watch_pending = false;  ///< and it has not answered since
-  bool has_reported = false;   ///< it has said what it can do, since this seat began
-  bool reconnected = false;    ///< it was silent, and has not answered since
+  /// Whether the replica has reported its readiness since the local actor started.
+  bool has_reported = false;
+  bool reconnected = false;  ///< it was silent, and has not answered since
 };
 
 /// The first that executes requests, else the first that can say why it does not; none: nobody

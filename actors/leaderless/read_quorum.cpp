@@ -10,7 +10,7 @@ namespace understudy::leaderless {
 std::string quorum_unavailable_text(std::size_t needed, const multi_writer::group& replica_group,
                                     std::size_t reached) {
   return std::to_string(needed) + " of " + std::to_string(replica_group.replicas.size()) +
-         " owners needed, " + std::to_string(reached) + " reachable";
+         " replicas needed, " + std::to_string(reached) + " reachable";
 }
 
 read_quorum::read_quorum(node_actor& self, const multi_writer::group& replica_group,
@@ -29,7 +29,7 @@ void read_quorum::submit(const frame& request, const sender& from) {
   if (bytes_ + request.size() > group_.limits.pending_request_bytes)
     return execute_(request, from,
                     rejection{message::Reason::OVERLOADED,
-                              "too many requests wait for the other owners, try again"});
+                              "too many requests are waiting for a read quorum, try again"});
   if (const auto reason = check_quorum()) return execute_(request, from, reason);
   bytes_ += request.size();
   queue_.push_back({request, from, self_.now()});
@@ -65,8 +65,9 @@ void read_quorum::start_round() {
   execute_completed_rounds();  // a single owner needs no answer
 }
 
-/// A question serves all requests that wait. Under leases they go in portions: the loop sends the
-/// entries of one before it executes the next, so the other owners work at the same time.
+/// Removes and returns the requests for the next round, normally all queued requests. Under leases,
+/// returns one chunk at a time: the event loop sends the entries of one chunk before executing the
+/// next chunk, so the peers work in parallel.
 read_quorum::request_queue read_quorum::pop_next_chunk() {
   if (!rounds_.empty() || !has_lease_quorum()) return std::exchange(queue_, {});
   request_queue chunk;

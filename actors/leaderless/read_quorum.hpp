@@ -1,25 +1,24 @@
 #pragma once
-/// Holds requests until this owner has everything that a majority of the owners had when the
-/// requests came. A request that is executed then sees every write that was acknowledged by a
-/// majority before. Reads may ask for every owner instead (read_policy::all): they see what only
-/// one of them has, too.
+/// Implements the read quorum of leaderless replication. Holds each request until this replica has
+/// applied all entries that a majority of the replicas had when the request arrived. The request
+/// then sees every write that a majority acknowledged earlier. With read_policy::all, the quorum
+/// consists of all replicas. Runs inside the replica's actor.
 ///
-/// Why: a write is acknowledged once a majority has it. The question is sent after the request
-/// came, so of each majority at least one owner has answered it, or is this one; and whoever had
-/// the write when it was acknowledged had it when it answered later. What an owner had when it
-/// answered is here before the request is executed. Answers are cumulative: who answers a question
-/// has answered all before it.
+/// A round of status queries starts after the request arrives. The replicas that reply, together
+/// with this replica, intersect every write quorum, so at least one reply covers each acknowledged
+/// write. Replies are cumulative: a reply to one round also completes all earlier rounds.
 ///
-/// With its answer an owner grants a lease (multi_writer/leases.hpp). While those of a majority
-/// run, requests are executed at once, as if the question had been answered again.
+/// A reply can grant a lease (multi_writer/quorum_leases.hpp). While this replica holds leases from
+/// a majority, requests execute without a round.
 ///
-/// Part of a seat's actor. One question serves all requests that came before it. It costs every
-/// owner the same, however many requests wait for it, so those that come while others are on their
-/// way gather for the next one; on distant links for gathered_far, and then several
-/// questions are under way. Writes also gather while each look at the sockets brings more; the loop
-/// never sleeps for that. When too few owners are heard, the requests are refused before anything
-/// is executed. Source: research on quorum reads (ABD 1995), with one vector for the whole
-/// partition instead of one version for each record.
+/// One round serves all requests that arrived before the round started, so requests linger while an
+/// earlier round is in flight. On slow links they linger for `linger_remote`, and several rounds
+/// overlap. Writes also linger while each poll of the sockets delivers more requests; the event
+/// loop never sleeps for that purpose. If too few replicas are reachable, requests are rejected
+/// without being executed.
+///
+/// Source: ABD (Attiya, Bar-Noy, Dolev 1995), with one version vector per partition instead of one
+/// version per record.
 
 #include "actors/multi_writer/anti_entropy.hpp"
 #include "runtime/service/execute.hpp"
@@ -32,15 +31,15 @@
 
 namespace understudy::leaderless {
 
-/// "2 of 3 owners needed, 1 reachable"
+/// Returns a message such as "2 of 3 replicas needed, 1 reachable".
 std::string quorum_unavailable_text(std::size_t needed, const multi_writer::group& replica_group,
                                     std::size_t reached);
 
 class read_quorum {
  public:
-  /// How long requests gather at most. The other owners count as near once they have answered
-  /// within gathered_far. When they are late then, processors are busy, and more frames would add
-  /// to that.
+  /// The maximum time for which requests linger before a round starts. The peers count as local
+  /// once they have replied within `linger_remote`. A late reply from a local peer indicates busy
+  /// processors, and more frames would add to the load.
   static constexpr duration linger_remote = std::chrono::milliseconds{2};
   static constexpr duration linger_local = std::chrono::milliseconds{8};
   /// Of requests that are executed together.
@@ -52,7 +51,7 @@ class read_quorum {
   using execute_callback =
       std::function<void(const frame&, const sender&, const std::optional<rejection>&)>;
 
-  /// `every`: asks every owner, not only a majority.
+  /// If `all_replicas` is true, the quorum consists of all replicas instead of a majority.
   read_quorum(node_actor& self, const multi_writer::group& replica_group, bool all_replicas,
               multi_writer::anti_entropy& peers, execute_callback execute);
 
@@ -63,7 +62,8 @@ class read_quorum {
   void query_all_replicas();
   /// More is here, on this disk, or known of the other owners.
   void on_progress();
-  /// Each leader_beat: refuses and forgets what has waited for too long.
+  /// Drops expired requests, and rejects all waiting requests if no quorum is reachable. Called on
+  /// each heartbeat.
   void tick();
   struct queued_request {
     frame request;

@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 constexpr duration proxy_tick_interval = 1s;
 /// By then the requests that were under way have their answers, unless another fault strikes.
 constexpr duration yield_after_snapshot = 1s;
-constexpr const char* no_replica_text = "no owner of it takes requests now";
+constexpr const char* no_replica_text = "no replica of the partition is serving requests";
 
 /// Early: when the next owner goes on by mistake, each still sees what the other one executes.
 void watch_nodes(node_actor& self) {
@@ -59,7 +59,7 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
   return system.spawn<replica>(node, std::move(replica_group));
 }
 
-// -- an owner
+// -- replica
 
 replica::replica(caf::actor_config& config, node_ptr node, multi_writer::group replica_group)
     : multi_writer::replica_base(config, std::move(node), std::move(replica_group)),
@@ -234,11 +234,11 @@ std::string replica::not_serving_reason() const {
   if (local_store().is_initialized()) return {};
   if (const auto other = tracker_.find_placement_mismatch(); !other.is_none())
     return "the configuration files of " + node().name + " and " + node().name_of(other) +
-           " name other nodes, replicas or partitions";
+           " differ in nodes, replicas or partitions";
   const auto peers = replication().summarize_peers();
   if (!peers.all_contacted || peers.initialized_peers > 0 || tracker_.has_placement_quorum())
     return {};
-  return "a new cluster begins once a majority of all nodes has the same nodes, replicas and "
+  return "a new cluster starts once a majority of all nodes has the same nodes, replicas and "
          "partitions in its configuration";
 }
 
@@ -257,7 +257,7 @@ void replica::check_divergent_tail() {
   }
   const auto first = first_divergent_index(local_store().directory(), local_store().tail(), *all);
   if (!first.is_none())
-    truncate_and_restart(first, "the other owners have gone on without its last entries");
+    truncate_and_restart(first, "truncated the last log entries, which no other replica has");
   else
     tail_settled_ = true;
 }
@@ -333,7 +333,7 @@ void replica::on_executor_changed() {
   notify_watchers(tracker_.previous_executor_alive());
 }
 
-// -- a node that is no owner
+// -- proxy
 
 proxy::proxy(caf::actor_config& config, node_ptr node, multi_writer::group replica_group)
     : node_actor(config, std::move(node)),
@@ -391,7 +391,7 @@ void proxy::send_status(const understudy::sender& to) {
       to.reply_address(), {},
       [this](message::ServiceStatus::Builder status) {
         multi_writer::fill_settings(status, node(), group_);
-        status.setRole("no owner");
+        status.setRole("proxy");
         const auto now = tracker_.executor();
         if (now.is_none())
           status.setReason(no_replica_text);

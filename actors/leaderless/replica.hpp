@@ -1,21 +1,25 @@
 #pragma once
-/// The seat of a service with replication "leaderless" on one node, for one partition.
+/// The actors that run one partition of a service with replication "leaderless" (Dynamo-style). A
+/// node in the partition's preference list (preference_list.hpp) runs a `replica`. Every other node
+/// runs a `proxy`, which stores no data and forwards requests.
 ///
-/// An owner of the partition (preference_list.hpp) keeps a replica. Any owner may execute any
-/// request. All nodes go to the first one that says that it does (replica_tracker.hpp); when that
-/// one falls silent, to the next one, at once, with all that has no outcome yet: nobody is elected.
-/// A request is executed once the owner has what a majority had when it came (read_quorum.hpp), so
-/// it knows what was executed before, and answered once as many owners as `acknowledge` says have
-/// its changes on their disks, and a majority has what it was shown. With coordinator = "client"
-/// the clients send each request to all owners, and name the one that executes it: the others keep
-/// it (standby_requests.hpp), and each tells the client of its own disk. A node that is no owner
-/// keeps nothing and passes requests on. Besides what multi_writer::seat receives, both hear
-/// member_changed from the heartbeat monitor, and OwnerState from the owners.
+/// Any replica can execute any request. All nodes send their requests to the executor, the first
+/// replica that reports itself ready (replica_tracker.hpp). If the executor becomes unreachable,
+/// the nodes immediately resend their pending requests to the next replica, without an election. A
+/// request executes after a read quorum (read_quorum.hpp). The reply is sent once as many replicas
+/// as `acknowledge` requires have stored the request's changes, and a majority has stored the data
+/// that the request read. With coordinator = "client", clients send each request to all replicas
+/// and name the executor. The other replicas keep a copy (standby_requests.hpp) and acknowledge
+/// directly to the client.
 ///
-/// An owner that comes back first takes back what only it has (divergent_tail.hpp). One whose
-/// directory is new, or lacks what it once had, takes part once it has what N/2+1 of the other
-/// owners have. One that was away takes requests back from the next one without both executing at
-/// once: that one ends when it hears of it, and answers the first question after that.
+/// In addition to the messages of multi_writer::replica_base, both actors receive
+/// node_status_changed from the heartbeat monitor, and ReplicaAvailability and WatchReplica from
+/// other nodes.
+///
+/// A restarted replica first truncates the entries that no peer has (divergent_tail.hpp). A replica
+/// with a new or rolled-back directory serves only after catching up with N/2+1 of the other
+/// replicas. When a preferred replica returns, the interim executor stops executing before replying
+/// to the returning replica's first round, so the two never execute at the same time.
 
 #include "actors/leaderless/divergent_tail.hpp"
 #include "actors/leaderless/forwarding_buffer.hpp"
@@ -30,7 +34,8 @@
 
 namespace understudy::leaderless {
 
-/// `replicas`: how many nodes own each partition; 0: all.
+/// Spawns the replica or the proxy of one partition. `replication_factor` is the number of replicas
+/// per partition, and 0 selects all nodes.
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
                          multi_writer::group replica_group, std::size_t replication_factor);
 
@@ -38,7 +43,7 @@ class replica final : public multi_writer::replica_base {
  public:
   replica(caf::actor_config& config, node_ptr node, multi_writer::group replica_group);
 
-  const char* name() const override { return "leaderless owner"; }
+  const char* name() const override { return "leaderless replica"; }
   void on_exit() override;
 
  protected:
@@ -63,7 +68,8 @@ class replica final : public multi_writer::replica_base {
 
   void handle_locally(const frame& request_frame, const understudy::sender& from);
   void acknowledge_standby_requests();
-  /// `this_one_with_all`: after it has asked every owner.
+  /// Where a request executes. `local_after_read_all` executes on this replica after a round with
+  /// all replicas.
   enum class route : unsigned char { local, local_after_read_all, executor };
   route route_of(const frame& request_frame) const;
   void check_divergent_tail();
@@ -90,7 +96,7 @@ class proxy final : public node_actor {
  public:
   proxy(caf::actor_config& config, node_ptr node, multi_writer::group replica_group);
 
-  const char* name() const override { return "leaderless way to the owners"; }
+  const char* name() const override { return "leaderless proxy"; }
 
  protected:
   caf::behavior make_behavior() override;

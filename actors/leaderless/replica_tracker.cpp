@@ -63,7 +63,8 @@ void replica_tracker::on_update(const node_status_changed& change) {
   peer->suspected = change.state == node_state::suspected;
   peer->reconnected = true;
   if (peer->alive) send_watch(*peer);
-  // What it said before it fell silent, or was started anew, is over. What came since then stands.
+  // Readiness that the peer reported before it became unreachable or restarted is obsolete. Later
+  // reports remain valid.
   if (!peer->alive || change.process_ended)
     update_readiness(*peer, readiness::UNAVAILABLE, change.process_ended);
 }
@@ -81,8 +82,9 @@ void replica_tracker::on_update(message::ReplicaAvailability::Reader state, cons
   update_readiness(*peer, readiness::UNAVAILABLE);
   if (std::exchange(mismatch_logged_, true)) return;
   self_.node().ports.log->write(
-      severity::event, self_.node().name + " asks nothing of " + self_.node().name_of(from.node) +
-                           ": their configuration files name other nodes, replicas or partitions");
+      severity::event, self_.node().name + " sends no requests to " +
+                           self_.node().name_of(from.node) +
+                           ": their configuration files differ in nodes, replicas or partitions");
 }
 
 void replica_tracker::tick() {

@@ -1,13 +1,13 @@
 #pragma once
-/// The way from a node to the owner that executes a partition's requests.
+/// Tracks the readiness of a partition's replicas and selects the executor, the replica to which
+/// this node sends requests. Runs inside the partition's replica or proxy actor on every node.
 ///
-/// Part of a seat's actor, on every node. Each owner tells all nodes what it can do, whenever that
-/// changes; and whoever asks it: this does when it hears the owner anew, and each second while
-/// requests come, as messages may be lost. An owner that the heartbeat monitor suspects can do
-/// nothing. So all nodes go to the same owner, but for the moments in which they have heard
-/// different things. A node that has just started hears the owners one after another. It passes
-/// over none that it has not heard yet, for start_patience: two owners would get its first
-/// requests.
+/// Each replica broadcasts ReplicaAvailability when its readiness changes, and replies to
+/// WatchReplica. The tracker sends WatchReplica when a replica reconnects and, because messages can
+/// be lost, once per second while requests arrive. A replica that the heartbeat monitor suspects
+/// counts as unavailable. All nodes therefore select the same executor, except briefly after a
+/// change. A node that has just started waits up to `startup_timeout` before skipping a replica
+/// that has not reported yet. Otherwise the node's first requests could go to two replicas.
 
 #include <understudy/actor.hpp>
 
@@ -26,8 +26,8 @@ class replica_tracker {
 
   static constexpr duration startup_timeout = std::chrono::milliseconds{300};
 
-  /// `table`: stands for the table of owners that this node goes by. `changed`: executor() or
-  /// answering() is another one.
+  /// `placement_hash` identifies this node's placement. `on_changed` is called when executor() or
+  /// responsive_replicas() changes.
   replica_tracker(node_actor& self, const std::vector<node_id>& replicas,
                   std::uint64_t placement_hash, std::function<void()> on_changed);
 
@@ -47,7 +47,7 @@ class replica_tracker {
   /// Asks the nodes that have not agreed, a few times a second.
   void query_placement();
 
-  // -- what the seat hears
+  // -- events that the replica or proxy actor passes on
   void on_update(const node_status_changed& change);
   void on_update(message::ReplicaAvailability::Reader state, const sender& from);
   /// A request came.
@@ -62,7 +62,7 @@ class replica_tracker {
   void reply_to_watch(const understudy::address& watcher) const {
     send_state(watcher, false, true);
   }
-  /// Its seat ends: tells all nodes.
+  /// Notifies all nodes that the local replica is stopping.
   void announce_stop();
 
  private:
@@ -85,7 +85,7 @@ class replica_tracker {
   time_point last_watch_at_{};
   std::map<node_id, bool> placement_matches_;  ///< with the table, as each other node has said last
   time_point last_placement_query_at_{};
-  bool startup_timer_armed_ = false;  ///< start_patience has begun
+  bool startup_timer_armed_ = false;  ///< Whether the `startup_timeout` timer has started.
   bool had_requests_ = false;
   bool mismatch_logged_ = false;
 };

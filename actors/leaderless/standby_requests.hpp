@@ -1,12 +1,12 @@
 #pragma once
-/// Batches of requests that this owner has, and another one executes: with coordinator = "client"
-/// each client sends them to every owner.
+/// Keeps standby copies of request batches that another replica executes. With coordinator =
+/// "client", clients send each batch to every replica. Pure: no actor, no clock.
 ///
-/// A copy lets this owner tell the client when the entries are on its disk, too, and execute the
-/// batch without being sent it again, once the client says so. Never before: a refusal, or a
-/// request that changed nothing, makes no entry, so only the client knows that it has its outcome.
-/// Kept until the client waits for none of them any more. Bounded in bytes: what is too much is
-/// dropped, and comes again. No actor, no clock.
+/// The copy lets this replica acknowledge the batch once its entries are durable here, and execute
+/// the batch without a resend when the client sends ExecuteStandby. The replica never executes a
+/// copy unasked: a rejected or no-op request leaves no entry, so only the client knows whether the
+/// request has an outcome. A copy is kept until the client has all of its outcomes. Batches beyond
+/// the byte limit are dropped, and their clients resend them.
 
 #include "actors/multi_writer/executed_requests.hpp"
 #include "messages/handlers.hpp"

@@ -19,7 +19,7 @@ duration lease_length(const timing& timings) {
   return std::max<duration>(10ms, timings.heartbeat / 2);
 }
 
-/// What a peer was told so many beats ago can be the base of what it is told now.
+/// The number of past heartbeats whose vectors can serve as the base of a delta-encoded status.
 constexpr std::size_t heartbeat_history_max = 64;
 /// Entries of others are passed on when they are older, and the peer has got no newer ones of the
 /// same origin for as long.
@@ -196,8 +196,9 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
   callbacks_.on_progress();
 }
 
-/// The peer was opened anew: it may have less than before. What comes late of its former run does
-/// this, too, and the next beat once more: nothing tells which of two runs is the newer.
+/// Resets the state of a peer that reports a new incarnation, because the peer may have lost
+/// entries. Incarnations are unordered, so a delayed message from the previous incarnation also
+/// causes a reset, and the next heartbeat causes another reset.
 void anti_entropy::on_peer_restarted(peer& remote, std::uint64_t incarnation) {
   remote.incarnation = incarnation;
   if (group_.strict) clear_causal_buffer();  // it may have taken them back
@@ -230,8 +231,8 @@ void anti_entropy::merge_peer_vector(peer& remote, const crdt::version_vector& d
     return;
   self_.node().ports.log->write(
       severity::event, self_.node().name + ": " + self_.node().name_of(remote.id) +
-                           " has entries of this node that it does not know: its memory and disk "
-                           "were set back. It goes on under a new origin");
+                           " has entries from this node that this node lacks: its memory and disk "
+                           "were rolled back. This node continues with a new origin");
   store_.reset_origin();
   for (auto& each : peers_) each.relay_stream.rewind_to(store_.directory().first());
 }
@@ -258,8 +259,8 @@ void anti_entropy::acknowledge_inflight(const peer& remote, peer_stream& stream)
   }
 }
 
-/// Sends again what the peer has not confirmed in time. Not while that may still be on its way:
-/// links keep the order, so a peer that has heard no later beat has not got the entries yet.
+/// Retransmits the entries that the peer has not acknowledged in time. Links preserve order, so the
+/// timeout starts only after the peer has acknowledged a heartbeat that was sent after the entries.
 void anti_entropy::retransmit_if_due(const peer& to, peer_stream& stream) {
   if (stream.inflight.empty()) return;
   if (to.acked_heartbeat <= stream.inflight.front().heartbeat) {

@@ -1,22 +1,23 @@
 #pragma once
-/// How replicas get each other's entries: each says again and again what it has on its disk, and
-/// gives every other one what that lacks.
+/// Anti-entropy by version vectors among the replicas of a multi-writer partition. Each heartbeat
+/// (SyncStatus) carries the sender's durable version vector, and a replica sends each peer the
+/// entries that the peer's vector lacks (EntryBatches). Runs inside the replica's actor.
 ///
-/// Part of a seat's actor. To each peer go this replica's own entries, as soon as they are made, or
-/// a few milliseconds later when there are many and no client waits for the peers to have them;
-/// and those of others that the peer does not get from where they were made, because that is down
-/// or cut off: they are passed on after some beats. Both are read from the log in its order, with a
-/// bound on the bytes that the peer has not confirmed; what it does not confirm in time is sent
-/// again. A peer takes an entry when it has all that the entry had seen, so any order is right, and
-/// twice does no harm. Time: beats of timing.leader_beat; of rest() while all replicas are there
-/// and have the same, and nobody has asked for anything for 50 beats. Errors: a peer whose disk is
-/// full gets only what frees some; one that lacks what this log has forgotten is offered the
-/// records.
+/// Each peer has two streams. The local stream carries this replica's own entries, immediately or,
+/// under load and if no client waits for the peer, a few milliseconds later. The relay stream
+/// carries entries of other origins that the peer has not received for several heartbeats. Both
+/// streams read the log in order, limit the unacknowledged bytes and retransmit after a timeout. A
+/// peer applies an entry only after the entry's causal dependencies, so reordering and duplicates
+/// are harmless. A peer with a full disk receives only deletes. A peer that lacks compacted entries
+/// is offered a snapshot.
 ///
-/// Leaderless: each frame and each sync costs a replica the same, however little is in it. So only
-/// as many peers as make a majority with this replica get questions and entries at once. The others
-/// get them 4 ms later; while writes go on and are acknowledged, the entries of 20 ms together. A
-/// peer that gets them later and yet is ahead takes the place of a slower one.
+/// The heartbeat interval is timing.leader_heartbeat. The interval grows to quiescent_interval()
+/// once all replicas are reachable and in sync and no request has arrived for 50 heartbeats.
+///
+/// Leaderless: frames and syncs have a fixed cost, so only the preferred peers, which form a
+/// majority with this replica, receive quorum rounds and entries immediately. The other peers
+/// receive them 4 ms later, or every 20 ms while writes are being acknowledged steadily. A peer
+/// that overtakes a preferred peer becomes preferred instead.
 
 #include <understudy/actor.hpp>
 
@@ -44,15 +45,16 @@ class anti_entropy {
   anti_entropy(node_actor& self, const group& replica_group, store& local_store,
                callbacks handlers);
 
-  // -- what the seat passes on
+  // -- events that the replica's actor passes on
   void tick();
-  /// Nothing is new, and all others know that the next beat comes after rest().
+  /// Returns true if replication is idle and all peers know that the next heartbeat follows after
+  /// quiescent_interval().
   bool is_quiescent() const;
   duration quiescent_interval() const;
   /// Somebody wants something: no rest for a while.
   void unquiesce() { last_active_heartbeat_ = heartbeat_; }
   void handle_status(message::SyncStatus::Reader status, const sender& from);
-  /// `f`: EntryBundles.
+  /// Applies or buffers the entries of an EntryBatches frame.
   void handle_entries(const frame& entries_frame, const sender& from);
   /// More is on this replica's disk.
   void on_durable();
@@ -82,14 +84,15 @@ class anti_entropy {
   bool local_disk_counts(const crdt::dot& entry) const;
   /// Of those that were heard of late, how many have not.
   std::size_t lagging_peer_count(const crdt::dot& entry) const;
-  /// Asks them what they have; the question's number. See answered(). `every`: asks all at once,
-  /// and not only a majority, from which it wants leases, too.
+  /// Starts a round of status queries and returns the round's number (see reply_count()). If
+  /// `all_replicas` is true, queries all peers immediately. Otherwise queries a majority first and
+  /// also requests leases.
   std::uint64_t start_round(bool all_replicas);
   /// The leases of so many run: this replica has all that is acknowledged, and need not ask.
   std::size_t active_lease_count() const;
   /// They will end soon.
   bool leases_need_renewal() const { return leases_.needs_renewal(self_.now()); }
-  /// The same, so that age() becomes as low as the way to them allows.
+  /// Starts a round with all peers, so that staleness() drops to about one round trip.
   void refresh_staleness();
   /// How many have answered it or a later one while they took requests, and all that they had then
   /// is here. Those that may lack what they once had do not count.
@@ -131,8 +134,8 @@ class anti_entropy {
   log_index majority_index();
   /// Everything that any replica had taken until so long ago is here; nullopt: not known.
   std::optional<duration> staleness() const;
-  /// Whether this replica has all that those which it hears had when it heard them first: `every`:
-  /// all peers were heard.
+  /// Summarizes the state of the peers. `caught_up` is true if this replica has applied all entries
+  /// that each contacted peer had at first contact.
   struct peer_summary {
     bool caught_up = false;
     bool all_contacted = false;            ///< peer was heard
@@ -166,8 +169,9 @@ class anti_entropy {
     struct inflight_batch {
       log_index index;
       std::size_t size_bytes = 0;
-      std::uint64_t heartbeat =
-          0;  ///< the last one before it: who has heard a later one has got this
+      /// The last heartbeat sent before this batch. A peer that acknowledges a later heartbeat has
+      /// received the batch.
+      std::uint64_t heartbeat = 0;
     };
     std::deque<inflight_batch> inflight;  ///< not confirmed
     std::size_t inflight_bytes = 0;
@@ -181,17 +185,19 @@ class anti_entropy {
   struct peer {
     node_id id;
     std::uint64_t incarnation = 0;
-    std::uint64_t heartbeat = 0;        ///< its newest
-    std::uint64_t acked_heartbeat = 0;  ///< the newest beat of this replica that it has heard
+    std::uint64_t heartbeat = 0;  ///< its newest
+    /// The newest heartbeat of this replica that the peer has acknowledged.
+    std::uint64_t acked_heartbeat = 0;
     time_point last_contact{};
     time_point caught_up_at{};      ///< all that it had then is here
     time_point replicated_until{};  ///< it has all that was here then
-    bool vector_known = false;      ///< `has` is all that it has
+    bool vector_known = false;      ///< Whether `durable_vector` is the peer's complete vector.
     time_point vector_known_since{};
     bool initialized = false;
     bool serving = false;
-    bool tail_settled = false;        ///< what it has: it takes nothing back any more
-    bool may_have_truncated = false;  ///< the end of its log, when it was opened anew
+    bool tail_settled = false;  ///< what it has: it takes nothing back any more
+    /// Whether the peer may have truncated its log when it restarted.
+    bool may_have_truncated = false;
     bool disk_full = false;
     bool reserve_exhausted = false;  ///< not even for what frees some
     bool quiescent = false;
@@ -217,8 +223,9 @@ class anti_entropy {
     time_point leased_until{};          ///< its newest lease for this replica
     std::uint64_t last_sequence = 0;    ///< of its newest message
     bool granted = false;               ///< it gets a lease with the answer to its question
-    crdt::version_vector counted;       ///< leaderless: of `has`, what counts for a majority
-    bool uncounted = false;             ///< it was told what does not count for it yet
+    /// Leaderless: the part of `durable_vector` that counts for a write quorum.
+    crdt::version_vector counted;
+    bool uncounted = false;  ///< it was told what does not count for it yet
     struct round_reply {
       std::uint64_t round = 0;
       bool was_serving = false;
@@ -301,10 +308,12 @@ class anti_entropy {
   std::uint64_t incarnation_;
   time_point opened_at_;
   std::uint64_t heartbeat_ = 0;
-  std::uint64_t status_changed_heartbeat_ = 0;  ///< the first beat that told what is told now
-  std::uint64_t last_active_heartbeat_ = 0;     ///< the last beat at which something was new here
-  bool quiescent_ = false;                      ///< as the others are told
-  time_point unquiesced_at_{};                  ///< when it rested last
+  /// The first heartbeat that carried the current status.
+  std::uint64_t status_changed_heartbeat_ = 0;
+  /// The last heartbeat at which this replica had new activity.
+  std::uint64_t last_active_heartbeat_ = 0;
+  bool quiescent_ = false;      ///< as the others are told
+  time_point unquiesced_at_{};  ///< when it rested last
   std::uint64_t round_ = 0;
   std::uint64_t status_sequence_ = 0;  ///< of the newest message
   multi_writer::quorum_leases leases_;
@@ -312,7 +321,8 @@ class anti_entropy {
   log_index last_local_index_;            ///< of this replica's entries
   bool remote_acks_wanted_ = false;       ///< clients wait for other disks than this one to have it
   bool deferred_send_scheduled_ = false;  ///< peers will be served that are not among the first
-  unsigned recent_frame_count_ = 0;       ///< how many turns had own entries since gave_since_
+  /// The number of flushed batches with local entries since `frame_window_start_`.
+  unsigned recent_frame_count_ = 0;
   time_point frame_window_start_{};
   bool serving_ = false;
   bool sending_;
@@ -326,7 +336,7 @@ class anti_entropy {
     bool disk_full;
   };
   crdt::version_vector stable_vector_;
-  std::deque<heartbeat_record> heartbeat_history_;  ///< at the last beats
+  std::deque<heartbeat_record> heartbeat_history_;  ///< The state at the most recent heartbeats.
   std::vector<std::pair<node_id, log_index>>
       ack_requests_;  ///< who waits until the log is on the disk
   /// By origin and number: came before what they build on.

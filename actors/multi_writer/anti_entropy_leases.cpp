@@ -10,7 +10,8 @@ bool anti_entropy::grants(const peer& to, message::SyncStatus::Reader status) {
   return group_.strict && status.getWantsLease() && leases_.grant(to.id, self_.now());
 }
 
-/// `of.has` has grown by this message.
+/// Updates the part of the peer's vector that counts for a write quorum. `status` must already be
+/// merged into `remote.durable_vector`.
 void anti_entropy::handle_lease_fields(peer& remote, message::SyncStatus::Reader status) {
   if (status.getSequence() < remote.last_sequence) return;
   remote.last_sequence = status.getSequence();
@@ -66,7 +67,7 @@ void anti_entropy::count_again_later() {
   if (leases_.holder(now).is_none() || std::exchange(counts_later_, true)) return;
   self_.after(leases_.granted_until() - now, [this] {
     counts_later_ = false;
-    count_again_later();  // it may have been granted anew
+    count_again_later();  // the lease may have been renewed
     if (counts_later_) return;
     for (auto& each : peers_)
       if (each.uncounted) {

@@ -110,8 +110,8 @@ std::size_t anti_entropy::reply_count(std::uint64_t round) const {
   }));
 }
 
-/// Also by one that takes no requests: it may begin before it hears the question, and it may have
-/// executed some before it was started anew.
+/// A peer that is not serving must also reply: the peer may start serving before the round arrives,
+/// and may have executed requests before a restart.
 bool anti_entropy::all_replied(std::uint64_t round) const {
   return std::ranges::all_of(peers_, [&](const peer& each) {
     const bool has_to_come = each.tail_settled && !mutant(bug::entries_of_restarted_ignored);
@@ -175,7 +175,7 @@ void anti_entropy::handle_round_fields(peer& from, message::SyncStatus::Reader s
     from.pending_replies.back().applied_vector.merge(from.unsynced_vector);
     complete_rounds(from);
     if (!from.pending_replies.empty())
-      send_status(from);  // a client waits: not only at the next beat
+      send_status(from);  // a client is waiting, so do not wait for the next heartbeat
   }
   if (status.getRound() <= from.round) return;
   from.round = status.getRound();
@@ -216,8 +216,9 @@ void anti_entropy::check_rollback(peer& remote, message::SyncStatus::Reader stat
   }
 }
 
-/// What no owner has any more was rightly taken back (leaderless/unshared_entries.hpp). It had been
-/// told as on that one's disk before anybody got it, as there was more than a window holds.
+/// Excuses the peer for truncated entries that no replica has any more
+/// (leaderless/divergent_tail.hpp). The peer may have advertised such entries as durable before
+/// sending them, if they exceeded the send window.
 void anti_entropy::discount_truncated_tail(peer& remote) {
   auto somewhere = store_.records().applied();
   for (const auto& each : peers_) {
@@ -285,7 +286,7 @@ void anti_entropy::send_status(peer& to) {
 }
 
 void anti_entropy::broadcast_status() {
-  status_changed_heartbeat_ = heartbeat_ + 1;  // until a later beat is confirmed
+  status_changed_heartbeat_ = heartbeat_ + 1;  // resend until a later heartbeat is acknowledged
   for (auto& each : peers_) send_status(each);
 }
 

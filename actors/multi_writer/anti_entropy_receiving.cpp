@@ -38,9 +38,10 @@ void anti_entropy::handle_entries(const frame& entries_frame, const sender& from
   for (auto& each : peers_) complete_rounds(each);
   for (const auto& each : std::exchange(conflicts_, {})) callbacks_.on_conflict(each);
   if (const auto reason = std::exchange(rejection_reason_, {}); !reason.empty())
-    self_.node().ports.log->write(
-        severity::error, "entries_refused",
-        {{"service", group_.name()}, {"from", self_.node().name_of(from.node)}, {"why", reason}});
+    self_.node().ports.log->write(severity::error, "entries_rejected",
+                                  {{"service", group_.name()},
+                                   {"from", self_.node().name_of(from.node)},
+                                   {"reason", reason}});
   if (entries.getAckRequested()) ack_requests_.emplace_back(from.node, store_.log().last_index());
   on_durable();
 }

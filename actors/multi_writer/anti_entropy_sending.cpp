@@ -57,7 +57,8 @@ void anti_entropy::schedule_deferred_send() {
               });
 }
 
-/// `before`: others_later_by ago.
+/// Sends the deferred entries and rounds. `before` is this replica's progress `deferred_send_delay`
+/// ago.
 void anti_entropy::send_deferred(const progress_snapshot& before) {
   const auto open = [this](std::uint64_t round) {
     return group_.strict && reply_count(round) + 1 < group_.majority();

@@ -1,18 +1,17 @@
 #pragma once
-/// Which of several writes of one record have no effect any more, because none of them had seen the
-/// others and another one is shown.
+/// Determines which concurrent writes to a record are lost under last-write-wins. Pure: no actor,
+/// no I/O.
 ///
-/// Each write names the version that its handler was shown, its base. So the version that is shown
-/// at the end has a line of ancestors; a write is lost if it is not in that line. A write that
-/// found no record was built on what had removed it, if it had seen that. Of a record whose parts
-/// merge by themselves each part has its own line.
-/// It is decided once no other write can come that has not seen them all: every leader has them,
-/// and all that those leaders had written by then is here.
-/// Pure: no actor, no I/O. Time: n log n, as one busy record may have thousands of writes a second.
-/// It rests on this: of one origin's writes each has seen all that the one before it had, and that
-/// one.
-/// Source: measured in models against the set of all entries; noting only the version that was
-/// beaten misses half of what is lost, as others had built on that one.
+/// Each write names its base, the version that its handler read, so the winning version has a
+/// lineage of ancestors. A write outside that lineage is lost. A write that found no record
+/// descends from the delete that it had seen, if any. In a record whose fields merge independently,
+/// each field has its own lineage. A conflict is decided once its writes are causally stable: every
+/// replica has them, and this replica has all entries that the peers had written by then.
+///
+/// Runs in O(n log n), because a hot record can receive thousands of writes per second. Relies on
+/// each write's causal context including the previous write of the same origin and that write's
+/// context. In model tests, reporting only the directly overwritten version missed half of the lost
+/// writes.
 
 #include "messages/ids.hpp"
 #include "runtime/crdt/entry.hpp"
@@ -32,8 +31,9 @@ struct concurrent_write {
   crdt::version_vector context;
   crdt::change_kind kind = crdt::change_kind::put;  ///< the last thing that it did
   bool resolves_siblings =
-      false;              ///< it was built on all versions that it had seen, not on its base alone
-  std::string path = {};  ///< see versions::effect; empty: all of the record
+      false;  ///< it was built on all versions that it had seen, not on its base alone
+  /// The changed field (see crdt::write_effect), or empty for the whole record.
+  std::string path = {};
 
   // -- for whoever lists it
   log_index index = {};       ///< in the log; none: only its version is known
@@ -46,14 +46,14 @@ struct concurrent_write {
 /// In an order in which they can have been applied.
 void sort_by_time(std::vector<concurrent_write>& writes);
 
-/// How many of them, from the front, are decided: all leaders have them, and all those behind them
-/// had seen them. `all`: sorted.
+/// Returns the length of the decided prefix of `writes`, which must be sorted. A write is decided
+/// if every replica has it and all writes after the prefix have seen it.
 std::size_t count_stable(const std::vector<concurrent_write>& writes,
                          const crdt::version_vector& stable_vector);
 
 struct conflict_outcome {
   std::size_t winner = 0;         ///< what the record shows after them, or what removed it
-  std::vector<std::size_t> lost;  ///< places in `all`
+  std::vector<std::size_t> lost;  ///< Indexes into `writes`.
   /// For each of these: the last write that has an effect, and had not seen the lost one.
   std::vector<std::size_t> overwritten_by;
 };
@@ -63,7 +63,7 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
 
 struct lost_write {
   std::size_t index;
-  std::size_t overwritten_by;  ///< see contest_outcome
+  std::size_t overwritten_by;  ///< See conflict_outcome::overwritten_by.
 };
 /// Of the first `count`, part by part. One that is lost in several parts is told once.
 std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes,

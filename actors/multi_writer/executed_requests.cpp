@@ -102,7 +102,8 @@ void executed_requests::advance(session& client, request_sequence first_open) {
   client.completed.erase_below(open == client.completed.end() ? first_open : open->first);
 }
 
-/// Adds a request that was answered with last_ to the newest run. False: it does not continue that.
+/// Appends a request whose reply is `last_reply_` to the session's newest range. Returns false if
+/// the request does not continue that range.
 bool executed_requests::extend(session& client, request_sequence sequence, const crdt::dot& entry) {
   if (client.completed.empty()) return false;
   const auto& [begin, newest] = client.completed.end()[-1];

@@ -1,15 +1,17 @@
 #pragma once
-/// Which requests have been executed, by whichever replica, and how they were answered: so that one
-/// that comes again, to another replica perhaps, is answered and not executed.
+/// Deduplicates requests in multi-writer replication. Records the replies of executed requests, so
+/// that any replica can reply to a retry without executing the request again. Pure: no actor, no
+/// clock.
 ///
-/// Learns them from the entries that are applied here (request_metadata.hpp). What made no entry, a
-/// refusal say, is known only where it was decided. Keeps an answer until its client has it.
-/// Bounded in sessions and bytes: the session used longest ago is forgotten first. Invariant: what
-/// was executed and forgotten has a stamp of forgotten_until() or less, and each request is born
-/// before its entry is stamped. So a request that is not known here was not executed, if it was
-/// born later. Of others nobody can say, and they are refused. Requests that their clients gave a
-/// name are known by it as well: the newest names_max, or fewer if their answers have more than
-/// names_bytes_max. Pure: no actor, no clock.
+/// The table learns replies from the applied entries (request_metadata.hpp). An outcome without an
+/// entry, such as a rejection, is known only to the executing replica. A reply is kept until the
+/// client acknowledges it. When the limit on sessions or bytes is exceeded, the least recently used
+/// session is evicted. Replies are also indexed by idempotency key, up to `idempotency_keys_max`
+/// keys and `idempotency_bytes_max` bytes.
+///
+/// Invariant: every evicted request has a timestamp of at most evicted_until(), and a request is
+/// first sent before its entry gets a timestamp. An unknown request that was first sent after
+/// evicted_until() has therefore not been executed. Older unknown requests are rejected.
 
 #include "actors/multi_writer/request_metadata.hpp"
 #include "actors/replica/reply_cache.hpp"

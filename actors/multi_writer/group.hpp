@@ -1,6 +1,6 @@
 #pragma once
-/// The replicas of one partition of a service of which each takes writes, as one of them sees it.
-/// Immutable.
+/// The immutable configuration of one multi-writer partition: its replicas, limits and
+/// acknowledgement settings.
 
 #include <understudy/service.hpp>
 

@@ -1,11 +1,10 @@
 #pragma once
-/// What a replica's log holds, record by record: so that any leader can send any origin's entries
-/// to whoever lacks them, and knows who needs more than entries.
+/// An in-memory index of a multi-writer replica's log. The index determines which entries a peer
+/// lacks, and whether the peer needs a snapshot instead. Pure: no actor, no I/O.
 ///
-/// A record is a bundle of entries, or a part of the records themselves: a log that begins later
-/// than its replica has copies of all records behind its beginning. Bundles lie there as they came,
-/// so that they are sent as they lie. Owns 48 bytes for each record of the log. Pure: no actor, no
-/// I/O.
+/// A log record is an entry batch or a snapshot chunk. A compacted log contains a complete
+/// snapshot. Entry batches are stored in their wire format, so they can be sent without encoding.
+/// The index takes 48 bytes per log record.
 
 #include "messages/ids.hpp"
 #include "runtime/crdt/version_vector.hpp"
@@ -21,9 +20,11 @@ namespace understudy::multi_writer {
 /// The first byte of a record of the log. That of a bundle is its format, which is smaller.
 enum class log_record_type : unsigned char {
   entry_batch = 0,
-  snapshot_chunk = 0x80,     ///< a piece of the records as they were here
-  received_chunk = 0x81,     ///< a piece of another leader's records,
-  received_batch = 0x82,     ///< or entries that it took meanwhile: both count once `taken` follows
+  snapshot_chunk = 0x80,  ///< a piece of the records as they were here
+  received_chunk = 0x81,  ///< a piece of another leader's records,
+  /// Entries that the peer applied during the transfer. Received chunks and batches count only if
+  /// `snapshot_installed` follows.
+  received_batch = 0x82,
   snapshot_installed = 0x83  ///< a number (8 bytes): so many records before this one are all parts
 };
 
@@ -55,7 +56,7 @@ class log_directory {
   /// What is here by other ways than entries of the log.
   void skip_to(const crdt::version_vector& applied);
 
-  /// See versions::vector.
+  /// See crdt::version_vector::rebase().
   void rebase(const crdt::base_vector_ptr& base) {
     logged_vector_.rebase(base);
     compacted_vector_.rebase(base);

@@ -15,8 +15,9 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr const char* done_marker_file =
-    "read";                      ///< a file in the directory of a log that is done with
-constexpr duration pause = 1ms;  ///< for others, after each limits::piece_bytes
+    "read";  ///< a file in the directory of a log that is done with
+/// The delay after each limits::chunk_bytes, which lets other work run.
+constexpr duration pause = 1ms;
 constexpr duration journal_retry_interval = 10s;  ///< the loss journal could not be written
 
 /// Of entries that are not covered: f(entry). Nothing is known of what they had seen.
@@ -78,8 +79,9 @@ void log_salvage::read_segment(std::size_t file) {
       },
       [this, file](result<std::optional<std::deque<entry_bytes>>> found) {
         if (!found)
-          self_.node().ports.log->write(severity::error, "damaged_log_not_read",
-                                        {{"service", group_.name()}, {"why", found.error().text}});
+          self_.node().ports.log->write(
+              severity::error, "damaged_log_not_read",
+              {{"service", group_.name()}, {"reason", found.error().text}});
         if (!found || !*found) return finish(found && file > 0);
         batches_ = std::move(**found);
         resume(file);
@@ -122,21 +124,20 @@ void log_salvage::salvage_batch(const entry_bytes& batch) {
   });
 }
 
-/// `any`: there was something to read.
+/// Ends a pass over the damaged log. `had_segments` is true if the pass read at least one segment.
 void log_salvage::finish(bool had_segments) {
   phase_ = unrecovered_count_ > 0 && !final_pass_ ? phase::waiting : phase::finished;
   if (!had_segments || phase_ == phase::waiting) return;
   if (recovered_count_ + unrecovered_count_ > 0)
     self_.node().ports.log->write(
-        severity::event, self_.node().name + ": of what only the damaged log of " + group_.name() +
-                             " had, " + std::to_string(recovered_count_) +
-                             " writes are back, and " + std::to_string(unrecovered_count_) +
-                             " that could not be put back are in the loss journal");
+        severity::event, self_.node().name + ": salvaged the damaged log of " + group_.name() +
+                             ": recovered " + std::to_string(recovered_count_) +
+                             " writes, and recorded " + std::to_string(unrecovered_count_) +
+                             " unrecoverable writes in the loss journal");
   self_.run_job(
       lane::bulk,
       [disk = self_.node().ports.disk, log = group_.directory + ".damaged"] {
-        return replace_file(*disk, log + "/" + done_marker_file,
-                            "What this log had was given back.\n");
+        return replace_file(*disk, log + "/" + done_marker_file, "This log has been salvaged.\n");
       },
       [](const status&) {});  // otherwise it is read again after the next start
 }

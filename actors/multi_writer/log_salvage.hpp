@@ -1,17 +1,17 @@
 #pragma once
-/// Gives back what only a damaged log had. Such a log is set aside as a whole, and its replica is
-/// rebuilt from the others (store::open_anew()), which may lack its last writes.
+/// Recovers the writes that exist only in a corrupted log. Such a log is quarantined, and the
+/// replica is rebuilt from its peers (store::open_empty()), which may lack the last writes. Runs
+/// inside the replica's actor.
 ///
-/// Part of a seat's actor. Reads the old files on the executor, entry by entry, and applies what
-/// nobody has as if another leader had sent it: the others get it from here. An entry that builds
-/// on a damaged one cannot be applied. Once every leader is there and none has what it builds on,
-/// its request goes into the loss journal. Then the directory is marked: it is read once. After an
-/// interruption, or if the journal could not be written, it is read anew, which changes nothing
-/// twice.
-/// Leaderless owners apply nothing: what no majority has may have been executed again elsewhere.
-/// They list the requests that were answered by this disk alone.
-/// Copies of records in a damaged log are not read: of a log that had forgotten its oldest entries,
-/// writes that only these copies have stay there.
+/// The salvage reads the quarantined segments on the executor and applies the missing entries as if
+/// a peer had sent them. Anti-entropy then replicates the entries. An entry that depends on a
+/// corrupted entry cannot be applied. Once all peers are serving and none has the dependency, the
+/// entry's request goes into the loss journal. A marker file records completion. The salvage is
+/// idempotent, and restarts after an interruption or a failed journal write.
+///
+/// Leaderless replicas apply no entries, because another replica may have executed the requests
+/// again. They only journal the requests that this disk alone had acknowledged. Snapshot chunks are
+/// not read, so writes that exist only in the corrupted log's snapshot are not recovered.
 
 #include "actors/multi_writer/anti_entropy.hpp"
 

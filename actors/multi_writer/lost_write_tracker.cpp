@@ -247,11 +247,11 @@ void lost_write_tracker::finish_scan() {
   last_scan_at_ = self_.now();
   if (const auto incomplete = std::exchange(incomplete_count_, 0); incomplete > 0)
     self_.node().ports.log->write(
-        severity::event, self_.node().name + ": " + std::to_string(incomplete) + " records of " +
-                             group_.name() +
-                             " were written at nodes that did not reach each other for longer "
-                             "than the log reaches back: of the requests that have no effect there "
-                             "only the last is listed, and without its content");
+        severity::event,
+        self_.node().name + ": " + std::to_string(incomplete) + " records of " + group_.name() +
+            " had conflicting writes during a network partition that outlasted "
+            "the log retention: the loss journal lists only the last lost write of "
+            "each record, without its request");
   std::vector<loss> all;
   for (auto& [key, each] : lost) all.push_back(std::move(each));
   journal(std::move(all),
@@ -285,9 +285,8 @@ std::vector<loss> lost_write_tracker::resolve_losses(const std::string& key,
     const bool of_client = request || write.index.is_none();
     const bool elsewhere = request && kept.contains({request->session, request->sequence});
     if (write.node == self_.node().name && of_client && !elsewhere)
-      lost.push_back(
-          make_loss(write, {key},
-                    all[each.overwritten_by].node + " wrote the same record and had not seen it"));
+      lost.push_back(make_loss(
+          write, {key}, all[each.overwritten_by].node + " wrote the same record concurrently"));
   }
   conflict.resolved = count == all.size();
   conflict.known_siblings.clear();
@@ -330,15 +329,15 @@ void lost_write_tracker::on_unsalvageable_entry(const crdt::entry& lost) {
                               .base = {},
                               .context = {},
                               .metadata = expand_metadata(lost)};
-  unsalvageable_.push_back(
-      make_loss(made, std::move(keys), "the log was damaged before other nodes had all of it"));
+  unsalvageable_.push_back(make_loss(made, std::move(keys),
+                                     "the log was damaged before the write was fully replicated"));
 }
 
 void lost_write_tracker::journal(std::vector<loss> lost, journal_callback callback) {
   store_.losses().add(std::move(lost), [this, callback = std::move(callback)](const auto& added) {
     if (!added)
-      self_.node().ports.log->write(severity::error, "losses_not_noted",
-                                    {{"service", group_.name()}, {"why", added.error().text}});
+      self_.node().ports.log->write(severity::error, "loss_journal_write_failed",
+                                    {{"service", group_.name()}, {"reason", added.error().text}});
     callback(static_cast<bool>(added));
   });
 }

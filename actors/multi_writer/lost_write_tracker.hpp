@@ -1,15 +1,16 @@
 #pragma once
-/// Finds the requests of this node's clients whose effect is gone, since another leader had written
-/// the same record without having seen it, and notes them in the loss journal.
+/// Finds the requests of this node that lost a conflict with a concurrent write, and records them
+/// in the loss journal. Runs inside the replica's actor.
 ///
-/// Part of a seat's actor. Who is beaten in the end is known only once every leader has all writes
-/// that did not see each other (conflict_resolution.hpp): until then the record is contested. The
-/// writes are looked for in the log, where they lie with their requests, so a restart forgets
-/// nothing. Where the log no longer has them, the versions themselves are compared: then a loss is
-/// listed without its request, and those before it are not. Each leader notes what its own node has
-/// taken; an entry that is noted again, after a restart say, changes nothing. What only a damaged
-/// log had is given back, or noted too (log_salvage.hpp). Time: looks at most once a second, and
-/// only when all leaders have more than at the last look. Bound: contested_max records at once.
+/// A conflict stays unresolved until every replica has all of the concurrent writes
+/// (conflict_resolution.hpp). The tracker finds the writes and their requests by scanning the log,
+/// so a restart loses no information. If the log has been compacted, the tracker compares the
+/// record's siblings instead, and journals only the last lost write, without its request. Each
+/// replica journals only the writes of its own node, and journaling is idempotent. The tracker also
+/// runs the salvage of a corrupted log (log_salvage.hpp).
+///
+/// A scan starts at most once per second, and only if the stable vector has advanced or a snapshot
+/// was installed. At most `unresolved_max` records are tracked at a time.
 
 #include "actors/multi_writer/conflict_resolution.hpp"
 #include "actors/multi_writer/log_salvage.hpp"
@@ -31,7 +32,8 @@ class lost_write_tracker {
   lost_write_tracker(node_actor& self, const group& replica_group, store& local_store,
                      const anti_entropy& peers);
 
-  /// Two writes of a record had not seen each other. `late`: see versions::conflict.
+  /// Records a conflict between concurrent writes to `key`. For `late`, see
+  /// crdt::conflict::is_late.
   void on_conflict(const std::string& key, bool late = false);
   /// All records of another leader were merged into those here.
   void on_snapshot_installed();
@@ -63,7 +65,7 @@ class lost_write_tracker {
   loss make_loss(const concurrent_write& lost, std::vector<std::string> keys,
                  std::string reason) const;
   void on_unsalvageable_entry(const crdt::entry& lost);
-  /// `then`: whether they are in the journal.
+  /// Called with true if the losses were written to the journal.
   using journal_callback = log_salvage::journal_callback;
   void journal(std::vector<loss> lost, journal_callback callback);
 

@@ -1,16 +1,16 @@
 #pragma once
-/// Leases, by which an owner that executes requests need not ask the others before each of them.
+/// Quorum leases (Moraru et al. 2014), which let the executing leaderless replica skip the read
+/// quorum round (leaderless/read_quorum.hpp). Tracks both the leases that a replica grants and the
+/// leases that it requests. Pure: no actor, no clock.
 ///
-/// It asks others what they have (leaderless/asking.hpp). With its answer each can grant a lease:
-/// for `length` from then on its disk counts for no entry of another owner that the holder lacks.
-/// A write is acknowledged once the disks of a majority count for it, and each majority has one
-/// that has granted a lease, or the holder. So while a majority's leases run, the holder has all
-/// that was acknowledged, as if it had asked just now.
+/// A replica can grant a lease in its reply to a round. For `length`, the grantor's disk then does
+/// not count toward the write quorum of any entry that the holder lacks. Every write quorum
+/// includes a grantor or the holder, so a holder with leases from a majority has all acknowledged
+/// writes.
 ///
-/// Several owners that execute at once would hold each other up: while two want leases, nobody
-/// grants any, and each of them asks. Time: monotonic clocks; who holds a lease counts from its
-/// question on, and a tenth less, as clocks run at different speeds. Pure: an owner has one of
-/// these for what it grants and for what it asked. Source: quorum leases (Moraru et al. 2014).
+/// While two replicas request leases, no lease is granted, because the two would block each other.
+/// Times come from monotonic clocks. The holder measures a lease from the start of its round, and
+/// subtracts 10% for clock drift.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"

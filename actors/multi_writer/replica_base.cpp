@@ -106,8 +106,8 @@ void replica_base::on_opened(result<std::unique_ptr<multi_writer::store>> store)
     damage_ = store.error().text;
     return node().ports.log->write(
         severity::event, node().name + ": the change log of " + name_ +
-                             " is damaged. It will be rebuilt once another node is reached that "
-                             "has the records: " +
+                             " is damaged and will be rebuilt once a replica that has the data is "
+                             "reachable: " +
                              damage_);
   }
   if (!store) {
@@ -136,7 +136,7 @@ void replica_base::on_opened(result<std::unique_ptr<multi_writer::store>> store)
   phase_ = phase::catching_up;
   phase_started_at_ = now();
   if (group_.strict && store_->is_copied() && store_->is_initialized())
-    mark_uninitialized("its files are copies");
+    mark_uninitialized("the log files are copies");
   start_inspection(*this);
   tick();
 }
@@ -150,10 +150,11 @@ void replica_base::rebuild_if_possible(message::SyncStatus::Reader status,
   if (std::ranges::find(all, from.node) == all.end()) return;
   phase_ = phase::opening;
   damage_.clear();
-  node().ports.log->write(severity::event,
-                          node().name + ": data of " + name_ +
-                              " is damaged and will be rebuilt from the other replicas; the old is "
-                              "kept under a name ending in .damaged");
+  node().ports.log->write(
+      severity::event,
+      node().name + ": data of " + name_ +
+          " is damaged and will be rebuilt from the other replicas; the old log is "
+          "kept in a directory whose name ends in .damaged");
   open(&store::open_empty);
 }
 
@@ -167,11 +168,10 @@ void replica_base::tick() {
   const bool can_snapshot = anti_entropy_->is_sending();
   if (can_snapshot && !snapshotting_ && store_->is_snapshot_due()) continue_snapshot();
   if (const bool was = std::exchange(disk_full_, store_->log().is_full()); was != disk_full_)
-    node().ports.log->write(
-        severity::event, disk_full_
-                             ? "the disk of " + node().name + " is full: it takes no writes of " +
-                                   name_ + " but deletes"
-                             : "the disk of " + node().name + " has space again");
+    node().ports.log->write(severity::event,
+                            disk_full_ ? "the disk of " + node().name + " is full: " + name_ +
+                                             " rejects all writes except deletes"
+                                       : "the disk of " + node().name + " has space again");
   lost_writes_->tick();
   if (now() - metrics_updated_at_ >= std::chrono::seconds{1}) {
     metrics_updated_at_ = now();
@@ -190,8 +190,8 @@ void replica_base::tick() {
         });
 }
 
-/// The next beat comes at once if it would come late, and something is new. `asked`: by a client:
-/// there is no rest soon.
+/// Leaves the quiescent state and sends a heartbeat immediately if there is new activity.
+/// `client_activity` also postpones the next quiescence.
 void replica_base::unquiesce(bool client_activity) {
   if (client_activity && anti_entropy_) anti_entropy_->unquiesce();
   if (!quiescent_ || (phase_ == phase::serving && anti_entropy_->is_quiescent())) return;
@@ -224,10 +224,11 @@ void replica_base::bootstrap(const anti_entropy::peer_summary& peers) {
     node().ports.log->write(logs_event ? severity::event : severity::info,
                             starts_empty_text(apart ? name_ : group_.service.name()));
   } else if (group_.strict && peers.initialized_peers > 0 && majority_new) {
-    node().ports.log->write(severity::event,
-                            node().name + ": a majority of the disks of " + name_ +
-                                " is new or was lost. What only these had is gone, also answered "
-                                "writes; the service goes on with what the others have");
+    node().ports.log->write(
+        severity::event,
+        node().name + ": a majority of the disks of " + name_ +
+            " is new or was lost. Writes that only those disks had are lost, even if "
+            "acknowledged; the service continues with the data of the remaining replicas");
   }
   bootstrapping_ = true;
   store_->mark_initialized(node().id, [this] {
@@ -239,7 +240,7 @@ void replica_base::bootstrap(const anti_entropy::peer_summary& peers) {
 void replica_base::start_serving() {
   phase_ = phase::serving;
   anti_entropy_->set_serving(true);
-  node().ports.log->write(severity::event, node().name + " takes requests of " + name_);
+  node().ports.log->write(severity::event, node().name + " is serving requests for " + name_);
   if (!std::exchange(periodic_tasks_started_, true))
     start_periodic_tasks(
         *this, group_.service, name_,
@@ -257,14 +258,14 @@ void replica_base::start_serving() {
 
 /// One that may lack what it had confirmed would break the promise of every majority with it.
 void replica_base::mark_uninitialized(const std::string& reason) {
-  node().ports.log->write(severity::event,
-                          node().name + " may lack what its disk once had of " + name_ + ": " +
-                              reason + ". It takes part again once it has what the others have");
+  node().ports.log->write(severity::event, node().name + " may have lost durable entries of " +
+                                               name_ + ": " + reason +
+                                               ". The replica serves again once it has caught up");
   store_->mark_uninitialized();
 }
 
 void replica_base::handle_rollback() {
-  mark_uninitialized("an older copy of the disk was put back, as the others remember");
+  mark_uninitialized("a peer detected that the disk was restored from an older copy");
   stop_serving();
 }
 
@@ -301,14 +302,14 @@ void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader c
   anti_entropy_->clear_snapshot_offers();
   // What is not written would stay in memory.
   if (!store_->log().has_room(bytes)) return (void)transfer_->release_chunks();
-  const handler_scope now{*node().ports.busy_heartbeat, "taking all records"};
+  const handler_scope now{*node().ports.busy_heartbeat, "installing a snapshot"};
   const auto installed = store_->install_snapshot(transfer_->release_chunks());
   node().ports.log->write(
       severity::event,
-      node().name + (installed ? " has taken all records of " + name_ + " from " +
+      node().name + (installed ? " installed a snapshot of " + name_ + " from " +
                                      node().name_of(from.node) + ", " + std::to_string(bytes) +
-                                     " bytes: no log reaches back to what it lacked"
-                               : " cannot take the records of " + name_ + " from " +
+                                     " bytes: the missing entries were already compacted"
+                               : " cannot install the snapshot of " + name_ + " from " +
                                      node().name_of(from.node) + ": " + installed.error().text));
   if (installed) lost_writes_->on_snapshot_installed();
   for (const auto& key : store_->drain_unresolved_keys()) lost_writes_->on_conflict(key);
@@ -322,7 +323,7 @@ void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader c
 void replica_base::truncate_and_restart(log_index first, const std::string& reason) {
   if (!store_->log().is_idle()) return;
   store_->log().truncate_after(first.previous());
-  fail(name_ + " begins anew on " + node().name + ": " + reason);
+  fail(name_ + " restarts on " + node().name + ": " + reason);
 }
 
 void replica_base::execute(const frame& request_frame, const understudy::sender& from,
@@ -344,8 +345,9 @@ void replica_base::schedule_flush() {
   });
 }
 
-/// An open turn answers at its end, after its entries have left. So the disks work while the
-/// answers are written to the clients' sockets. A seat that ends may not see the end of its turn.
+/// Sends the replies that are ready, unless a flush is scheduled. The flush sends the entries first
+/// and the replies afterwards, so the disks work while the replies are written to the clients'
+/// sockets. A stopping replica replies immediately, because the flush may never run.
 void replica_base::send_ready_replies() {
   if (!flush_scheduled_ || phase_ == phase::stopping) executor_->send_ready_replies();
 }

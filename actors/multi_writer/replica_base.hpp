@@ -1,16 +1,18 @@
 #pragma once
-/// What the seats of all patterns have in common of which several replicas take writes. The pattern
-/// says who executes a request, when a replica may begin, and whom clients are told.
+/// The base class of the replica actors of the multi-writer patterns (leader-leader and
+/// leaderless). The derived class decides where a request executes, when the replica starts
+/// serving, and which node clients see as the leader.
 ///
-/// Owns the store, the exchange with the other replicas and the requests that wait for their
-/// answers. Receives OpenSession, SubmitBatch, WatchLeader and StatusRequest, and from the other
-/// replicas ReplicaHas and EntryBundles, RecordsWanted and RecordsPart.
-/// One whose directory is new takes no requests before it has what others have, or, if nobody has
-/// anything, before all are there. One whose log is damaged sets it aside once it hears another
-/// replica that takes requests, and goes on as a new one. Errors: a disk that fails ends the seat;
-/// its supervisor starts it anew. On user_shutdown it takes no more requests, and ends when its log
-/// is on the disk and another replica has all of it (leaderless: each owner that is heard has its
-/// own entries), or after drain_max.
+/// Owns the store, anti-entropy and the pending replies. Receives OpenSession, SubmitBatch,
+/// WatchLeader and StatusRequest from clients, and SyncStatus, EntryBatches, RecordsSnapshotRequest
+/// and RecordsSnapshotChunk from peers.
+///
+/// A replica with a new directory serves only after catching up with its peers or, if no peer has
+/// data, after contacting all peers. A replica with a corrupted log quarantines the log once an
+/// initialized peer is reachable, and continues as a new replica. A disk failure terminates the
+/// actor, and the supervisor restarts it. On user_shutdown, the replica stops serving and exits
+/// once its log is durable and one peer has all entries (leaderless: once every reachable peer has
+/// this replica's own entries), or after `drain_max`.
 
 #include "actors/multi_writer/lost_write_tracker.hpp"
 #include "actors/multi_writer/request_executor.hpp"
@@ -44,12 +46,13 @@ class replica_base : public node_actor, private inspectable {
   virtual void handle_request(const frame& request_frame, const understudy::sender& from) = 0;
   /// Who executes the requests of this node's clients; none: nobody yet.
   virtual node_id current_leader() const = 0;
-  /// To which nodes the clients of this one send their requests themselves; none: to this seat.
+  /// Returns the replicas to which this node's clients send requests directly. If the result is
+  /// empty, the clients send requests to this actor.
   virtual std::vector<node_id> direct_targets() const { return {}; }
   /// Whether this replica may begin to take requests, `waited` after its store was opened.
   virtual bool can_start_serving(const anti_entropy::peer_summary& peers,
                                  duration waited) const = 0;
-  /// Whether this replica does the service's upkeep, for all of them.
+  /// Returns true if this replica runs the service's periodic tasks on behalf of all replicas.
   virtual bool runs_periodic_tasks() const = 0;
   /// More is here, or known of the others.
   virtual void on_peer_progress() {}
@@ -57,9 +60,9 @@ class replica_base : public node_actor, private inspectable {
   virtual void on_local_progress() {}
   /// It has merged all records of another replica, and does not know which requests made them.
   virtual void on_snapshot_installed() {}
-  /// Each leader_beat.
+  /// Called on each heartbeat.
   virtual void on_tick() {}
-  /// takes_requests() is another.
+  /// Called when is_serving() changes.
   virtual void on_serving_changed() {}
   /// Of frames, and of plain messages.
   virtual std::vector<typed_handler> extra_frame_handlers() { return {}; }
@@ -83,8 +86,8 @@ class replica_base : public node_actor, private inspectable {
   /// The disk lacks what it once had: this replica takes no requests before it has caught up, as
   /// one whose disk was lost.
   void handle_rollback();
-  /// Removes the log's entries from there on, and ends: the seat is opened anew on what is left. No
-  /// effect while something is on the way to the disk.
+  /// Truncates the log from `first` on and terminates the actor, which the supervisor then
+  /// restarts. Has no effect while a log write is in progress.
   void truncate_and_restart(log_index first, const std::string& reason);
   anti_entropy& replication() { return *anti_entropy_; }
   const anti_entropy& replication() const { return *anti_entropy_; }
@@ -102,7 +105,8 @@ class replica_base : public node_actor, private inspectable {
   void expect_status(node_id node) {
     if (anti_entropy_) anti_entropy_->expect_status(node);
   }
-  /// leader() may be another one. `unharmed`: see known_leader.
+  /// Notifies the watching clients that current_leader() may have changed. For `graceful`, see
+  /// leader_notice.
   void notify_watchers(bool graceful = false) { watchers_.notify(make_leader_notice(graceful)); }
 
  private:
@@ -158,10 +162,10 @@ class replica_base : public node_actor, private inspectable {
   leader_watchers watchers_{*this};
   time_point metrics_updated_at_{};
   std::uint64_t tick_count_ = 0;
-  bool quiescent_ = false;             ///< its beats come late
-  std::string logged_waiting_reason_;  ///< why_waiting(), as people were told
+  bool quiescent_ = false;             ///< Whether heartbeats use the longer quiescent interval.
+  std::string logged_waiting_reason_;  ///< The last waiting_reason() that was logged.
   bool flush_scheduled_ = false;
-  bool periodic_tasks_started_ = false;  ///< upkeep has begun
+  bool periodic_tasks_started_ = false;  ///< Whether the periodic tasks have started.
   bool bootstrapping_ = false;           ///< its directory is being told that it has begun
   bool snapshotting_ = false;            ///< all records into the log
   bool disk_full_ = false;               ///< its disk is, as it has said

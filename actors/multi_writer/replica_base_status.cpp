@@ -1,4 +1,4 @@
-// What a seat tells of itself: to people, and to the simulation.
+// Status reporting of replica_base, for operators and for the simulator.
 #include "actors/multi_writer/replica_base.hpp"
 #include "actors/multi_writer/reporting.hpp"
 #include "runtime/ensure.hpp"
@@ -24,12 +24,13 @@ std::string replica_base::waiting_reason() const {
       return group_.existing && new_here ? no_data_text(group_.service.name()) : std::string{};
     return new_here ? waiting_for_nodes_text(missing)
                     : waiting_for_nodes_text(
-                          missing, "a restored cluster begins once all nodes were reached");
+                          missing, "a restored cluster starts once all nodes are reachable");
   }
   if (missing.empty() || !group_.strict) return {};
-  return waiting_for_nodes_text(missing,
-                                "the directory of " + node().name +
-                                    " is new or a copy, and they may have what the others lack");
+  return waiting_for_nodes_text(
+      missing,
+      "the directory of " + node().name +
+          " is new or a copy, and the missing nodes may have writes that the other replicas lack");
 }
 
 /// Not at once: when a cluster starts, the others come in a moment.
@@ -56,7 +57,7 @@ void replica_base::send_status(const understudy::sender& to) {
             : phase_ == phase::damaged ? "damaged"
             : phase_ != phase::serving ? "catching up"
             : !rejection_text.empty()
-                ? "refusing"
+                ? "rejecting"
                 : std::string{executes == node().id ? words.leader_role : words.follower_role});
         const auto reason = phase_ == phase::damaged ? damage_ : rejection_text + waiting_reason();
         if (!reason.empty()) status.setReason(reason);
@@ -109,7 +110,8 @@ std::uint64_t replica_base::record_bytes() const {
   scan_budget all{std::numeric_limits<std::size_t>::max()};
   const auto& records = store_->records();
   (void)records.scan(0, all, [&](std::string_view key, const auto& winner) {
-    constexpr std::size_t head = 16;  // of a record with one version: see versions::records
+    // bytes of overhead of a record with one version (see crdt::record_store)
+    constexpr std::size_t head = 16;
     const bool one = winner.form == crdt::record_form::single;
     sum += key.size() + (one ? head + winner.value->size() : records.fingerprint(key).size());
   });

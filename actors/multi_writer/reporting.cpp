@@ -38,22 +38,23 @@ void update_lag_metrics(const node_context& node, const group& replica_group,
     return node.metrics->make_gauge(metric_name, help, replica_group.labels({{"peer", name}}));
   };
   const auto entries = count_missing(peer.durable_vector, local_store.records().applied());
-  gauge("understudy_peer_lag_entries", "How many entries of this replica another one lacks")
+  gauge("understudy_peer_lag_entries", "Entries of this replica that the peer lacks")
       .set(static_cast<double>(entries));
-  gauge("understudy_peer_lag_bytes", "Their length, as far as the log here reaches back")
+  gauge("understudy_peer_lag_bytes", "Bytes of retained log entries that the peer lacks")
       .set(static_cast<double>(local_store.directory().bytes_not_covered_by(peer.durable_vector)));
   auto seconds = gauge("understudy_peer_lag_seconds",
-                       "For how long another replica has lacked something of this one");
+                       "Seconds since the peer last had all entries of this replica");
   const auto threshold = std::chrono::duration<double>(lag_warning_threshold).count();
   const auto before = seconds.value();
   const auto now = std::chrono::duration<double>(peer.lag).count();
   seconds.set(now);
   if (!peer.reachable || (before >= threshold) == (now >= threshold)) return;
-  const auto writes = " writes of " + replica_group.name() + " that " + node.name + " has";
+  const auto subject = node.name + " in " + replica_group.name();
   node.ports.log->write(severity::event, now >= threshold
-                                             ? name + " has lacked" + writes + " for 10 s, now " +
-                                                   std::to_string(entries) + " of them"
-                                             : name + " has caught up: it had lacked" + writes);
+                                             ? name + " has lagged behind " + subject +
+                                                   " for 10 s, now by " + std::to_string(entries) +
+                                                   " writes"
+                                             : name + " has caught up with " + subject);
 }
 
 }  // namespace
@@ -96,8 +97,8 @@ void update_metrics(const node_context& node, const group& replica_group, store&
                     const anti_entropy& replication, std::size_t unresolved) {
   auto& metrics = *node.metrics;
   metrics
-      .make_gauge("understudy_contested_records",
-                  "Records of which it is not decided yet whose write has no effect",
+      .make_gauge("understudy_unresolved_conflicts",
+                  "Records with a conflict whose lost writes are not determined yet",
                   replica_group.labels())
       .set(static_cast<double>(unresolved));
   update_loss_metrics(metrics, replica_group.labels(), local_store.losses());
@@ -110,7 +111,7 @@ void count_conflict(const node_context& node, const group& replica_group,
   const std::string kind{name_of(detected.kind)};
   node.metrics
       ->make_counter("understudy_conflicts_total",
-                     "Writes of one record that had not seen each other",
+                     "Conflicts between concurrent writes to the same record",
                      replica_group.labels({{"kind", kind}}))
       .add();
   node.ports.log->write(severity::debug, "conflict",

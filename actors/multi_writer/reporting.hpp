@@ -1,5 +1,5 @@
 #pragma once
-/// What a leader says of itself and of the others: its status and its metrics.
+/// Reports the status and the metrics of a multi-writer replica, including the lag of its peers.
 
 #include "actors/multi_writer/anti_entropy.hpp"
 
@@ -18,7 +18,7 @@ void fill_settings(message::ServiceStatus::Builder status, const node_context& n
 void fill_state(message::ServiceStatus::Builder status, const node_context& node,
                 store& local_store, const anti_entropy& replication);
 
-/// `contested`: records of which it is not decided yet whose write has no effect.
+/// Updates the replica's gauges. `unresolved` is the number of records with unresolved conflicts.
 void update_metrics(const node_context& node, const group& replica_group, store& local_store,
                     const anti_entropy& replication, std::size_t unresolved);
 void count_conflict(const node_context& node, const group& replica_group,

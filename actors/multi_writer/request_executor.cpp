@@ -40,8 +40,8 @@ void copy_body(message::Request::Reader request, std::string& into) {
 std::string no_space_text(bool here, bool reserve) {
   return std::string{"no space left on "} +
          (here ? "this node's disk" : "the disks of too many nodes") +
-         (reserve ? ", free some: reads and deletes go on"
-                  : ", not even for deletes: free some. Reads go on");
+         (reserve ? ", free some space: reads and deletes still work"
+                  : ", not even for deletes: free some space. Reads still work");
 }
 
 /// Stands for an entry where only equality counts; 0: none.
@@ -116,7 +116,7 @@ struct request_executor::batch_context {
   acknowledgement ack_level;
   tracking_view view;
   crdt::version_vector context;               ///< whoever has this can give the same answers
-  std::optional<rejection> reject_with = {};  ///< see terms
+  std::optional<rejection> reject_with = {};  ///< See execute_options::reject_with.
   request_sequence last_executed = {};  ///< this one was executed: earlier ones must not write now
   log_index required_index = {};        ///< has to be on a disk before the answers are told
 };
@@ -169,8 +169,9 @@ void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t b
   const bool counts = batch.getExecutor() != 0;  // its client counts the disks of all owners
   bool all_logged = counts;
   if (!batch_state.reject_with && !store_.records().applied().covers(batch_state.context))
-    batch_state.reject_with = rejection{
-        message::Reason::UNREACHABLE, "no node that was reached has all that this client has seen"};
+    batch_state.reject_with =
+        rejection{message::Reason::UNREACHABLE,
+                  "no reachable replica has all writes that this client has seen"};
   if (group_.strict && !reads) batch_state.last_executed = last_executed(store_, batch);
   for (unsigned i = 0; i < batch_requests.size(); ++i) {
     if (i % prefetch_window == 0 && !options.entries_only)
@@ -229,7 +230,7 @@ crdt::dot request_executor::execute_one(batch_context& batch_state, const reques
     return repeat_reply(batch_state, *known.find(batch_state.session, reply.sequence), reply);
   if (before == request_state::evicted)
     return reject(reply, {message::Reason::SESSION_EXPIRED,
-                          "this node does not remember whether it was executed"});
+                          "this replica no longer knows whether the request was executed"});
   const auto idempotency_key = request.getIdempotencyKey();
   std::uint64_t fingerprint = 0;
   if (idempotency_key != 0) try {
@@ -253,7 +254,8 @@ crdt::dot request_executor::execute_one(batch_context& batch_state, const reques
     reply = {reply.sequence,
              message::Outcome::UNKNOWN,
              message::Reason::UNREACHABLE,
-             "another owner executed the requests after it, and its answer to this one is lost",
+             "another replica executed later requests of the session, and the reply to this "
+             "request was lost",
              {}};
   if (!written.none() && logs_reply_of(request)) return written;
   // What the service refused stays refused: a copy that comes late must not be executed after all.
@@ -281,18 +283,18 @@ crdt::dot request_executor::read_one(batch_context& batch_state, const request_r
                                      bool quorum_confirmed, request_reply& reply) {
   if (batch_state.reject_with) return reject(reply, *batch_state.reject_with);
   if (batch_state.batch.getMinIndex() != 0)
-    return reject(reply,
-                  {message::Reason::MALFORMED,
-                   "after: this service gives no numbers; send the Understudy-Index of one of "
-                   "its answers"});
+    return reject(
+        reply, {message::Reason::MALFORMED,
+                "after: this service has no numeric log index; send the Understudy-Index header of "
+                "an earlier reply"});
   const duration bound = std::chrono::microseconds{batch_state.batch.getStalenessMicros()};
   const auto age = anti_entropy_.staleness();
   if (batch_state.batch.getReads() != message::ReadMode::LOCAL && !quorum_confirmed &&
       (!age || *age > bound))
-    return reject(reply,
-                  {message::Reason::UNREACHABLE,
-                   "this node may lack what another one took since: it has not heard all of them "
-                   "for longer than that"});
+    return reject(
+        reply, {message::Reason::UNREACHABLE,
+                "this replica may be staler than the read allows: it has not synchronized with all "
+                "peers within the staleness bound"});
   return run_handler(batch_state, request, false, 0, reply);
 }
 
@@ -300,8 +302,8 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
                                         bool may_write, std::uint64_t fingerprint,
                                         request_reply& reply) {
   if (pending_bytes_ > group_.limits.pending_request_bytes)
-    return reject(reply,
-                  {message::Reason::OVERLOADED, "too many answers wait for the disk, try again"});
+    return reject(reply, {message::Reason::OVERLOADED,
+                          "too many replies are waiting for the disk, try again"});
   auto& view = batch_state.view;
   view.reset();
   const auto bytes_max = group_.limits.request_bytes();
@@ -386,8 +388,8 @@ bool request_executor::run_periodic_task(const service::periodic_task& task) {
   if (!ran.error && view.bytes() > bytes_max)
     ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};
   if (ran.error) {
-    self_.node().ports.log->write(severity::warning, "upkeep_failed",
-                                  {{"service", group_.name()}, {"why", ran.error->text}});
+    self_.node().ports.log->write(severity::warning, "periodic_task_failed",
+                                  {{"service", group_.name()}, {"reason", ran.error->text}});
     return false;
   }
   if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);

@@ -1,13 +1,14 @@
 #pragma once
-/// Executes what clients ask of this replica, one request after another, and answers once that is
-/// on as many disks as they want.
+/// Executes client requests on a multi-writer replica, one at a time, and holds each reply until
+/// the write quorum is reached. Runs inside the replica's actor.
 ///
-/// Part of a seat's actor. A request changes the records at once; a batch is answered when its
-/// changes, and what its requests were shown, are on the disks that it wants: this one's, or a
-/// majority's, or all. That orders nothing: an acknowledged write may still meet another that it
-/// has not seen.
-/// An id is executed once: see executed_requests.hpp. A session is a random number, and nothing is
-/// kept of it before its first request.
+/// A request changes the records immediately. The reply to a batch is sent once the batch's changes
+/// and the data that the batch read are durable on this replica, on a majority or on all replicas,
+/// as the client requested. An acknowledgement implies no order: an acknowledged write can still
+/// conflict with a concurrent write.
+///
+/// Retries are deduplicated (executed_requests.hpp). A session id is a random number, and a session
+/// has no state before its first request.
 
 #include "actors/multi_writer/anti_entropy.hpp"
 #include "actors/multi_writer/request_metadata.hpp"
@@ -42,7 +43,8 @@ class request_executor {
   /// `bytes`: of the message that it came in.
   void execute(message::SubmitBatch::Reader batch, std::size_t bytes, const sender& from,
                const execute_options& options);
-  /// Runs one of the service's upkeeps; true: it has more to do now.
+  /// Runs one periodic task of the service. Returns true if the task has more work to do
+  /// immediately.
   bool run_periodic_task(const service::periodic_task& task);
   /// Ends the turn: what it changed is written and sent.
   void flush_batch();

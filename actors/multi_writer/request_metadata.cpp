@@ -38,7 +38,7 @@ std::size_t common_suffix_bytes(std::string_view x, std::string_view y) {
   return same;
 }
 
-/// `named`: name and mark are written even if there is no name.
+/// If `force_key` is true, writes the idempotency key and the fingerprint even if the key is 0.
 void encode(const request_metadata& metadata, bool force_key, crdt::varint_writer& out) {
   out.fixed64(metadata.session.value);
   out.varint(metadata.sequence.value);
@@ -62,7 +62,7 @@ std::optional<request_metadata> read(std::string_view bytes, elided_request* req
     in.require(head / 2 <= read->sequence.value);
     auto& reply = read->reply.emplace();
     reply.first_open = {read->sequence.value - head / 2};
-    reply.reply = in.text();
+    reply.reply_body = in.text();
     reply.single_ack = head % 2 != 0;
     if (!in.at_end()) {
       reply.idempotency_key = in.fixed64();

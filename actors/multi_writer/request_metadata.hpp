@@ -1,9 +1,9 @@
 #pragma once
-/// What an entry says of the request that made it (entry::notes): enough to submit the request
-/// again, should its effect be lost, and to answer it again, whichever replica its client asks.
+/// Encodes the request that produced a log entry (crdt::entry::metadata). The metadata suffices to
+/// resubmit the request if its write is lost, and lets any replica reply to a retry.
 ///
-/// Notes are stored in the log and sent to peers. The reply is optional. Malformed notes are read
-/// as absent notes.
+/// The metadata is stored in the log and sent to peers. The reply is optional. Malformed metadata
+/// is treated as absent.
 
 #include "messages/ids.hpp"
 #include "runtime/crdt/entry.hpp"

@@ -1,14 +1,13 @@
 #pragma once
-/// All records from one replica to another that lacks what nobody's log has any more: a new one, or
-/// one that was away for longer than logs reach back.
+/// Transfers a snapshot of all records to a replica that lacks compacted entries, such as a new
+/// replica or a replica that was down for a long time. Runs inside the replica's actor.
 ///
-/// Part of a seat's actor. Who lacks something asks for one part after another; the giver keeps
-/// nothing of it, so each may end at any time. Parts are pieces of the records, made while writing
-/// goes on, then the entries that were written meanwhile: only all of them together are the records
-/// of one moment. So they are kept in memory until the last has come, and then merged at once.
-/// Otherwise a giver that ends half way would leave records here that nobody can complete. Time: a
-/// question is asked again after some beats, and given up with a replica that is silent. The
-/// receiver needs memory for the records once more.
+/// The receiver requests one chunk at a time, and the sender keeps no state per transfer, so either
+/// side can stop at any time. The snapshot is fuzzy: the chunks are read while writes continue, and
+/// are followed by the entries written in the meantime. Only the complete transfer is consistent,
+/// so the receiver buffers all chunks in memory, which takes as much memory as the records, and
+/// merges them at the end. A request is retried after 500 ms, and a transfer is abandoned after 5 s
+/// without a reply.
 
 #include <understudy/actor.hpp>
 
@@ -22,16 +21,17 @@ namespace understudy::multi_writer {
 
 class snapshot_transfer {
  public:
-  /// `run`: another one each time that a seat is opened.
+  /// `incarnation` must differ each time the replica starts.
   snapshot_transfer(node_actor& self, const group& replica_group, store& local_store,
                     std::uint64_t incarnation)
       : self_(self), group_(replica_group), store_(local_store), incarnation_(incarnation) {}
 
   void handle_request(message::RecordsSnapshotRequest::Reader request, const sender& to);
 
-  /// That replica offers what this one lacks. To be called at every beat while somebody does.
+  /// Starts or continues fetching a snapshot from `from`. Must be called on each heartbeat while a
+  /// peer offers a snapshot.
   void fetch(node_id from);
-  /// True: the last part has come, see parts().
+  /// Buffers a chunk. Returns true if the transfer is complete (see release_chunks()).
   bool handle_chunk(message::RecordsSnapshotChunk::Reader chunk, const sender& from);
   /// All that was given; it is forgotten here.
   std::vector<entry_bytes> release_chunks() { return std::exchange(chunks_, {}); }

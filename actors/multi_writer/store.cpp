@@ -209,9 +209,9 @@ void store::reset_origin() {
   origin_ = {};
 }
 
-/// Some are read ahead, and the records fetched that they change: waiting for memory at each would
-/// take longer than all else. Errors: those of `f`, and what is malformed, once all before it was
-/// told.
+/// Calls `visit` for each entry of `batch`. Decodes entries ahead and prefetches their records,
+/// because cache misses would otherwise dominate. Returns the error of `visit`, or a decoding error
+/// after visiting all preceding entries.
 status store::for_each_entry(std::string_view batch, const entry_function& visit) {
   crdt::entry_batch_reader reader{batch, records_.bases()};
   result<bool> more = true;
@@ -248,7 +248,7 @@ store::apply_result store::apply_remote_batch(entry_bytes batch,
       for_each_entry(*batch, [&](const crdt::entry& next, entries all) -> result<bool> {
         const auto id = next.id;
         if (!range.none() && id != crdt::dot{range.origin, range.last + 1})
-          return failure{errc::corrupted, "a bundle has entries of several origins, or a gap"};
+          return failure{errc::corrupted, "an entry batch has a gap or entries of several origins"};
         const auto applied = records_.apply(next, &conflicts);
         if (!applied) return applied.error();
         if (*applied == crdt::apply_outcome::missing_dependencies) outcome.blocked_at = id;
@@ -276,7 +276,8 @@ void store::on_remote_entry(const crdt::entry& remote, log_index index) {
   clock_.observe(remote.timestamp);
   const auto metadata = decode_metadata(remote.metadata);
   index_entry(remote, metadata ? &*metadata : nullptr, index);
-  // Made by a former seat here, and lost by the disk. Only with its answer it would be known.
+  // A previous incarnation on this node created the entry, and the disk lost it. The entry has no
+  // reply, so a retry of its request cannot be recognized.
   if (!logs_replies_ && remote.node == node_) requests_.mark_evicted_until(remote.timestamp);
 }
 

@@ -1,18 +1,19 @@
 #pragma once
-/// What one replica has: the records in memory, made of all entries that were applied here, its own
-/// and others', and the log in which these lie in the order of their application.
+/// The state of one multi-writer replica: the records in memory, and the log of all local and
+/// remote entries in the order of their application. Owned by the replica's actor.
 ///
-/// Owned by one seat. What a turn's requests change is applied at once, one entry for each, and
-/// goes into the log as one bundle at the turn's end. What came from others is logged as it came.
-/// So whatever an entry builds on lies before it in the same log, and one sync serves both.
-/// A log that has grown gets a copy of all records, piece by piece, while writing goes on; then it
-/// forgets what is before the copy. Who lacks what was forgotten gets the records from here in the
-/// same pieces, and takes all of them at once or none.
-/// Invariants: the log's entries and copies give the records; this replica's own origin is drawn by
-/// chance at the first write after an opening, so that no number is ever used for two entries,
-/// whatever the disk has forgotten.
-/// Errors: a log that fails, or that reads wrongly twice at one place, is reported to the owner,
-/// who ends; a full one refuses nothing here: who sees full() writes no more.
+/// Each local write is applied immediately as one entry, and flush_batch() appends the pending
+/// entries to the log as one entry batch. Remote batches are logged as received. An entry's causal
+/// dependencies therefore precede the entry in the log, and one sync covers both. When the log has
+/// grown, the store appends a fuzzy snapshot in chunks while writes continue, and then compacts the
+/// log before the snapshot. A snapshot from a peer is installed atomically.
+///
+/// Invariants: replaying the log reproduces the records. The replica draws a random origin at the
+/// first write after opening the store, so a dot is never reused, even if the disk lost entries.
+///
+/// Errors: a log failure, or two corrupted reads at the same index, is reported through
+/// `on_failure`. The store does not reject writes on a full disk; callers must check
+/// log().is_full().
 
 #include "actors/multi_writer/executed_requests.hpp"
 #include "actors/multi_writer/group.hpp"
@@ -47,14 +48,14 @@ class store {
                                                    const group& replica_group);
 
   struct callbacks {
-    std::function<void()> on_durable;  ///< on_disk() has grown
+    std::function<void()> on_durable;  ///< Called when durable_vector() has advanced.
     std::function<void(const failure&)> on_failure;
   };
   void attach(caf::actor owner, callbacks handlers);
 
   /// False: the directory was new, and this replica has not been told yet that it may begin.
   bool is_initialized() const { return !log_->vote().candidate.is_none(); }
-  /// Notes it on the disk; `then`: it is there.
+  /// Durably marks the directory as initialized, then calls `callback`.
   void mark_initialized(node_id self, std::function<void()> callback);
   /// The disk lacks what it once had: from now on its directory counts as new.
   void mark_uninitialized();
@@ -80,7 +81,8 @@ class store {
   std::vector<executed_requests::request_id> drain_executed() {
     return std::exchange(executed_, {});
   }
-  /// What was asked before now may have been executed by a former seat, and its entry is not here.
+  /// Marks all requests that were first sent before now as evicted. A previous incarnation may have
+  /// executed such a request and lost the entry.
   void evict_requests(std::int64_t now_ms) { requests_.mark_evicted_until(clock_.next(now_ms)); }
   const change_log& log() const { return *log_; }
   change_log& log() { return *log_; }
@@ -98,8 +100,8 @@ class store {
   log_index next_index() const { return log_->last_index().next(); }
   /// Where the newest change is, or will be.
   log_index latest_index() const { return batch_ ? next_index() : log_->last_index(); }
-  /// As change_log::read(). Entries that are damaged on the disk end the store: opened anew, it is
-  /// found out how much is.
+  /// Reads entries like change_log::read(). Two corrupted reads at the same index fail the store,
+  /// and reopening the store determines the extent of the corruption.
   void read(log_index first, std::size_t bytes_max,
             std::function<void(result<std::vector<log_entry>>)> callback);
   /// Adds what is to be had first by whoever is to see what was made by the log up to there.
@@ -112,9 +114,8 @@ class store {
     return log_->has_room(bytes + (batch_ ? batch_->size() : 0));
   }
 
-  // -- own entries
-  /// Applies an entry of what a request has changed; it joins the turn's bundle.
-  /// `notes`: of the request; null: it is no client's.
+  // Applies the changes of `view` as a new local entry and adds the entry to the pending batch.
+  // `metadata` describes the client's request, and is null for other writes.
   crdt::dot write(const crdt::request_view& view, const request_metadata* metadata);
   /// Appends the turn's bundle to the log; true: there was one.
   bool flush_batch();
@@ -258,9 +259,10 @@ class store {
   };
   snapshot_progress snapshot_;
   std::uint64_t bytes_since_snapshot_ = 0;  ///< of entries in the log
-  log_index snapshot_tried_index_;          ///< by copy_if_small()
-  log_index snapshot_index_;                ///< what is before it is needless here
-  log_index pinned_index_;                  ///< others need it until then; none: nobody does
+  /// The last log index at which snapshot_if_fits() made an attempt.
+  log_index snapshot_tried_index_;
+  log_index snapshot_index_;  ///< what is before it is needless here
+  log_index pinned_index_;    ///< others need it until then; none: nobody does
   time_point pinned_until_{};
   log_index suspect_index_;  ///< what lies there was read wrongly once
   std::uint64_t install_count_ = 0;

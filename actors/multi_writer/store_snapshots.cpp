@@ -46,11 +46,11 @@ status store::restore() {
       if (!applied) return applied.error();
       if (!applied->blocked) return done{};
       return failure{errc::corrupted,
-                     "the log lacks what its entry " + to_string(each.index) + " builds on"};
+                     "the log lacks the causal dependencies of entry " + to_string(each.index)};
     });
   if (!read) return read;
   if (!records_.is_consistent())
-    return failure{errc::corrupted, "the log lacks a part of the records"};
+    return failure{errc::corrupted, "the snapshot in the log is incomplete"};
   tail_.acknowledged_index =
       std::max(tail_.acknowledged_index, std::min(log_->stored_commit_index(), tail_.last));
   majority_index_ = log_->stored_commit_index();
@@ -95,7 +95,8 @@ status store::restore_record(const log_entry& logged, recovery_plan& plan) {
       break;
     }
     default:
-      return failure{errc::newer_format, "the log has records that this program does not know"};
+      return failure{errc::newer_format,
+                     "the log contains a record type that this version does not support"};
   }
   directory_.push(range, record.size());
   return done{};
@@ -254,11 +255,12 @@ status store::merge_chunks(const std::vector<entry_bytes>& chunks) {
   const auto entries = std::ranges::count_if(chunks, of_kind(log_record_type::received_batch));
   if (std::ranges::count_if(chunks, of_kind(log_record_type::received_chunk)) + entries !=
       std::ssize(chunks))
-    return failure{errc::newer_format, "another node gives what this program does not know"};
+    return failure{errc::newer_format,
+                   "the peer's snapshot contains a record type that this version does not support"};
   for (const auto& each : chunks)
     if (record_type_of(*each) == log_record_type::received_chunk)
       if (auto merged = merge_chunk(std::string_view{*each}.substr(1)); !merged) return merged;
-  const failure incomplete{errc::corrupted, "another node has given a part of its records only"};
+  const failure incomplete{errc::corrupted, "the peer's snapshot is incomplete"};
   for (const auto& each : chunks) {
     if (record_type_of(*each) != log_record_type::received_batch) continue;
     auto applied = replay_batch(std::string_view{*each}.substr(1));

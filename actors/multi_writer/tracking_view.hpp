@@ -1,7 +1,7 @@
 #pragma once
-/// The records as a handler sees them, and what its answer depends on: the place in the log that
-/// has to be on this disk before a client is told, and the entries that another replica needs
-/// before it tells the same.
+/// A request_view that tracks the dependencies of a handler's reads: the log index that must be
+/// durable before the reply is sent, and the version vector that another replica must have applied
+/// to give the same reply.
 
 #include "actors/multi_writer/store.hpp"
 #include "runtime/crdt/request_view.hpp"

@@ -1,4 +1,4 @@
-#include <understudy/app.hpp>
+#include "actors/node/program.hpp"
 
 #include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
@@ -28,14 +28,14 @@ namespace {
 
 using std::chrono::seconds;
 
-/// What the actors of one node are made from.
+/// The configuration and shared objects from which the supervisors start the actors of one node.
 struct node_plan {
   app application;
   std::map<std::string, endpoint> frontends;
-  std::vector<service_config> services;      ///< those that are configured
-  std::vector<singleton_config> singletons;  ///< likewise
+  std::vector<service_config> services;      ///< The services that the configuration file lists.
+  std::vector<singleton_config> singletons;  ///< The singletons that the configuration file lists.
   vip_manager_factory make_vip_manager;
-  std::vector<reported_service> reported;  ///< whose seats tell their status
+  std::vector<reported_service> reported;  ///< The services that appear in the node's status.
 
   const service_config* find_service(const std::string& service) const {
     const auto it = std::ranges::find(services, service, &service_config::name);
@@ -76,16 +76,18 @@ struct node_plan {
     return settings != nullptr && settings->state == state_kind::rocksdb ? rocks : memory_engine();
   }
   rules::priority_map priorities;
-  std::map<node_id, std::string> addresses;  ///< of nodes
+  std::map<node_id, std::string> addresses;  ///< The configured network address of each node.
   bool existing = false;
   group_limits limits;
-  engine_ptr rocks;  ///< null: no service asks for it
+  engine_ptr rocks;  ///< Null if no service uses RocksDB.
   std::shared_ptr<node_status_table> node_table = std::make_shared<node_status_table>();
-  caf::actor monitor;  ///< the current one: who depends on it is started after it
+  /// The running heartbeat monitor. When the monitor restarts, the actors that use this handle
+  /// restart after the monitor.
+  caf::actor monitor;
 };
 using plan_ptr = std::shared_ptr<node_plan>;
 
-// -- how each pattern's part of a service begins on a node
+// -- Functions that start the local replica of a service, one per replication pattern.
 
 caf::actor start_stateless_worker(caf::actor_system& system, const node_ptr& node,
                                   const plan_ptr& plan, const service& definition,
@@ -117,7 +119,8 @@ crdt::merge_plans merge_plans_of(const service& definition, const service_config
   return *plans;
 }
 
-/// Of which several replicas take writes.
+/// Builds the group settings for the patterns in which several replicas accept writes
+/// (leader-leader and leaderless).
 multi_writer::group make_multi_writer_group(const node_plan& plan, const service& definition,
                                             const partition_id& partition) {
   const auto limits = partition_limits(plan.limits_of(definition.name()), partition.count);
@@ -167,7 +170,7 @@ child_spec replica_child(const node_ptr& node, const plan_ptr& plan, const servi
                          const partition_id& partition) {
   const auto* factory = std::ranges::find(replica_factories, plan->replication(definition.name()),
                                           &replica_factory::pattern);
-  return {.name = "seat " + group_name(definition.name(), partition),
+  return {.name = "replica " + group_name(definition.name(), partition),
           .start = [node, plan, definition, partition,
                     start = factory->start](caf::actor_system& system) {
             return start(system, node, plan, definition, partition);
@@ -217,7 +220,7 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
                           const endpoint& address) {
   const auto* found = plan->find_service(definition.service);
   const auto settings = found != nullptr ? *found : service_config{};
-  return {.name = "edge " + definition.config_key,
+  return {.name = "frontend " + definition.config_key,
           .start = [node, definition, address, settings](caf::actor_system& system) {
             auto started = definition.start(system, node, address, settings);
             if (!started) throw std::runtime_error{started.error().text};
@@ -238,7 +241,7 @@ child_spec admin_child(const node_ptr& node, const plan_ptr& plan) {
           }};
 }
 
-// Ways in stop before what they lead to: first in, last out.
+// Children stop in reverse start order, so frontends and gateways stop before the replicas.
 supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   supervisor_spec spec;
   spec.name = "serving";
@@ -267,11 +270,13 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
       spec.children.push_back(frontend_child(node, plan, frontend, it->second));
   for (const auto& actor : application.actors)
     spec.children.push_back(app_actor_child(node, actor));
-  spec.children.push_back(admin_child(node, plan));  // last: once it is listed, the node is up
+  // Starts last, because a registered admin actor signals that the node is up.
+  spec.children.push_back(admin_child(node, plan));
   return spec;
 }
 
-/// Of everything: services, and the longest of the singletons after them.
+/// Returns the shutdown timeout of the "serving" supervisor: 8 s for the services plus the longest
+/// drain timeout of a singleton.
 duration drain_timeout_of(const node_plan& plan) {
   duration longest = seconds{8};
   for (const auto& each : plan.singletons)
@@ -283,8 +288,9 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   supervisor_spec spec;
   spec.name = "node " + node->name;
   spec.strategy = strategy::rest_for_one;
-  // What serves may take all of its own window to give up. With no longer one here, a node whose
-  // disk has failed would, on a slow machine, try for ever instead of ending with the reason.
+  // The "serving" supervisor can use up its whole restart window before failing. The root's window
+  // must be longer. Otherwise a slow node with a failed disk would restart forever instead of
+  // exiting with the error.
   spec.policy.window = std::chrono::minutes{2};
   spec.children.push_back(
       {.name = "data directory",
@@ -312,7 +318,8 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   return spec;
 }
 
-/// Seats and directories are named after them.
+/// Throws if two services have the same name, because actor keys and directories derive from the
+/// name.
 void validate_unique_names(const std::vector<service>& services) {
   std::set<std::string> names;
   for (const auto& each : services)
@@ -333,7 +340,8 @@ group_limits limits_of(const log_config& log, const link_config& link) {
   return limits;
 }
 
-/// One for all services and nodes of the process, which share its cache; null: none asks for it.
+/// Returns one RocksDB engine for all services and nodes of the process, which thus share the block
+/// cache. Returns null if no service uses RocksDB.
 engine_ptr rocks_engine_if_used(const cluster_config& config) {
   const bool any = std::ranges::any_of(config.services, [](const service_config& each) {
     return each.state == state_kind::rocksdb;
@@ -360,7 +368,8 @@ std::map<node_id, std::string> addresses_of(const cluster_config& config) {
 void validate_services(const app& application) {
   for (const auto& each : callable_services(application)) {
     if (const auto error = each.validate(); !error.empty()) throw std::invalid_argument{error};
-    (void)merge_plans_of(each, nullptr);  // also where they are not used yet
+    // Validate the merge rules even if the configured pattern never merges.
+    (void)merge_plans_of(each, nullptr);
   }
 }
 
@@ -384,7 +393,7 @@ node_program make_program(const app& application, const cluster_config& config,
   validate_services(application);
   if (reported.size() > callable_services(application).size() && !make_vip_manager)
     throw std::invalid_argument{
-        "a service has addresses, and this program was given nothing that holds them"};
+        "a service has virtual addresses, but this program has no vip_manager_factory"};
   std::vector<reported_service> names;
   for (const auto& each : reported) {
     const auto* settings = config.find_service(each.name());
@@ -392,8 +401,9 @@ node_program make_program(const app& application, const cluster_config& config,
     const auto* unroutable = names.back().partitions > 1 ? each.first_unroutable() : nullptr;
     if (unroutable != nullptr)
       throw std::invalid_argument{
-          each.name() + " cannot have partitions: it does not say which records its request " +
-          unroutable->request.getShortDisplayName().cStr() + " touches; add touches()"};
+          each.name() +
+          " cannot have partitions: the service does not declare which records the request " +
+          unroutable->request.getShortDisplayName().cStr() + " accesses; call declare_keys()"};
   }
   std::map<std::string, std::map<std::string, endpoint>> frontends;
   for (const auto& node : config.nodes) frontends[node.name] = node.frontends;

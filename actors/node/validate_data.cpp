@@ -1,7 +1,6 @@
-// Whether a node's data directory belongs to the services as they are configured.
-#include <understudy/app.hpp>
-
+// Checks that the data directory of a node matches the configuration of the services.
 #include "actors/leaderless/placement.hpp"
+#include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
 
 namespace understudy {
@@ -16,19 +15,20 @@ status claim_placement(const cluster_config& config, const service_config& servi
       leaderless::make_placement(std::move(nodes), service.replicas, service.partitions));
 }
 
-/// The records of one pattern are none of another's. With replication "none" the service would look
-/// empty.
+/// Fails if the data directory holds the service under a different replication pattern or partition
+/// count. Patterns cannot read each other's files, so the service would appear empty, also with
+/// replication "none".
 status validate_service_data(const service_config& service, disk& data) {
   for (const auto& other : all_patterns()) {
     if (!other.directory_suffix || other.pattern == service.replication) continue;
     const auto partitions = stored_partition_count(data, other.directory(service.name));
     if (!partitions) return partitions.error();
     if (*partitions == 0) continue;
-    return failure{
-        errc::invalid_config,
-        "the data directory holds " + service.name + " of replication = \"" +
-            std::string{other.name} +
-            "\": set that again. If a wrong file made only this directory, empty only this one"};
+    return failure{errc::invalid_config,
+                   "the data directory holds " + service.name + " of replication = \"" +
+                       std::string{other.name} +
+                       "\": restore that setting. If a wrong configuration file created only this "
+                       "directory, empty only this directory"};
   }
   if (!traits_of(service.replication).directory_suffix) return done{};
   return ensure_partition_count(data, service.name, service.partitions,

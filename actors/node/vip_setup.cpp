@@ -13,7 +13,7 @@ result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& n
   if (!opened) return opened.error();
   for (const auto& address : leftovers)
     node.ports.log->write(severity::event, "removed " + to_string(address) + " from " + interface +
-                                               ", which a former process had left");
+                                               ", left behind by a previous process");
   return opened;
 }
 
@@ -21,10 +21,11 @@ status validate_single_host(const cluster_config& config) {
   if (config.nodes.size() < 2) return done{};
   for (const auto& service : config.services)
     if (service.addresses)
-      return failure{errc::invalid_config,
-                     config.file + ": the addresses of " + service.name +
-                         " follow its leader from machine to machine: run each node on its own, "
-                         "with run --node NAME"};
+      return failure{
+          errc::invalid_config,
+          config.file + ": the addresses of " + service.name +
+              " follow the leader between machines: run each node on a separate machine, "
+              "with run --node NAME"};
   return done{};
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-/// Opens the owners of virtual addresses on this machine's interfaces.
+/// Helpers that set up virtual IP (VIP) management on the network interfaces of the local host.
 
 #include <understudy/config.hpp>
 
@@ -10,13 +10,14 @@
 
 namespace understudy {
 
-/// Logs what a former process had left on the interface, which is removed. Errors are one line for
-/// a person: missing capabilities, no such interface.
+/// Opens the VIP manager for an interface. Removes and logs any virtual IP that a previous process
+/// left on the interface. Returns a one-line error if a capability is missing or the interface does
+/// not exist.
 result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& node,
                                                            vip_options setup);
 
-/// Whether all nodes of the configuration can run on one machine: an interface holds an address
-/// for one of them. The error says what to do instead.
+/// Checks that all configured nodes can run on one host. Fails if the cluster has several nodes and
+/// a service has virtual IPs, because the nodes would share one interface.
 status validate_single_host(const cluster_config& config);
 
 }  // namespace understudy

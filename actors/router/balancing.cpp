@@ -4,7 +4,7 @@ namespace understudy {
 
 namespace {
 
-/// What its load would be with one more.
+/// Returns the candidate's weighted load if the candidate received one more request.
 double load_with_request(const target_load& c) {
   return static_cast<double>(c.in_flight + 1) / c.weight;
 }
@@ -50,7 +50,7 @@ std::size_t choose_power_of_two(std::span<const target_load> candidates,
   const auto count = candidates.size();
   if (count == 1) return 0;
   const auto first = static_cast<std::size_t>((random_bits & 0xffffffff) % count);
-  // Of the others, so that the two differ.
+  // Draw the second candidate from the remaining candidates, so that the two differ.
   auto other = static_cast<std::size_t>((random_bits >> 32) % (count - 1));
   if (other >= first) ++other;
   return load_with_request(candidates[other]) < load_with_request(candidates[first]) ? other

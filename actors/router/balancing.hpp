@@ -1,10 +1,12 @@
 #pragma once
-/// Which of several nodes gets a request: pure choice functions over the nodes that may be chosen.
+/// Load-balancing strategies that choose the node for a request. The functions use no clock and no
+/// I/O.
 ///
-/// Each takes a non-empty list and returns a position in it. Weights are in (0, 1]: a node that
-/// slowly starts again has less. in_flight counts requests sent there without an outcome yet.
-/// Source: smooth weighted round robin as in nginx; power of two choices: Mitzenmacher 2001;
-/// consistent hashing with bounded loads: Mirrokni, Thorup, Zadimoghaddam 2016 (see hash_ring.hpp).
+/// Each function takes a non-empty list of candidates and returns a position in that list.
+///
+/// Sources: nginx for smooth weighted round robin, Mitzenmacher 2001 for the power of two choices,
+/// and Mirrokni, Thorup and Zadimoghaddam 2016 for consistent hashing with bounded loads (see
+/// hash_ring.hpp).
 
 #include <cstddef>
 #include <cstdint>
@@ -15,28 +17,34 @@
 namespace understudy {
 
 enum class balancing_strategy : unsigned char {
-  round_robin,      ///< one after another, in proportion to their weights
-  least_in_flight,  ///< the one with the fewest under way for its weight
-  two_choices,      ///< the less loaded of two chosen by chance: no herd, no full scan of loads
-  consistent_hash,  ///< the same key goes to the same node while that is there
+  round_robin,      ///< Chooses the nodes in turn, in proportion to their weights.
+  least_in_flight,  ///< Chooses the node with the fewest in-flight requests per weight.
+  two_choices,      ///< Chooses the less loaded of two random nodes, which avoids herding.
+  consistent_hash,  ///< Maps a key to the same node for as long as that node is available.
 };
 std::string to_string(balancing_strategy strategy);
 
+/// The current load of one candidate node.
 struct target_load {
-  std::size_t target = 0;  ///< its number in the router's table
+  std::size_t target = 0;  ///< The node's index in the router's `target_table`.
+  /// The number of requests that were sent to the node and have no outcome yet.
   std::size_t in_flight = 0;
+  /// The node's weight, in (0, 1]. The weight is below 1 during slow start.
   double weight = 1;
 };
 
-/// `credit`: what each target (by its number) has saved up; kept between the calls, grown as
-/// needed.
+/// Chooses a candidate by smooth weighted round robin. `credit` holds the accumulated weight of
+/// each target, by target index. The caller keeps `credit` between calls, and the function grows
+/// the vector as needed.
 std::size_t choose_round_robin(std::span<const target_load> candidates,
                                std::vector<double>& credit);
 
-/// Equally loaded ones take turns by `rotation`, which the caller increases.
+/// Chooses the candidate with the fewest in-flight requests per weight. `rotation` breaks ties, so
+/// the caller increments `rotation` for each call.
 std::size_t choose_least_in_flight(std::span<const target_load> candidates, std::size_t rotation);
 
-/// `chance`: 64 bits of it.
+/// Chooses the less loaded of two distinct random candidates. `random_bits` must hold 64 random
+/// bits.
 std::size_t choose_power_of_two(std::span<const target_load> candidates, std::uint64_t random_bits);
 
 }  // namespace understudy

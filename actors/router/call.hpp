@@ -1,15 +1,15 @@
 #pragma once
-/// One request on its way through a router: where it was sent, what became of that, and what to do
-/// next.
+/// The state of one request in a router (a call), and the rules that determine the call's next
+/// step. The rules use no clock and no I/O.
 ///
-/// An attempt is one request at one node under one id. It is over when the node says that it did
-/// not execute it (refused); until then it is in doubt, and may be answered however late. Rules,
-/// which are pure:
-///   - a request that may be executed twice is hedged, then retried elsewhere;
-///   - any other goes to another node only when no attempt is in doubt; while one is, the same id
-///   is sent
-///     to the same node again, which executes an id once;
-///   - at the deadline it ends: rejected when no attempt is in doubt, else unknown.
+/// An attempt is the request sent to one node under one request id. An attempt is in doubt until
+/// the node rejects the request, because the node may still execute the request and reply at any
+/// time.
+///
+/// - An idempotent request is first hedged and then retried at other nodes.
+/// - A non-idempotent request goes to another node only if no attempt is in doubt. Otherwise the
+///   router resends the same request id to the same node, which deduplicates the request.
+/// - At the deadline, the outcome is unknown if an attempt is in doubt, and rejected otherwise.
 
 #include "messages/frame.hpp"
 #include "runtime/ports/clock.hpp"
@@ -25,53 +25,61 @@ struct attempt {
   request_sequence sequence;
   time_point sent_at;
   unsigned send_count = 1;
-  bool rejected = false;   ///< certainly not executed
-  bool timed_out = false;  ///< its node has taken too long or is gone; another one may be asked
+  bool rejected = false;  ///< True if the node certainly did not execute the request.
+  /// True if the node is too slow or has failed, so the router may try another node.
+  bool timed_out = false;
 };
 
 struct call {
-  frame request_frame;  ///< as it was sent last, or not yet
+  frame request_frame;  ///< The encoded request, as last sent or as prepared for the first attempt.
   bool idempotent = false;
   bool hedged = false;
   time_point submitted_at;
   time_point deadline;
-  std::uint64_t affinity = 0;  ///< place of its key, for consistent hashing
+  std::uint64_t affinity = 0;  ///< The position of the request's key on the hash ring.
   std::vector<attempt> attempts;
 
+  /// Returns true if a node may have executed the request or may still execute the request.
   bool is_in_doubt() const;
-  /// Whether an attempt at this node is in doubt and not late.
+  /// Returns true if an attempt at `target` is neither rejected nor timed out.
   bool is_waiting_for(std::size_t target) const;
   bool has_tried(std::size_t target) const;
+  /// Returns the newest attempt that is neither rejected nor timed out, or null if there is no such
+  /// attempt.
   attempt* latest_open_attempt();
   const attempt* latest_open_attempt() const;
 };
 
 struct call_timing {
   duration attempt_timeout{0};
-  duration hedge_delay{0};  ///< 0: no hedging
-  duration budget_poll_interval{
-      0};  ///< between two looks for a retry that the budget did not allow
-  duration unsent_retry_interval{0};  ///< between two tries to send what nobody could be sent
+  duration hedge_delay{0};  ///< 0 disables hedging.
+  /// The interval at which a call that awaits a retry polls the retry budget.
+  duration budget_poll_interval{0};
+  /// The interval between tries to send a call that has no attempt in doubt.
+  duration unsent_retry_interval{0};
 };
 
 enum class call_step : unsigned char {
-  wait,    ///< nothing to do before due()
-  expire,  ///< end it
-  send,    ///< nobody has it: to any node
-  retry,   ///< its node takes too long: to another one, when the budget allows
-  hedge,   ///< to another one as well, when the budget allows
-  resend,  ///< the same id to the same node
+  wait,    ///< Do nothing until next_step_at().
+  expire,  ///< Complete the call, because the deadline has passed.
+  send,    ///< Send the request to any node, because no attempt is in doubt.
+  retry,   ///< Retry at another node after a timeout, if the retry budget allows a retry.
+  hedge,   ///< Also send the request to a second node, if the retry budget allows a hedge.
+  resend,  ///< Send the same request id to the same node again.
 };
 
 constexpr std::size_t attempts_max = 64;
 
-/// Nothing was sent for a quarter of its time: the next attempt waits for no budget. So a budget
-/// that is spent delays a request, but four nodes are asked before it fails.
+/// Returns true if the call has made no attempt for a quarter of the call's timeout. An overdue
+/// call bypasses the retry budget, so an exhausted budget delays a request but still allows four
+/// attempts.
 bool is_overdue(const call& c, time_point now);
 
+/// Returns the action that the router must take for the call at time `now`.
 call_step next_step(const call& c, time_point now, const call_timing& timing);
 
-/// When next_step should be asked again, if nothing happens before.
+/// Returns the time at which the router must call next_step() again, unless a reply arrives
+/// earlier.
 time_point next_step_at(const call& c, time_point now, const call_timing& timing);
 
 }  // namespace understudy

@@ -3,9 +3,9 @@
 ///
 /// The dispatcher chooses a target for each attempt, numbers the attempt in that target's session,
 /// and maps replies back to calls. The router decides when an attempt is made. The dispatcher is
-/// the only writer of `target::next` and `target::open`.
+/// the only writer of `target::next_sequence` and `target::in_flight`.
 ///
-/// Invariant: each entry of `target::open` refers to an attempt of a pending call.
+/// Invariant: each entry of `target::in_flight` refers to an attempt of a pending call.
 ///
 /// Sends SubmitBatch, with one request per batch.
 

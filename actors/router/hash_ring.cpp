@@ -12,7 +12,7 @@ namespace {
 
 constexpr auto no_position = std::numeric_limits<std::size_t>::max();
 
-/// The most that one may have under way with this request.
+/// Returns the maximum number of in-flight requests per node, including the new request.
 double load_bound(std::span<const target_load> candidates, double load_factor) {
   std::size_t total = 1;
   for (const auto& c : candidates) total += c.in_flight;

@@ -1,11 +1,13 @@
 #pragma once
-/// Consistent hashing: a circle on which every node has many points; a key belongs to the node
-/// whose point follows it. When a node goes, only its keys move, spread over all others.
+/// Consistent hashing with bounded loads, for routing requests by key.
 ///
-/// With bounded load a node that has more than `load_factor` times its fair share of what is under
-/// way is passed over for the next on the circle, so that one hot key does not bury one node.
-/// Points depend on the nodes' names only: every router of every process agrees.
-/// Source: Karger et al. 1997; Mirrokni, Thorup, Zadimoghaddam 2016.
+/// Each node has many points on a ring, and a key maps to the node with the next point. When a node
+/// fails, only that node's keys move, and the keys spread over all remaining nodes. The ring skips
+/// a node whose in-flight requests would exceed `load_factor` times the average, so that a hot key
+/// cannot overload one node. The points depend only on the node names, so all routers build the
+/// same ring.
+///
+/// Sources: Karger et al. 1997; Mirrokni, Thorup and Zadimoghaddam 2016.
 
 #include "actors/router/balancing.hpp"
 
@@ -18,18 +20,20 @@ class hash_ring {
  public:
   static constexpr std::size_t points_per_node = 128;
 
-  /// Targets are numbered as in `names`.
+  /// Builds the ring. The index of a name in `names` is that node's target index.
   explicit hash_ring(const std::vector<std::string>& names);
 
-  /// The candidate that the key belongs to. load_factor 0: whatever its load; else at least 1.
+  /// Returns the position in `candidates` of the node for the hashed `key`. `load_factor` must be
+  /// at least 1, or 0 to disable the load bound.
   std::size_t choose(std::span<const target_load> candidates, std::uint64_t key,
                      double load_factor) const;
 
-  /// A key's place on the circle; stable across processes and versions.
+  /// Returns the key's position on the ring. The hash is stable across processes and versions.
   static std::uint64_t hash_key(std::string_view key);
 
  private:
-  std::vector<std::pair<std::uint64_t, std::size_t>> points_;  ///< sorted
+  /// Pairs of ring position and target index, in ascending order.
+  std::vector<std::pair<std::uint64_t, std::size_t>> points_;
 };
 
 }  // namespace understudy

@@ -40,7 +40,7 @@ bool target_health::suspect() {
 }
 
 void target_health::eject(time_point now) {
-  // Each time in service as long as the longest ejection makes up for one ejection.
+  // Each period of `ejection_time_max` in service cancels one earlier ejection.
   if (ejections_ > 0 && now - ejected_until_ > options_->ejection_time_max) {
     const auto forgiven = (now - ejected_until_) / options_->ejection_time_max;
     ejections_ -= static_cast<unsigned>(std::min<std::int64_t>(ejections_, forgiven));

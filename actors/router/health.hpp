@@ -1,13 +1,16 @@
 #pragma once
-/// Whether one node should get requests, from what is known of it: active checks (does it answer,
-/// what does the heartbeat monitor say) and passive ones (how did its requests end).
+/// Tracks the health of one target node of a router, with active health checks and passive outlier
+/// detection. The caller passes in the time.
 ///
-/// down: it answers no checks, or the monitor suspects it. A check that it answers ends that.
-/// ejected: several requests in a row failed there (no answer in time, not reachable, overloaded);
-/// for a time that grows with each ejection and shrinks back with time in service. Ejection is a
-/// guess, so rules for all nodes together bound it: may_eject, panics. weight: after it was down or
-/// ejected it gets its share back step by step (slow start). Pure: time comes in. Source: outlier
-/// detection and panic threshold as Envoy has them.
+/// - A node is down if the node misses too many health checks or the heartbeat monitor suspects the
+///   node. A reply to a health check marks the node as up again.
+/// - A node is ejected after several consecutive failed requests (timeout, unreachable,
+///   overloaded). The ejection time grows with each ejection and shrinks again while the node stays
+///   in service. Ejection is a heuristic, so can_eject() and should_panic() limit the effect on the
+///   whole cluster.
+/// - After being down or ejected, a node regains full weight gradually (slow start).
+///
+/// Source: Envoy's outlier detection and panic threshold.
 
 #include "runtime/ports/clock.hpp"
 
@@ -16,41 +19,51 @@
 namespace understudy {
 
 struct health_options {
-  duration check_interval{0};      ///< 0: a quarter of the node's heartbeat_silence_max
-  unsigned missed_checks_max = 3;  ///< checks in a row without an answer: it is down
+  /// The interval between health checks. 0 selects a quarter of the node's `heartbeat_timeout`.
+  duration check_interval{0};
+  /// A node that misses more consecutive health checks than this limit is down.
+  unsigned missed_checks_max = 3;
+  /// The number of consecutive failed requests that ejects a node.
   unsigned failures_max = 5;
-  duration ejection_time_base = std::chrono::seconds{1};  ///< times how often it was ejected
+  /// The duration of the first ejection. The n-th ejection lasts n times as long.
+  duration ejection_time_base = std::chrono::seconds{1};
   duration ejection_time_max = std::chrono::seconds{30};
-  double ejection_ratio_max = 0.5;  ///< of the known nodes
-  double panic_threshold = 0.3;     ///< fewer than this share usable: use all
+  /// The maximum fraction of the known nodes that may be ejected at the same time.
+  double ejection_ratio_max = 0.5;
+  /// If the fraction of healthy nodes is below this threshold, the router uses all nodes.
+  double panic_threshold = 0.3;
   duration slow_start = std::chrono::seconds{1};
 };
 
-/// Whether one more of `known` nodes may be ejected: never the last, never more than the share (but
-/// one of two or more always may).
+/// Returns true if one more of the `known` nodes may be ejected. The last node is never ejected. At
+/// most the fraction `ratio_max` of the nodes is ejected, but one ejection is always allowed among
+/// two or more nodes.
 bool can_eject(std::size_t ejected, std::size_t known, double ratio_max);
 
-/// So few are usable that the checks are likelier wrong than the nodes.
+/// Returns true if so few nodes are usable that the router should ignore the health checks (panic
+/// mode).
 bool should_panic(std::size_t usable, std::size_t known, double panic_threshold);
 
-/// 0.1 when it has just come back, 1 after the window.
+/// Returns the weight of a recovered node, which rises linearly to 1 during `window` and is at
+/// least 0.1.
 double slow_start_weight(duration since_recovery, duration window);
 
 class target_health {
  public:
   explicit target_health(const health_options& options) : options_(&options) {}
 
-  // -- active
-  /// True when it is down from now on.
+  // -- Active health checks
+  /// Records that a health check was sent. Returns true if the node has just become down.
   bool on_check_sent();
   void on_check_reply(time_point now);
-  /// True when it is down from now on.
+  /// Records that the heartbeat monitor suspects the node. Returns true if the node has just become
+  /// down.
   bool suspect();
   bool is_down() const { return suspected_ || missed_checks_ > options_->missed_checks_max; }
 
-  // -- passive
+  // -- Passive outlier detection
   void record_success() { consecutive_failures_ = 0; }
-  /// True when it should be ejected.
+  /// Records a failed request. Returns true if the node should be ejected.
   bool record_failure() { return ++consecutive_failures_ >= options_->failures_max; }
   void eject(time_point now);
   bool is_ejected(time_point now) const { return now < ejected_until_; }
@@ -59,12 +72,13 @@ class target_health {
 
  private:
   const health_options* options_;
-  unsigned missed_checks_ = 0;  ///< checks sent since the last answer
+  unsigned missed_checks_ = 0;  ///< The number of health checks sent since the last reply.
   bool suspected_ = false;
   unsigned consecutive_failures_ = 0;
   unsigned ejections_ = 0;
   time_point ejected_until_{};
-  time_point recovered_at_{};  ///< epoch: it was always there
+  /// The start of the slow start, or the clock's epoch if the node has never failed.
+  time_point recovered_at_{};
 };
 
 }  // namespace understudy

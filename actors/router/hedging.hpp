@@ -1,8 +1,9 @@
 #pragma once
-/// When a request that may be executed twice is sent to a second node as well: after the time
-/// within which 95 of 100 recent ones were answered. Whichever answers first counts.
+/// Computes the delay for hedged requests. A router sends an idempotent request to a second node
+/// once the request has taken longer than a quantile (by default 95%) of the recent latencies, and
+/// uses the first reply.
 ///
-/// Pure. Source: Dean, Barroso: The Tail at Scale, 2013.
+/// Source: Dean and Barroso, "The Tail at Scale", 2013.
 
 #include "runtime/ports/clock.hpp"
 
@@ -14,17 +15,18 @@ namespace understudy {
 
 struct hedge_options {
   bool enabled = true;
-  duration delay_min = std::chrono::milliseconds{2};  ///< not earlier, however fast the nodes are
+  /// The minimum delay before a hedged request.
+  duration delay_min = std::chrono::milliseconds{2};
   double quantile = 0.95;
 };
 
-/// The latencies of the last answers, and the one that `share` of them do not exceed.
+/// Estimates a latency quantile from a sliding window of the most recent replies.
 class latency_window {
  public:
   explicit latency_window(double quantile = 0.95) : quantile_(quantile) {}
 
   void add(duration latency);
-  /// 0 before there are enough.
+  /// Returns the estimated quantile, or 0 until `refresh_period` samples have been added.
   duration estimate() const { return estimate_; }
 
   static constexpr std::size_t size = 256;
@@ -39,8 +41,8 @@ class latency_window {
   duration estimate_{0};
 };
 
-/// How long after it was sent a request is hedged; never later than half of what a node may take
-/// before it counts as failed.
+/// Returns the time after which an unanswered request is hedged. The delay is at most half of
+/// `attempt_timeout`.
 duration hedge_delay(const latency_window& latencies, const hedge_options& options,
                      duration attempt_timeout);
 

@@ -1,11 +1,12 @@
 #pragma once
-/// How many requests may be sent a second time: a share of all requests, so that retries and hedges
-/// never multiply the load of nodes that are slow because they are overloaded.
+/// A token bucket that limits retries and hedged requests to a fraction of all requests, so that a
+/// router does not multiply the load on overloaded nodes. The caller passes in the time.
 ///
-/// A bucket of tokens: each request puts `ratio` in, time puts `per_second_min` in, a retry takes
-/// one. Moving a request away from a node that is known to be gone is never refused (nobody else
-/// has more load from it than it would have had); it may leave the bucket in debt, which later
-/// hedges pay for. Pure: time comes in. Source: Finagle's RetryBudget.
+/// Each request deposits `ratio` tokens, each second adds `per_second_min` tokens, and each retry
+/// withdraws one token. A failover from a failed node is always allowed, because a failover adds no
+/// load to the cluster. A failover may overdraw the bucket, which delays later retries and hedges.
+///
+/// Source: Finagle's RetryBudget.
 
 #include "runtime/ports/clock.hpp"
 
@@ -22,10 +23,11 @@ class retry_budget {
   retry_budget(const retry_options& options, time_point now)
       : options_(options), tokens_(options.per_second_min), refilled_at_(now) {}
 
+  /// Adds the tokens that one new request earns.
   void deposit();
-  /// For a retry or hedge that may as well wait. False: not now.
+  /// Withdraws a token for an optional retry or hedge. Returns false if no token is available.
   [[nodiscard]] bool try_withdraw(time_point now);
-  /// For one that must be.
+  /// Withdraws a token for a mandatory retry, even if the balance becomes negative.
   void force_withdraw(time_point now);
 
   double tokens(time_point now);

@@ -78,12 +78,12 @@ router::counters router::make_counters(const node_context& node, const std::stri
     return node.metrics->make_counter(name, help, labels);
   };
   const auto* requests = "understudy_router_requests_total";
-  const auto* help = "Requests that were routed, by their outcome";
+  const auto* help = "Routed requests, by outcome";
   return {counter(requests, help, {{"outcome", "done"}}),
           counter(requests, help, {{"outcome", "rejected"}}),
           counter(requests, help, {{"outcome", "unknown"}}),
-          counter("understudy_router_retries_total", "Requests sent to another node", {}),
-          counter("understudy_router_hedges_total", "Requests sent to a second node too", {})};
+          counter("understudy_router_retries_total", "Requests retried at another node", {}),
+          counter("understudy_router_hedges_total", "Hedged requests sent to a second node", {})};
 }
 
 std::vector<typed_handler> router::handlers() {
@@ -178,7 +178,8 @@ void router::on_attempt_rejected(const call_dispatcher::match& found, message::R
   if (pending.is_in_doubt()) return;
   if (stopping) budget_.force_withdraw(now());
   if (pending.attempts.size() >= attempts_max)
-    return complete(id, {outcome_kind::rejected, reason, "every node refused it", {}});
+    return complete(
+        id, {outcome_kind::rejected, reason, "the request was rejected on every attempt", {}});
   // Unless the target is stopping, the retry waits for the budget. This protects overloaded nodes.
   if (stopping || budget_.try_withdraw(now())) send_retry(id, pending);
   schedule(id, pending);
@@ -190,10 +191,11 @@ void router::on_session_expired(const call_dispatcher::match& found) {
   const auto& [id, pending, replied] = found;
   monitor_.on_session_expired(replied.target, replied.session);
   if (!pending.idempotent)
-    return complete(id, {outcome_kind::unknown,
-                         message::Reason::SESSION_EXPIRED,
-                         targets_[replied.target].name + " restarted while it had the request",
-                         {}});
+    return complete(id,
+                    {outcome_kind::unknown,
+                     message::Reason::SESSION_EXPIRED,
+                     targets_[replied.target].name + " restarted while the request was in flight",
+                     {}});
   replied.timed_out = true;
   fail_over(id, pending);
 }
@@ -330,12 +332,16 @@ void router::hedge(request_sequence id, call& pending) {
 void router::time_out(request_sequence id, const call& pending) {
   const auto timeout = std::chrono::duration_cast<std::chrono::milliseconds>(pending.deadline -
                                                                              pending.submitted_at);
-  const auto suffix = " within " + std::to_string(timeout.count()) + " ms";
+  const auto prefix = "request timed out after " + std::to_string(timeout.count()) + " ms: ";
   if (pending.is_in_doubt())
-    complete(id, {outcome_kind::unknown, message::Reason::TIMED_OUT, "no outcome" + suffix, {}});
-  else
     complete(
-        id, {outcome_kind::rejected, message::Reason::UNREACHABLE, "no node took it" + suffix, {}});
+        id,
+        {outcome_kind::unknown, message::Reason::TIMED_OUT, prefix + "the outcome is unknown", {}});
+  else
+    complete(id, {outcome_kind::rejected,
+                  message::Reason::UNREACHABLE,
+                  prefix + "no node accepted the request",
+                  {}});
 }
 
 }  // namespace understudy

@@ -9,7 +9,7 @@
 /// goes to a second node only if the first node certainly did not execute the request. If the
 /// router cannot tell, the outcome is unknown.
 ///
-/// Bounds: `open_max` requests without an outcome, and `attempts_max` attempts per request.
+/// Bounds: `pending_max` requests without an outcome, and `attempts_max` attempts per request.
 ///
 /// This class applies the retry rules of call.hpp and the retry budget to replies, timeouts and
 /// failed targets. The other jobs are delegated:
@@ -51,7 +51,7 @@ class router : public std::enable_shared_from_this<router> {
     retry_options retries{};
     hedge_options hedging{};
     /// The time that one node has to reply before a retry. 0 selects half of the node's
-    /// `heartbeat_silence_max`.
+    /// `heartbeat_timeout`.
     duration attempt_timeout{0};
     std::chrono::milliseconds timeout{0};  ///< 0 selects the node's `request_timeout`.
     std::size_t pending_max = 100'000;     ///< The maximum number of requests without an outcome.
@@ -72,7 +72,7 @@ class router : public std::enable_shared_from_this<router> {
   std::vector<typed_handler> handlers();
 
   /// Subscribes the host to the node's heartbeat monitor, if the node has a heartbeat monitor. The
-  /// host must pass each `member_changed` message to `on_member`.
+  /// host must pass each `node_status_changed` message to `on_node_status_changed`.
   void watch_nodes();
   void on_node_status_changed(const node_status_changed& change);
 

@@ -47,7 +47,7 @@ class router_actor final : public node_actor {
   }
 
  private:
-  /// Who waits for a request that is on its way.
+  /// The client that awaits the reply to a pending request.
   struct caller {
     understudy::address reply_to;
     session_id session;
@@ -57,7 +57,8 @@ class router_actor final : public node_actor {
   void handle_submit_batch(message::SubmitBatch::Reader batch, const understudy::sender& from) {
     const session_id session{batch.getSession()};
     replies_.advance(session, {batch.getFirstPending()});
-    // So that its client hears the outcome within its own patience.
+    // Shorten the timeout by 5%, so that the outcome reaches the client before the client times
+    // out.
     const std::chrono::milliseconds timeout{batch.getTimeoutMillis() -
                                             batch.getTimeoutMillis() / 20};
     for (auto request : batch.getRequests())
@@ -90,7 +91,7 @@ class router_actor final : public node_actor {
     if (o.kind == outcome_kind::rejected) result.outcome = message::Outcome::REJECTED;
     if (o.kind == outcome_kind::unknown) result.outcome = message::Outcome::UNKNOWN;
     auto it = callers_.find(id);
-    if (it == callers_.end()) {  // reported from within submit(): its number is not known yet
+    if (it == callers_.end()) {  // Called from within submit(), before the id is known.
       inline_result_ = std::move(result);
       return;
     }

@@ -1,12 +1,15 @@
 #pragma once
-/// A router as an actor of its own, to which anyone on any node can send requests as to a seat: one
-/// per node and service, listed under router_key().
+/// An actor that hosts a router, so that clients on any node can send requests to the router as if
+/// the router were a replica. Each node runs one router actor per service, registered under
+/// router_key().
 ///
-/// Receives OpenSession, SubmitBatch and WatchLeader (it answers for the service), so that a
-/// service_client works through it unchanged (service_client::options::seat). Hosts a router. Sends
-/// SessionOpened, ReplyBatch and LeaderChanged. An id is routed once: one that comes again while it
-/// is under way, or after it was answered, gets the same answer. A session of a former router actor
-/// is refused, never routed anew. Bounds: those of answer_table and router.
+/// Receives OpenSession, SubmitBatch and WatchLeader, and names the local node as the leader. A
+/// service_client therefore works through the router actor without changes. Sends SessionOpened,
+/// ReplyBatch and LeaderChanged.
+///
+/// Each request id is routed at most once, and a duplicate request gets the same reply. Requests in
+/// a session of a previous incarnation of the actor are rejected. The limits of reply_cache and
+/// router bound the memory.
 
 #include "actors/router/router.hpp"
 
@@ -14,6 +17,7 @@
 
 namespace understudy {
 
+/// Returns the registry key of the service's router actor.
 actor_key router_key(std::string_view service);
 
 caf::actor spawn_router(caf::actor_system& system, node_ptr node, router::options settings);

@@ -19,9 +19,9 @@ target_monitor::target_monitor(client_channel channel, std::string service, targ
       targets_(targets),
       rules_(rules),
       notify_(std::move(notify)),
-      ejections_(channel_.node().metrics->make_counter("understudy_router_ejections_total",
-                                                       "Nodes taken out for failures",
-                                                       {{"service", service_}})) {}
+      ejections_(channel_.node().metrics->make_counter(
+          "understudy_router_ejections_total", "Nodes ejected after consecutive failed requests",
+          {{"service", service_}})) {}
 
 void target_monitor::check_all() {
   for (std::size_t index = 0; index < targets_.size(); ++index) {
@@ -67,7 +67,7 @@ void target_monitor::on_health_reply(message::HealthReply::Reader reply, node_id
 void target_monitor::on_draining(node_id from) {
   const auto index = targets_.find(from);
   if (!index) return;
-  log(targets_[*index], "target_drains");
+  log(targets_[*index], "target_draining");
   targets_[*index].draining = true;
   channel_.send_control<message::DrainAck>(
       from, [](auto) {}, 4);

@@ -6,7 +6,7 @@
 /// health.hpp). The monitor is the only writer of a target's session, health and draining state.
 /// Targets are identified by their index in the `target_table`.
 ///
-/// Sends OpenSession, HealthCheck and DrainNoted. Receives SessionOpened, HealthReply and Draining,
+/// Sends OpenSession, HealthCheck and DrainAck. Receives SessionOpened, HealthReply and Draining,
 /// and ignores messages from nodes that are not targets.
 
 #include "actors/client/client_channel.hpp"
@@ -37,7 +37,7 @@ class target_monitor {
                  const health_options& rules, callbacks notify);
 
   /// Sends a health check to each target, or requests a session from a target that has no session.
-  /// The caller calls this function once per `health_rules::check_every`.
+  /// The caller calls this function once per `health_options::check_interval`.
   void check_all();
 
   void on_session_opened(message::SessionOpened::Reader reply, node_id from);

@@ -58,7 +58,7 @@ std::optional<std::size_t> target_table::choose(std::uint64_t affinity, time_poi
                                                 random_source& random,
                                                 const exclusion_filter& is_excluded,
                                                 tier lowest_tier) {
-  // Draining nodes leave on purpose and are not counted; those that are down are.
+  // The panic threshold counts failed nodes but not draining nodes, which leave on purpose.
   const auto active_count =
       static_cast<std::size_t>(std::count_if(targets_.begin(), targets_.end(), [](const target& t) {
         return t.ever_connected && !t.draining;

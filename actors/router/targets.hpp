@@ -1,12 +1,15 @@
 #pragma once
-/// The nodes that a router may send to, as it sees them, and the choice among them.
+/// The table of a router's target nodes, and the choice of a target for a request. The table sends
+/// no messages, and the caller passes in time and randomness.
 ///
-/// Owns per node: the session that requests are numbered in, what is under way there, its health,
-/// whether it drains. A node is known from its first session on; only known ones count in the
-/// shares of ejection and panic. Choice, in this order: nodes that are well; all known ones (when
-/// few are well: panic; or when those that are well were excluded, unless only those may be
-/// chosen); draining ones. Never one without a session. Pure: no frames, no actor; time and chance
-/// come in.
+/// For each target, the table owns the session, the in-flight requests, the health and the draining
+/// flag. Only targets that have had a session count toward the ejection limit and the panic
+/// threshold. A target without a session is never chosen. The other targets are chosen in this
+/// order:
+///
+/// 1. Healthy targets, unless the router is in panic mode.
+/// 2. All targets that are not draining.
+/// 3. Draining targets.
 
 #include "actors/router/hash_ring.hpp"
 #include "actors/router/health.hpp"
@@ -21,19 +24,24 @@
 
 namespace understudy {
 
+/// The router's state for one target node.
 struct target {
   node_id node;
   std::string name;
   target_health health;
-  session_id session;                     ///< none: nothing can be sent
-  std::uint64_t session_nonce = 0;        ///< of the session being opened
-  std::uint64_t last_check_nonce = 0;     ///< nonce of the newest check; they count up
-  std::uint64_t check_nonce_at_open = 0;  ///< as it was when the session began
-  bool ever_connected = false;            ///< it had a session at some time
+  session_id session;  ///< The open session. Without a session, no request can be sent.
+  std::uint64_t session_nonce = 0;     ///< The nonce of the pending OpenSession request, or 0.
+  std::uint64_t last_check_nonce = 0;  ///< The nonce of the newest health check. Nonces count up.
+  /// The value of `last_check_nonce` when the session opened.
+  std::uint64_t check_nonce_at_open = 0;
+  bool ever_connected = false;  ///< True if the target has ever had a session.
   bool draining = false;
-  request_sequence next_sequence{1};                       ///< grows across sessions
-  std::map<request_sequence, request_sequence> in_flight;  ///< its sequence -> the router's
+  /// The sequence number of the next attempt. The numbers keep increasing across sessions.
+  request_sequence next_sequence{1};
+  /// Maps the sequence number of each open attempt to the id of the router's call.
+  std::map<request_sequence, request_sequence> in_flight;
 
+  /// Returns the lowest sequence number for which the router may still need a reply.
   request_sequence first_open() const {
     return in_flight.empty() ? next_sequence : in_flight.begin()->first;
   }
@@ -41,8 +49,10 @@ struct target {
 
 struct balancing_options {
   balancing_strategy strategy = balancing_strategy::two_choices;
-  double load_factor = 1.25;           ///< consistent hashing: 0 for no bound on a node's load
-  std::size_t in_flight_max = 10'000;  ///< per node; beyond it another one is chosen
+  /// The load bound for consistent hashing (see hash_ring.hpp). 0 disables the bound.
+  double load_factor = 1.25;
+  /// The maximum number of in-flight requests per target. A target at the limit is not chosen.
+  std::size_t in_flight_max = 10'000;
 };
 
 class target_table {
@@ -59,13 +69,14 @@ class target_table {
 
   enum class tier : unsigned char { healthy, any };
 
-  /// Whom to send to; nullopt when there is none, e.g. as no node has a session and is not
-  /// excluded.
+  /// Returns the index of the target for a request, or nullopt if no target is eligible. `affinity`
+  /// is the request's position on the hash ring. With `tier::healthy`, only healthy targets are
+  /// eligible.
   std::optional<std::size_t> choose(std::uint64_t affinity, time_point now, random_source& random,
                                     const exclusion_filter& is_excluded = {},
                                     tier lowest_tier = tier::any);
 
-  /// A request failed there; ejects it when that is due and allowed. True: it is ejected now.
+  /// Records a failed request at the target. Returns true if the failure ejects the target.
   bool record_failure(std::size_t index, time_point now);
 
   std::size_t healthy_count(time_point now) const;
@@ -79,7 +90,7 @@ class target_table {
   health_options health_options_;
   balancing_options balancing_;
   std::vector<target> targets_;
-  std::vector<target_load> candidates_;  ///< memory of choose()
+  std::vector<target_load> candidates_;  ///< A buffer that choose() reuses.
   hash_ring ring_;
   std::vector<double> credit_;
   std::size_t rotation_ = 0;

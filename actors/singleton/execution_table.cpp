@@ -31,7 +31,7 @@ void execution_table::mark_started(const request_id& id) {
   origins_[id.origin].requests.try_emplace(id.sequence);
 }
 
-bool execution_table::complete(const request_id& id, execution_result result) {
+bool execution_table::complete(const request_id& id, request_result result) {
   const auto origin_window = origins_.find(id.origin);
   if (origin_window == origins_.end()) return false;
   const auto it = origin_window->second.requests.find(id.sequence);
@@ -45,7 +45,7 @@ bool execution_table::complete(const request_id& id, execution_result result) {
   return true;
 }
 
-const execution_result* execution_table::find_result(const request_id& id) const {
+const request_result* execution_table::find_result(const request_id& id) const {
   const auto origin_window = origins_.find(id.origin);
   if (origin_window == origins_.end()) return nullptr;
   const auto it = origin_window->second.requests.find(id.sequence);

@@ -1,12 +1,14 @@
 #pragma once
-/// Remembers which requests an instance was given and how each ended. So a request that comes twice
-/// is executed once, and a lost answer is sent again. One book per instance. Pure: no actor, no
-/// clock.
+/// Deduplicates the requests of one singleton instance. The table records each request that was
+/// delivered to the instance, and the request's result. A duplicate is therefore not executed
+/// again, and a lost reply can be sent again. The table has no clock and sends nothing.
 ///
-/// Owns, for each proxy that asks (its origin), the requests from the first on whose outcome that
-/// proxy still waits for. Bounded in origins, in requests of each and in bytes of answers: what no
-/// longer fits in the first two is not taken in at all; an answer that no longer fits is given
-/// once, and to a copy its outcome is unknown.
+/// For each origin (one incarnation of a proxy), the table holds the requests from the origin's
+/// oldest pending request onwards.
+///
+/// The table bounds the number of origins, the requests per origin, and the total bytes of results.
+/// A request beyond the first two limits is not accepted. A result beyond the byte limit is sent
+/// once but not stored, so a duplicate of that request gets the outcome unknown.
 
 #include "messages/ids.hpp"
 
@@ -20,7 +22,7 @@
 
 namespace understudy::singletons {
 
-/// A proxy, since its start.
+/// Identifies one incarnation of a proxy. A restarted proxy is a new origin.
 struct origin {
   node_id node;
   std::uint64_t incarnation = 0;
@@ -33,7 +35,7 @@ struct request_id {
   friend auto operator<=>(const request_id&, const request_id&) = default;
 };
 
-struct execution_result {
+struct request_result {
   message::SingletonOutcome outcome = message::SingletonOutcome::DONE;
   message::Reason reason = message::Reason::NONE;
   std::string text = {};
@@ -44,35 +46,38 @@ class execution_table {
  public:
   struct limits {
     std::size_t origins_max = 1024;
-    std::size_t requests_max = 100'000;  ///< of one origin
-    std::size_t bytes_max = 64u << 20;   ///< of answers
+    std::size_t requests_max = 100'000;  ///< The limit per origin.
+    std::size_t bytes_max = 64u << 20;   ///< The limit for all stored results together.
   };
   enum class request_state {
     unseen,
-    in_progress,  ///< its answer will come
-    completed,    ///< see find()
-    stale,        ///< its origin has its outcome
-    full,         ///< no room; may be asked again
+    in_progress,  ///< Delivered to the instance, but not completed yet.
+    completed,    ///< find_result() returns the result.
+    stale,        ///< The origin already has the outcome, and the entry has been evicted.
+    full,         ///< A limit is reached. The origin may retry.
   };
 
   execution_table() : execution_table(limits{}) {}
   explicit execution_table(limits table_limits) : limits_(table_limits) {}
 
-  /// `first_open`: the origin waits for no outcome below it any more.
+  /// Returns the state of the request `id`. Also evicts the origin's requests below `first_open`,
+  /// the lowest sequence number for which the origin still needs an outcome.
   request_state lookup(const request_id& id, request_sequence first_open);
-  /// For a fresh one.
+  /// Records that a request in the state `unseen` was delivered to the instance.
   void mark_started(const request_id& id);
-  /// Keeps how one that is under way ended; false: it was not.
-  bool complete(const request_id& id, execution_result result);
-  /// Null unless ended.
-  const execution_result* find_result(const request_id& id) const;
+  /// Stores the result of a request. Returns false, and changes nothing, if the request is not in
+  /// progress.
+  bool complete(const request_id& id, request_result result);
+  /// Returns the stored result, or null if the request is unknown or not completed.
+  const request_result* find_result(const request_id& id) const;
 
+  /// Returns the total size of the stored results in bytes.
   std::size_t bytes() const { return bytes_; }
 
  private:
   struct entry {
     bool completed = false;
-    execution_result result;
+    request_result result;
   };
   struct window {
     request_sequence first_open{1};

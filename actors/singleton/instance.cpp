@@ -48,7 +48,8 @@ const request_handler* singleton_instance::find_handler(std::uint64_t type) cons
   return it == handlers_.end() ? nullptr : &*it;
 }
 
-// What is dropped here unread is told to the host as not taken.
+// If a request is dropped unread here, the destructor of the request reports to the manager that
+// the request was not accepted.
 void singleton_instance::handle_request(const pending_request& request) {
   if (!has_lease()) return;
   const auto* handler = find_handler(request.type());

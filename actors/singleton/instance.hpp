@@ -1,11 +1,16 @@
 #pragma once
-/// What an instance of a singleton is made of: why it was started, handlers of requests typed by
-/// schema, and a base that does nothing once its time is over.
+/// The building blocks of a singleton instance: the start context, the lease, typed request
+/// handlers, and the actor base class.
 ///
-/// Receives `asked` from its host, tasks, and what the user adds. A handler that throws `rejected`
-/// (or whose request is malformed) has it rejected; any other exception ends the instance, which
-/// is started again. Ends on user_shutdown: at once, unless it sets an exit handler that finishes
-/// first what it has begun (singleton_config::drain long at most).
+/// An instance receives pending_request messages from the manager (the actor that starts and stops
+/// instances on the node), tasks, and any messages that the user adds. After its lease has expired,
+/// an instance handles no more requests or tasks.
+///
+/// If a handler throws `rejected`, or the request is malformed, the request is rejected. Any other
+/// exception terminates the instance, and the manager restarts the instance.
+///
+/// On `user_shutdown` an instance terminates immediately. An instance that sets a stop handler can
+/// first finish its work, for at most singleton_config::drain_timeout.
 
 #include <understudy/actor.hpp>
 
@@ -22,29 +27,39 @@
 
 namespace understudy {
 
+/// The reason why a singleton instance was started.
 enum class start_reason : unsigned char {
-  first,     ///< nobody that this node has heard knows of an earlier instance
-  failover,  ///< the instance on `from` ended without handing over, or may live on cut off
-  takeover,  ///< the instance on `from` was ended in order, to be followed by this one
-  restart,   ///< the instance before it crashed here, in the same epoch
+  first,  ///< No node that this node has contacted knows of an earlier instance.
+  /// The instance on `previous_node` ended without a handover, or may still be running behind a
+  /// network partition.
+  failover,
+  takeover,  ///< The instance on `previous_node` shut down gracefully and handed over to this node.
+  restart,   ///< The previous instance crashed on this node, in the same epoch.
 };
+/// Returns the name of the enumerator, such as "failover".
 std::string to_string(start_reason reason);
 
-/// The time until which an instance may act, by its node's clock. The host writes it. The instance
-/// reads it before it handles anything, so an instance that was not scheduled in time does nothing
-/// more.
+/// The deadline until which a singleton instance may act, measured on the clock of the instance's
+/// node.
+///
+/// The framework extends the lease while the node remains active. The instance checks the lease
+/// before each request and task, so an instance that was paused beyond the deadline does no further
+/// work. The accessors are atomic.
 class singleton_lease {
  public:
+  /// @internal Creates a lease that expires at `deadline`.
   explicit singleton_lease(time_point deadline)
       : expires_at_(deadline.time_since_epoch().count()) {}
 
+  /// Returns true if the lease is not revoked and has not expired at the time `now`.
   bool is_valid(time_point now) const { return !revoked_ && now < expires_at(); }
+  /// Returns the current expiry time.
   time_point expires_at() const { return time_point{duration{expires_at_.load()}}; }
-  /// Only ever later.
+  /// @internal Moves the expiry time to `deadline`. Does nothing if `deadline` is not later.
   void extend(time_point deadline) {
     if (deadline > this->expires_at()) expires_at_ = deadline.time_since_epoch().count();
   }
-  /// For good.
+  /// @internal Invalidates the lease permanently.
   void revoke() { revoked_ = true; }
 
  private:
@@ -52,22 +67,32 @@ class singleton_lease {
   std::atomic<bool> revoked_{false};
 };
 
-/// What an instance is told at its start.
+/// The information that a singleton instance receives when it starts.
 struct singleton_context {
+  /// The node on which the instance runs.
   node_ptr node;
-  std::string name;  ///< of the singleton
+  std::string name;  ///< The name of the singleton.
+  /// Why the instance was started.
   start_reason reason = start_reason::first;
-  node_id previous_node;  ///< where the instance before it lived; none: first
+  /// The node of the previous instance. None if `reason` is start_reason::first.
+  node_id previous_node;
+  /// The epoch of this activation. The epoch increases when the singleton moves to another node.
   understudy::epoch epoch;
-  std::shared_ptr<const understudy::singleton_lease> lease;  ///< until when it may act
+  /// The deadline until which the instance may act.
+  std::shared_ptr<const understudy::singleton_lease> lease;
 };
 
+/// The handler for one request type of a singleton. Create handlers with on_request() or
+/// on_deferred_request().
 struct request_handler {
+  /// The schema of the request type.
   capnp::StructSchema request;
+  /// Handles one request of that type.
   std::function<void(const pending_request&)> run;
 };
 
-/// Answered at once: f(Request::Reader, Reply::Builder).
+/// Creates a handler that replies immediately. The reply is sent when `f` returns.
+/// @param f a function `f(Request::Reader, Reply::Builder)`.
 template <class Request, class Reply, class F>
 request_handler on_request(F f) {
   return {capnp::Schema::from<Request>(), [f = std::move(f)](const pending_request& request) {
@@ -76,7 +101,9 @@ request_handler on_request(F f) {
           }};
 }
 
-/// Answered by the handler, perhaps later: f(Request::Reader, const asked&).
+/// Creates a handler that may reply later. The handler keeps a copy of the pending_request and
+/// eventually calls pending_request::reply() or pending_request::reject().
+/// @param f a function `f(Request::Reader, const pending_request&)`.
 template <class Request, class F>
 request_handler on_deferred_request(F f) {
   return {capnp::Schema::from<Request>(), [f = std::move(f)](const pending_request& request) {
@@ -84,19 +111,28 @@ request_handler on_deferred_request(F f) {
           }};
 }
 
+/// The base class of singleton instances. Dispatches requests and tasks while the lease is valid.
 class singleton_instance : public node_actor {
  public:
+  /// Creates an instance. `context` is the value that was passed to singleton::factory.
   singleton_instance(caf::actor_config& config, singleton_context context);
 
+  /// Returns the context with which the instance was started.
   const singleton_context& start_context() const { return context_; }
-  /// False: its time is over, another may live elsewhere.
+  /// Returns true while the instance may act. After the lease has expired, another instance may be
+  /// running on another node.
   bool has_lease() const { return context_.lease->is_valid(now()); }
 
-  /// The behavior of an instance. `more`: handlers of plain CAF messages, which ask may_act().
-  /// Throws std::invalid_argument when two handlers take the same request.
+  /// Returns the behavior of the instance.
+  /// @param handlers one handler per request type. Requests of other types are rejected.
+  /// @param extra_handlers handlers for plain CAF messages. These handlers run even after the lease
+  ///   has expired, so they must check has_lease() themselves.
+  /// @throws std::invalid_argument if two handlers have the same request type.
   caf::behavior serve_requests(std::vector<request_handler> handlers,
                                const caf::message_handler& extra_handlers = {});
+  /// Returns the name of the singleton, which CAF uses as the actor's name.
   const char* name() const override { return context_.name.c_str(); }
+  /// Releases the request handlers. An override must call this base implementation.
   void on_exit() override;
 
  private:
@@ -107,18 +143,23 @@ class singleton_instance : public node_actor {
   std::vector<request_handler> handlers_;
 };
 
-/// An instance with its state: State dies with the instance.
+/// A singleton instance with a user-defined `State`, like CAF's `stateful_actor`. The state is not
+/// replicated and is lost when the instance terminates.
 template <class State>
 class singleton_actor final : public singleton_instance {
  public:
+  /// A function that receives the new instance and returns its behavior.
   using behavior_function = std::function<caf::behavior(singleton_actor*)>;
 
+  /// @internal Creates an instance whose behavior is the result of `init`. See make_singleton().
   singleton_actor(caf::actor_config& config, singleton_context context, behavior_function init)
       : singleton_instance(config, std::move(context)), init_(std::move(init)) {}
 
+  /// The state of the instance, default-initialized at each start.
   State state;
 
  protected:
+  /// @internal Calls the behavior function.
   caf::behavior make_behavior() override { return init_(this); }
 
  private:

@@ -32,7 +32,8 @@ void instance_adapter::hold_until(time_point until) {
   if (lease_) lease_->extend(until);
 }
 
-/// Nobody waits for the answer: whoever held it is gone.
+/// A null `receiver` means that the active role has terminated and cannot wait for a graceful stop,
+/// so the instance is killed.
 void instance_adapter::release(caf::actor receiver, status_callback callback) {
   const bool force = !receiver;
   post_to_manager([force, waiter = manager::completion{std::move(receiver), std::move(callback)}](

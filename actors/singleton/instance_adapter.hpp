@@ -1,8 +1,12 @@
 #pragma once
-/// Lets the active-passive group hold the life of an instance instead of addresses. Passes the
-/// group's orders on to the host. A renewed lease reaches the instance at once, through its tenure.
+/// Adapts a singleton's manager to the vip_manager port, so that an active-passive group starts and
+/// stops an instance instead of acquiring and releasing virtual addresses.
 ///
-/// There is nothing to announce and no stranger to find, and its link is always up.
+/// The adapter forwards the group's calls to the manager as tasks. A lease extension is written
+/// directly to the shared singleton_lease, so the instance sees the extension immediately.
+///
+/// The address-specific operations are stubs: announce() does nothing, probe() finds no conflict,
+/// and the link is always up.
 
 #include "actors/active_passive/group.hpp"
 #include "actors/singleton/manager.hpp"
@@ -14,7 +18,7 @@ class instance_adapter final : public vip_manager {
  public:
   explicit instance_adapter(manager* target_manager);
 
-  /// Before assume(): what the next instance is told.
+  /// Sets the epoch and the predecessor for the next instance. Must be called before acquire().
   void set_activation(const active_passive::activation& activation);
 
   void watch(caf::actor watcher, event_callback f) override;
@@ -32,8 +36,10 @@ class instance_adapter final : public vip_manager {
   template <class F>
   void post_to_manager(F f);
 
-  manager* manager_;  ///< used only in its own context, so only while it lives
-  caf::actor actor_;  ///< the same
+  /// Dereferenced only in tasks that run in the manager's context, hence only while the manager is
+  /// alive.
+  manager* manager_;
+  caf::actor actor_;  ///< The actor handle of `manager_`.
   std::shared_ptr<singleton_lease> lease_;
   std::vector<ip_prefix> no_addresses_;
 };

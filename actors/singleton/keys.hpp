@@ -1,6 +1,7 @@
 #pragma once
-/// Under which keys the parts of a singleton are listed on every node. The group's seat has
-/// seat_key(name), the proxy singleton_key(name).
+/// The actor keys under which each node registers the parts of a singleton. In addition, the role
+/// supervisor of the singleton's group uses replica_key(name), and the proxy uses
+/// singleton_key(name).
 
 #include "messages/ids.hpp"
 
@@ -9,10 +10,11 @@
 
 namespace understudy::singletons {
 
+/// Returns the key of the singleton's manager.
 inline actor_key manager_key(std::string_view name) {
   return actor_key_of("singleton-host/" + std::string{name});
 }
-/// The instance, on the node where it lives.
+/// Returns the key of the instance, which is registered only on the node that runs the instance.
 inline actor_key instance_key(std::string_view name) {
   return actor_key_of("singleton-instance/" + std::string{name});
 }

@@ -16,14 +16,15 @@ namespace {
 
 using execution_state = execution_table::request_state;
 
-/// A copy of a request may come long after its instance has ended.
+/// The number of terminated instances whose execution tables are kept, because a duplicate request
+/// can arrive long after its instance has terminated.
 constexpr std::size_t past_instances_max = 8;
 
-execution_result not_accepted_result() {
+request_result not_accepted_result() {
   return {.outcome = message::SingletonOutcome::NOT_ACCEPTED};
 }
 
-execution_result unknown_result(std::string text) {
+request_result unknown_result(std::string text) {
   return {message::SingletonOutcome::UNKNOWN, message::Reason::FAILED, std::move(text), {}};
 }
 
@@ -68,11 +69,11 @@ void manager::watch(caf::actor watcher, vip_manager::event_callback f) {
   watch_callback_ = std::move(f);
 }
 
-// -- life
+// -- Instance lifecycle
 
 void manager::acquire(std::shared_ptr<understudy::singleton_lease> lease, completion callback) {
   if (!lease->is_valid(now()))
-    return run_completion(callback, failure{errc::io_failed, "its time is over already"});
+    return run_completion(callback, failure{errc::io_failed, "the lease has already expired"});
   if (instance_) {
     pending_acquire_.emplace(std::move(lease), std::move(callback));
     return stop_instance(true);
@@ -96,9 +97,10 @@ void manager::start_instance(start_reason reason, node_id from) {
     instance_ = singleton_.start(
         system(), {shared_node(), singleton_.name, reason, from, activation_->epoch, lease_});
   } catch (const std::exception& e) {
-    return on_instance_crashed(std::string{"it did not start: "} + e.what());
+    return on_instance_crashed(std::string{"the instance failed to start: "} + e.what());
   }
-  if (!instance_) return on_instance_crashed("it did not start: its factory made no actor");
+  if (!instance_)
+    return on_instance_crashed("the instance failed to start: the factory returned no actor");
   on_instance_started(reason, from);
 }
 
@@ -106,13 +108,14 @@ void manager::on_instance_started(start_reason reason, node_id from) {
   monitor(instance_);
   node().registry->add(instance_key(singleton_.name), instance_);
   const auto origin_suffix = from.is_none() ? "" : " from " + node().name_of(from);
-  node().ports.log->write(severity::event, singleton_.name + ": lives on " + node().name +
-                                               ", epoch " + to_string(activation_->epoch) + ": " +
+  node().ports.log->write(severity::event, singleton_.name + ": instance started on " +
+                                               node().name + ", epoch " +
+                                               to_string(activation_->epoch) + ": " +
                                                to_string(reason) + origin_suffix);
   node()
       .metrics
       ->make_counter("understudy_singleton_starts_total", "Instances started on this node",
-                     {{"singleton", singleton_.name}, {"why", to_string(reason)}})
+                     {{"singleton", singleton_.name}, {"reason", to_string(reason)}})
       .add();
   announce(true);
   schedule_announcement(current_->instance_id);
@@ -149,10 +152,11 @@ void manager::on_down(const caf::down_msg& down) {
   fail_open_requests();
   announce(false);
   if (expected_exit) return on_instance_stopped();
-  on_instance_crashed("it ended: " + caf::to_string(down.reason));
+  on_instance_crashed("the instance terminated: " + caf::to_string(down.reason));
 }
 
-/// It is down, as it was to be.
+/// Cleans up after an intended stop or a lease expiry, and resumes the waiting release() and
+/// acquire() calls.
 void manager::on_instance_stopped() {
   stopping_ = false;
   if (lease_) lease_->revoke();
@@ -171,7 +175,7 @@ void manager::on_instance_crashed(const std::string& reason) {
       supervision::backoff(singleton_.restarts, attempt, node().ports.random->next());
   node().ports.log->write(severity::warning, "singleton_crashed",
                           {{"singleton", singleton_.name},
-                           {"why", reason},
+                           {"reason", reason},
                            {"restart_in_ms", delay / std::chrono::milliseconds{1}}});
   after(delay, [this, generation = generation_] {
     if (generation == generation_ && lease_ && lease_->is_valid(now()) && !instance_)
@@ -179,18 +183,20 @@ void manager::on_instance_crashed(const std::string& reason) {
   });
 }
 
-/// The seat lets another node have it. Later this one may try again.
+/// Reports this node as unhealthy, so that the group fails over to another node. Reports the node
+/// as healthy again after the cooldown.
 void manager::report_crash_loop(const std::string& reason) {
   const auto report_health = [this](std::string health_error) {
     if (auto group_supervisor = node().registry->find(replica_key(singleton_.name)))
       post(group_supervisor, active_passive::health_changed{std::move(health_error)});
   };
-  report_health("its instance crashes too often: " + reason);
+  report_health("the instance crashes too often: " + reason);
   restart_window_ = supervision::restart_window{singleton_.restarts};
   after(singleton_.cooldown, [report_health] { report_health({}); });
 }
 
-/// Watches the tenure, which is renewed from outside.
+/// Checks the lease at its expiry time. Schedules another check if instance_adapter has extended
+/// the lease in the meantime.
 void manager::watch_lease(std::uint64_t generation) {
   if (generation != generation_ || !lease_) return;
   if (!lease_->is_valid(now())) return on_lease_expired();
@@ -205,13 +211,13 @@ void manager::on_lease_expired() {
     on_instance_stopped();
   if (watcher_)
     post(watcher_, task{[f = watch_callback_] {
-           f({vip_event_kind::expired, "its time was over before it was renewed", {}});
+           f({vip_event_kind::expired, "the lease expired before it was renewed", {}});
          }});
 }
 
-// -- requests
+// -- Requests
 
-/// Nothing more is handed to the present instance.
+/// Ensures that no further request is ever delivered to the current instance.
 void manager::stop_accepting() {
   if (!stopping_) lease_->revoke();
 }
@@ -237,13 +243,14 @@ void manager::handle_request(const frame& f, const understudy::sender& from) {
   if (!record) {
     instance_record gone{request.getInstance(), from.epoch, {}};
     return send_reply(gone, id, from.reply_address(),
-                      unknown_result("the node has restarted since it was sent"));
+                      unknown_result("the instance's node restarted after the request was sent"));
   }
   if (from.epoch != record->epoch) return report_dropped(node(), f, "other_epoch");
   switch (record->executions.lookup(id, {request.getFirstOpen()})) {
     case execution_state::unseen:
       if (record == current_ && is_serving()) return deliver(f, id, from.reply_address());
-      // That it is not taken must stay true.
+      // NOT_ACCEPTED lets the proxy send the request to another instance, so this instance must
+      // never execute a later duplicate, even if the lease is extended.
       if (record == current_ && lease_) stop_accepting();
       return send_reply(*record, id, from.reply_address(), not_accepted_result());
     case execution_state::completed:
@@ -270,8 +277,9 @@ void manager::on_request_completed(const request_completed& completed) {
     send_reply(*delivered.instance, delivered.id, delivered.reply_to, completed.result);
 }
 
-/// The instance is down, so it answers nothing more. Answers that it gave before are on their way
-/// to this actor.
+/// Completes the open requests of an instance that is down. An unread request is reported as not
+/// accepted, and a started request as unknown. A completed request is skipped, because its result
+/// is already on the way to this actor.
 void manager::fail_open_requests() {
   for (auto it = deliveries_.begin(); it != deliveries_.end();) {
     auto& delivered = it->second;
@@ -282,8 +290,8 @@ void manager::fail_open_requests() {
       ++it;
       continue;
     }
-    const auto result =
-        untouched ? not_accepted_result() : unknown_result("the instance ended before it answered");
+    const auto result = untouched ? not_accepted_result()
+                                  : unknown_result("the instance terminated before replying");
     if (delivered.instance->executions.complete(delivered.id, result))
       send_reply(*delivered.instance, delivered.id, delivered.reply_to, result);
     it = deliveries_.erase(it);
@@ -294,7 +302,7 @@ void manager::fail_open_requests() {
 }
 
 void manager::send_reply(const instance_record& record, const request_id& id,
-                         const understudy::address& to, const execution_result& result) {
+                         const understudy::address& to, const request_result& result) {
   (void)send_frame<message::SingletonReply>(
       to, record.epoch,
       [&](message::SingletonReply::Builder out) {
@@ -323,12 +331,14 @@ void manager::announce(bool live) {
   for (const auto& member : node().nodes) (void)node().send(member.id, f);
   node()
       .metrics
-      ->make_gauge("understudy_singleton_live", "1 where the instance lives",
+      ->make_gauge("understudy_singleton_live",
+                   "1 on the node that runs the singleton's instance, otherwise 0",
                    {{"singleton", singleton_.name}})
       .set(live ? 1 : 0);
 }
 
-/// Repeated, so that new proxies learn where the instance is, and the others that it still lives.
+/// Broadcasts the instance's location once per heartbeat interval. New proxies learn the location,
+/// and the other proxies learn that the instance is still alive.
 void manager::schedule_announcement(std::uint64_t instance_id) {
   after(config_.heartbeat, [this, instance_id] {
     if (!is_serving() || current_->instance_id != instance_id) return;

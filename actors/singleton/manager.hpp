@@ -1,16 +1,25 @@
 #pragma once
-/// Keeps the instance of a singleton on this node, while it is this node's turn: starts it, hands
-/// it requests, starts it again when it crashes, ends it in order, and kills it when its time is
-/// over by this node's clock.
+/// Runs the instance of a singleton while this node is the active node of the singleton's group.
+/// The manager starts the instance, delivers requests, restarts the instance after a crash, and
+/// stops the instance gracefully on a handover. The manager kills the instance when the lease
+/// expires on this node's clock.
 ///
-/// Owns the instance (one at most, the next only once the one before it is down), its tenure, and
-/// the books of the last few instances, which say what became of a request that comes again.
-/// Receives SingletonRequest from proxies, and orders from its owner port (instance_owner) as
-/// tasks. Sends SingletonAt and SingletonReply to proxies; to its seat, that it keeps crashing.
-/// Invariants: nothing is handed to an instance whose tenure is over or that is being ended; a
-/// request is handed once to one instance; each that was handed has one verdict.
-/// Errors: an instance that ends by itself, or does not start, is started again after a backoff;
-/// once it did so too often, the seat hears that this node fails.
+/// Owns the instance and its lease. Also owns the execution tables of the last few instances, which
+/// hold the results for duplicate requests.
+///
+/// Receives SingletonRequest from proxies, and calls from instance_adapter as tasks. Sends
+/// SingletonLocation and SingletonReply to proxies, and health_changed to the group's role
+/// supervisor.
+///
+/// Invariants:
+/// - At most one instance exists. The next instance starts only after the previous instance is
+///   down.
+/// - No request is delivered to an instance that is stopping or whose lease has expired.
+/// - A request is delivered at most once to an instance, and each delivered request gets exactly
+///   one result.
+///
+/// An instance that terminates or fails to start is restarted after a backoff. After too many
+/// restarts, the manager reports this node as unhealthy, which causes a failover.
 
 #include <understudy/actor.hpp>
 #include <understudy/singleton.hpp>
@@ -30,7 +39,8 @@ namespace understudy::singletons {
 
 class manager final : public node_actor {
  public:
-  /// Ends an order, in the context of who gave it.
+  /// The completion callback of acquire() or release(), and the actor in whose context the callback
+  /// runs.
   struct completion {
     caf::actor receiver;
     vip_manager::status_callback callback;
@@ -39,29 +49,33 @@ class manager final : public node_actor {
   manager(caf::actor_config& config, node_ptr node, singleton definition,
           singleton_config settings);
 
-  const char* name() const override { return "singleton host"; }
+  const char* name() const override { return "singleton manager"; }
   void on_exit() override;
 
-  // -- orders; in this actor's context
+  // The following functions must be called in this actor's context (see instance_adapter).
+  //
+  // Registers `f`, which runs in the context of `watcher` when the lease expires.
   void watch(caf::actor watcher, vip_manager::event_callback f);
   void set_activation(const active_passive::activation& activation) { activation_ = activation; }
-  /// Starts the instance, once the one before it is down.
+  /// Starts an instance under `lease`. If the previous instance is still running, kills that
+  /// instance first. Reports a failure to `callback` if the lease has already expired.
   void acquire(std::shared_ptr<understudy::singleton_lease> lease, completion callback);
-  /// Ends the instance. `at_once`: kills it.
+  /// Stops the instance and runs `callback` once the instance is down. If `force` is true, kills
+  /// the instance. Otherwise the instance has `drain_timeout` to stop gracefully.
   void release(bool force, completion callback);
 
  protected:
   caf::behavior make_behavior() override;
 
  private:
-  /// One instance, running or of the past.
+  /// The identity and execution table of a running or terminated instance.
   struct instance_record {
     std::uint64_t instance_id = 0;
     understudy::epoch epoch;
     execution_table executions;
   };
   using instance_record_ptr = std::shared_ptr<instance_record>;
-  /// A request in the instance's hands.
+  /// A request that was delivered to an instance and has no result yet.
   struct delivery {
     instance_record_ptr instance;
     request_id id;
@@ -69,7 +83,7 @@ class manager final : public node_actor {
     std::shared_ptr<std::atomic<request_phase>> phase;
   };
 
-  // life
+  // Instance lifecycle
   void start_instance(start_reason reason, node_id from);
   void on_instance_started(start_reason reason, node_id from);
   void on_down(const caf::down_msg& down);
@@ -79,13 +93,13 @@ class manager final : public node_actor {
   void on_instance_stopped();
   void watch_lease(std::uint64_t generation);
   void on_lease_expired();
-  // requests
+  // Requests
   void handle_request(const frame& f, const understudy::sender& from);
   void deliver(const frame& f, const request_id& id, const understudy::address& from);
   void on_request_completed(const request_completed& completed);
   void fail_open_requests();
   void send_reply(const instance_record& record, const request_id& id,
-                  const understudy::address& to, const execution_result& result);
+                  const understudy::address& to, const request_result& result);
   void announce(bool live);
   void schedule_announcement(std::uint64_t instance_id);
   void stop_accepting();
@@ -98,18 +112,21 @@ class manager final : public node_actor {
   vip_manager::event_callback watch_callback_;
 
   std::optional<active_passive::activation> activation_;
-  std::shared_ptr<understudy::singleton_lease> lease_;  ///< null: not this node's turn
+  std::shared_ptr<understudy::singleton_lease> lease_;  ///< Null while this node is not active.
   caf::actor instance_;
-  bool stopping_ = false;                 ///< the instance is to end; nothing is handed to it
-  instance_record_ptr current_;           ///< of the instance, until it is down
-  std::deque<instance_record_ptr> past_;  ///< newest first
+  bool stopping_ = false;  ///< True while the instance is being stopped and receives no requests.
+  instance_record_ptr current_;           ///< The record of the running instance.
+  std::deque<instance_record_ptr> past_;  ///< The records of terminated instances, newest first.
   std::map<std::uint64_t, delivery> deliveries_;
   std::uint64_t last_ticket_ = 0;
-  std::uint64_t generation_ = 0;  ///< tells timers of former instances and terms
+  /// Incremented when the lease is replaced or dropped, which invalidates older timers.
+  std::uint64_t generation_ = 0;
 
-  std::vector<completion> release_waiters_;  ///< to be answered once it is down
+  /// The release() calls that complete once the instance is down.
+  std::vector<completion> release_waiters_;
+  /// An acquire() call that proceeds once the previous instance is down.
   std::optional<std::pair<std::shared_ptr<understudy::singleton_lease>, completion>>
-      pending_acquire_;  ///< to start then
+      pending_acquire_;
 
   supervision::restart_window restart_window_;
   supervision::failure_streak streak_;

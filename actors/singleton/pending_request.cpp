@@ -18,10 +18,10 @@ struct pending_request::state {
     else if (previous == request_phase::started)
       notify_manager({message::SingletonOutcome::UNKNOWN,
                       message::Reason::FAILED,
-                      "the instance let go of the request before it answered",
+                      "the instance dropped the request without replying",
                       {}});
   }
-  void notify_manager(singletons::execution_result result) {
+  void notify_manager(singletons::request_result result) {
     post(manager, request_completed{ticket, std::move(result)});
   }
 
@@ -50,14 +50,14 @@ std::shared_ptr<std::atomic<request_phase>> pending_request::phase() const {
 void pending_request::mark_started() const {
   auto expected = request_phase::delivered;
   if (state_->phase->compare_exchange_strong(expected, request_phase::started)) return;
-  if (expected == request_phase::withdrawn) throw rejected{"the instance has ended"};
+  if (expected == request_phase::withdrawn) throw rejected{"the instance has terminated"};
 }
 
 void pending_request::reject(message::Reason reason, std::string text) const {
   finish({message::SingletonOutcome::REJECTED, reason, std::move(text), {}});
 }
 
-void pending_request::finish(singletons::execution_result result) const {
+void pending_request::finish(singletons::request_result result) const {
   const auto previous = state_->phase->exchange(request_phase::completed);
   if (previous == request_phase::delivered || previous == request_phase::started)
     state_->notify_manager(std::move(result));

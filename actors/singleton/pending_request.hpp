@@ -1,9 +1,10 @@
 #pragma once
-/// A request handed to an instance, to be answered once, at once or later. Copies share it.
+/// The handle through which a singleton instance reads a request and replies, immediately or later.
 ///
-/// When the last copy is destroyed without an answer, the host is told. A request that was never
-/// read is then certainly not executed; otherwise its outcome is unknown. If the instance ends
-/// before the request is read, the request is withdrawn and can no longer be read.
+/// If the last copy of the handle is destroyed without a reply, the manager (the actor that runs
+/// the instance on the node) is notified. A request that was never read then counts as not
+/// executed. A request that was read has an unknown outcome. If the instance terminates before
+/// reading a request, the request is withdrawn and can no longer be read.
 
 #include <understudy/record.hpp>
 
@@ -22,34 +23,49 @@
 
 namespace understudy {
 
-enum class request_phase : unsigned char { delivered, started, withdrawn, completed };
+/// The progress of a request that was delivered to a singleton instance.
+enum class request_phase : unsigned char {
+  delivered,  ///< Sent to the instance, but not read yet.
+  started,    ///< Read by the instance, so the request may have had an effect.
+  withdrawn,  ///< The instance terminated before reading the request.
+  completed   ///< The request was replied to, rejected or dropped.
+};
 
+/// A request that a singleton instance must reply to or reject, like CAF's `response_promise`. All
+/// copies refer to the same request, and only the first reply or rejection takes effect.
 class pending_request {
  public:
+  /// Creates an empty handle. Assign a request to the handle before calling any other function.
   pending_request() = default;
-  /// `ticket` names it to the host; `request` is a SingletonRequest.
+  /// @internal Wraps the SingletonRequest frame `request`. The result is reported to `manager`
+  ///   under `ticket`.
   pending_request(frame request, caf::actor manager, std::uint64_t ticket);
 
-  /// The capnp type id of the request.
+  /// Returns the Cap'n Proto type id of the request.
   std::uint64_t type() const;
-  /// Valid as long as a copy of this lives. From now on it counts as executed. Throws
-  /// kj::Exception when the body is not of that type, `rejected` when it is withdrawn.
+  /// Returns the body of the request. The Reader is valid while any copy of this handle exists.
+  /// After this call, the request counts as possibly executed.
+  /// @throws kj::Exception if the body is malformed.
+  /// @throws rejected if the request has been withdrawn.
   template <class Request>
   typename Request::Reader read() const {
     mark_started();
     return body().getBody().template getAs<Request>();
   }
-  /// Done. `fill` gets Reply::Builder. No effect when it was answered before.
+  /// Completes the request with the reply that `fill(Reply::Builder)` writes. Sends nothing if the
+  /// request is already complete.
   template <class Reply, class Fill>
   void reply(Fill&& fill) const {
     capnp::MallocMessageBuilder builder;
     fill(builder.initRoot<Reply>());
     finish({.reply = to_bytes(builder)});
   }
-  /// Rejected: the caller may rely on its not being executed.
+  /// Rejects the request with `reason` and the explanation `text`. The client then assumes that the
+  /// request had no effect. Does nothing if the request is already complete.
   void reject(message::Reason reason, std::string text) const;
 
-  /// For the host, which keeps no copy.
+  /// @internal Returns the shared phase, through which the manager tracks the request without
+  ///   keeping a copy of the handle.
   std::shared_ptr<std::atomic<request_phase>> phase() const;
 
  private:
@@ -57,15 +73,18 @@ class pending_request {
 
   void mark_started() const;
   message::SingletonRequest::Reader body() const;
-  void finish(singletons::execution_result result) const;
+  void finish(singletons::request_result result) const;
 
   std::shared_ptr<state> state_;
 };
 
-/// To the host, from a request that was answered or dropped.
+/// @internal The message that notifies the manager that a request was replied to, rejected or
+///   dropped.
 struct request_completed {
+  /// The manager's identifier of the request.
   std::uint64_t ticket = 0;
-  singletons::execution_result result;
+  /// The outcome and the reply.
+  singletons::request_result result;
 };
 
 }  // namespace understudy

@@ -3,10 +3,11 @@
 namespace understudy::singletons {
 
 namespace {
-constexpr int stale_epoch_timeouts = 5;  ///< silences
-}
+/// The number of timeouts without an announcement after which a lower epoch is accepted.
+constexpr int stale_epoch_timeouts = 5;
+}  // namespace
 
-// -- which instance is live
+// -- instance_locator
 
 instance_locator::change instance_locator::observe(const instance_address& instance, bool live,
                                                    time_point now) {
@@ -14,10 +15,11 @@ instance_locator::change instance_locator::observe(const instance_address& insta
   if (!same) {
     const auto since_contact = now - last_contact_;
     if (instance.epoch == newest_.epoch && live_ && since_contact < timeout_) return change::none;
-    // A late copy; unless disks were lost, and the newer epoch with them.
+    // A lower epoch usually indicates a delayed message. After a long time without announcements,
+    // accept the lower epoch, because the higher epoch may have been lost in a disk failure.
     if (instance.epoch < newest_.epoch && since_contact < timeout_ * stale_epoch_timeouts)
       return change::none;
-    // An end that is heard first only says that it was there.
+    // Adopt the instance even if its first announcement reports that the instance has stopped.
     newest_ = instance;
     live_ = false;
   }
@@ -38,7 +40,7 @@ instance_address instance_locator::live_instance(time_point now) const {
   return live_ && now - last_contact_ < timeout_ ? newest_ : instance_address{};
 }
 
-// -- what becomes of requests
+// -- pending_requests
 
 void pending_requests::add(request_sequence sequence, time_point deadline) {
   requests_[sequence].deadline = deadline;

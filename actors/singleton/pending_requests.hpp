@@ -1,14 +1,17 @@
 #pragma once
-/// The requests of one proxy that have no outcome yet: which wait for an instance, which were sent
-/// to which, and what follows from answers and from time. Pure: no actor, no clock.
+/// The state machines of a singleton proxy: instance_locator tracks the live instance, and
+/// pending_requests tracks the requests without an outcome. Neither class has a clock or sends
+/// messages.
 ///
-/// A request is sent to one instance, again and again, until that instance's host answers. It is
-/// sent to another only when the host has said that the first one has not taken it and never will.
-/// So it is executed at most once. Its end:
-///   the host's answer, if there is one;
-///   rejected, when its deadline passes while it waits: nobody has it;
-///   unknown, when its deadline passes after it was sent, or when another instance has been live
-///   for `settle` and the host of the one it was sent to still says nothing.
+/// Execution is at-most-once. The proxy retries a request at the same instance until the instance's
+/// manager replies. The proxy sends the request to another instance only if the manager replies
+/// NOT_ACCEPTED, which guarantees that the first instance never executes the request.
+///
+/// The outcome of a request is:
+/// - the manager's reply, if a reply arrives;
+/// - rejected, if the deadline passes while the request waits for an instance;
+/// - unknown, if the deadline passes after the request was sent, or if the instance was replaced
+///   `failover_grace` ago and its manager still has not replied.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
@@ -24,30 +27,36 @@
 
 namespace understudy::singletons {
 
-/// An instance, as proxies know it.
+/// Identifies a singleton instance and the manager that receives its requests.
 struct instance_address {
   understudy::epoch epoch;
-  std::uint64_t instance = 0;  ///< 0: none
+  std::uint64_t instance = 0;  ///< The random id of the instance; 0 means no instance.
   understudy::address manager;
 
   bool none() const { return instance == 0; }
   friend bool operator==(const instance_address&, const instance_address&) = default;
 };
 
-/// Which instance is live, by what hosts say. Of two the one with the newer epoch, in the same
-/// epoch the first, until it has ended or was not heard for `silence`; one of an older epoch only
-/// once the newer was not heard for much longer.
+/// Determines the live instance from the SingletonLocation announcements of the managers.
+///
+/// An instance with a higher epoch always replaces the known instance. An instance with the same
+/// epoch replaces the known instance only if the known instance has stopped or has sent no
+/// announcement for `timeout`. An instance with a lower epoch is accepted only after several such
+/// timeouts.
 class instance_locator {
  public:
   explicit instance_locator(duration timeout) : timeout_(timeout) {}
 
   enum class change { none, started, stopped };
+  /// Processes an announcement that `instance` is live or has stopped, and returns the resulting
+  /// change.
   change observe(const instance_address& instance, bool live, time_point now);
-  /// Its host says that it takes no more.
+  /// Records that `instance` accepts no more requests, after a NOT_ACCEPTED reply from its manager.
   void mark_stopped(std::uint64_t instance);
-  /// None when none was heard lately: what is new waits for the next.
+  /// Returns the live instance, or none if no live instance was announced within the timeout. New
+  /// requests must then wait.
   instance_address live_instance(time_point now) const;
-  /// The newest heard, however long ago.
+  /// Returns the most recently accepted instance, even if that instance has stopped or timed out.
   const instance_address& newest() const { return newest_; }
 
  private:
@@ -57,47 +66,50 @@ class instance_locator {
   time_point last_contact_{};
 };
 
+/// The requests of one proxy that have no outcome yet, with their deadlines and destinations.
 class pending_requests {
  public:
   struct options {
     std::size_t requests_max = 10'000;
-    duration retry_interval =
-        std::chrono::milliseconds{100};  ///< the first time; then twice, three times
+    /// The base of a linear backoff: attempt n is followed by a wait of n intervals.
+    duration retry_interval = std::chrono::milliseconds{100};
+    /// How long a request waits for a reply after its instance has been replaced.
     duration failover_grace = std::chrono::milliseconds{500};
   };
   enum class reply_action {
-    ignore,    ///< of a request that has its outcome, or of an instance it was not sent to
-    complete,  ///< the answer is its outcome; call end()
-    requeue,   ///< it waits anew
+    ignore,    ///< The request already has an outcome, or the reply is from another instance.
+    complete,  ///< The reply is the outcome. The caller must call erase().
+    requeue,   ///< The instance did not accept the request, which now waits for another instance.
   };
-  /// What time brings.
+  /// The requests that need action because time has passed.
   struct timeouts {
-    std::vector<request_sequence> resend;    ///< to the instance they were sent to: call sent()
-    std::vector<request_sequence> rejected;  ///< call end()
-    std::vector<request_sequence> unknown;   ///< call end()
+    std::vector<request_sequence> resend;  ///< Send again to destination(), then call mark_sent().
+    std::vector<request_sequence> rejected;  ///< Report as rejected, then call erase().
+    std::vector<request_sequence> unknown;   ///< Report as unknown, then call erase().
   };
 
   explicit pending_requests(options settings) : options_(settings) {}
 
   bool is_full() const { return requests_.size() >= options_.requests_max; }
-  /// Waits for an instance.
+  /// Adds a request that waits for an instance.
   void add(request_sequence sequence, time_point deadline);
-  /// In the order in which they came.
+  /// Returns the requests that wait for an instance, in order of arrival.
   std::vector<request_sequence> unsent() const;
   std::vector<request_sequence> sent_to(std::uint64_t instance) const;
   void mark_sent(request_sequence sequence, const instance_address& to, time_point now);
-  /// Of one that was sent.
+  /// Returns the instance to which the request was sent. The request must have been sent.
   const instance_address& destination(request_sequence sequence) const {
     return *requests_.at(sequence).instance;
   }
   reply_action on_reply(request_sequence sequence, std::uint64_t instance,
                         message::SingletonOutcome outcome);
-  /// `newest`: the newest instance known of.
+  /// Returns the requests that are due for a retry or have timed out. `newest` is the newest known
+  /// instance.
   timeouts check_timeouts(time_point now, const instance_address& newest);
   void erase(request_sequence sequence) { requests_.erase(sequence); }
-  /// Every request, and whether it was sent.
+  /// Returns all pending requests, each with a flag that is true if the request was sent.
   std::vector<std::pair<request_sequence, bool>> all() const;
-  /// The lowest without outcome, or `next`.
+  /// Returns the lowest pending sequence number, or `next` if no request is pending.
   request_sequence first_open(request_sequence next) const;
 
  private:
@@ -106,7 +118,7 @@ class pending_requests {
     std::optional<instance_address> instance;
     time_point sent_at{};
     unsigned attempts = 0;
-    std::optional<time_point> replaced_at;  ///< since when another instance is live
+    std::optional<time_point> replaced_at;  ///< When the instance was found to be replaced.
   };
 
   options options_;

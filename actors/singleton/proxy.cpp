@@ -29,7 +29,7 @@ Outcome outcome_of(message::SingletonOutcome wire_outcome) {
   switch (wire_outcome) {
     case message::SingletonOutcome::DONE: return Outcome::DONE;
     case message::SingletonOutcome::REJECTED: return Outcome::REJECTED;
-    default: return Outcome::UNKNOWN;  // what a newer version may say, too
+    default: return Outcome::UNKNOWN;  // Includes values that a newer version may send.
   }
 }
 
@@ -71,7 +71,8 @@ class proxy final : public node_actor {
   }
 
  private:
-  /// Who waits, and what it asked: the batch as it came, and the request's place in it.
+  /// The client of a pending request, the client's original batch, and the request's index in that
+  /// batch.
   struct caller {
     understudy::address reply_to;
     session_id session;
@@ -80,14 +81,14 @@ class proxy final : public node_actor {
     unsigned index = 0;
   };
 
-  // -- clients
+  // -- Clients
   void handle_submit_batch(const frame& f, const understudy::sender& from) {
     if (from.node != node().id) return report_dropped(node(), f, "not_of_this_node");
     opened_frame opened{f};
     const auto batch = opened.body<message::SubmitBatch>();
     const session_id session{batch.getSession()};
     replies_.advance(session, {batch.getFirstPending()});
-    // So that the client hears the outcome within its own patience.
+    // Time out 5% early, so that the outcome reaches the client before the client's own timeout.
     const milliseconds timeout{batch.getTimeoutMillis() - batch.getTimeoutMillis() / 20};
     const auto requests = batch.getRequests();
     for (unsigned i = 0; i < requests.size(); ++i)
@@ -102,8 +103,8 @@ class proxy final : public node_actor {
     if (!is_new) return;
     replies_.start(sender.session, sender.sequence);
     if (is_stopping())
-      return reply_to_caller(sender,
-                             error_reply(Outcome::REJECTED, Reason::STOPPING, "this node stops"));
+      return reply_to_caller(
+          sender, error_reply(Outcome::REJECTED, Reason::STOPPING, "this node is shutting down"));
     if (pending_.is_full())
       return reply_to_caller(sender, error_reply(Outcome::REJECTED, Reason::OVERLOADED,
                                                  "too many requests wait for an outcome"));
@@ -114,7 +115,7 @@ class proxy final : public node_actor {
     if (const auto to = locator_.live_instance(now()); !to.none()) send_to(sequence, to);
   }
 
-  // -- instances
+  // -- Instances
   void send_to(request_sequence sequence, const instance_address& to) {
     const auto& sender = callers_.at(sequence);
     pending_.mark_sent(sequence, to, now());
@@ -149,7 +150,8 @@ class proxy final : public node_actor {
       case instance_locator::change::stopped: break;
       case instance_locator::change::started: send_waiting(); break;
     }
-    // What became of those that an instance of the past was sent, its host may know.
+    // Resend the pending requests of a stopped or replaced instance, because the manager of that
+    // instance may still know the results.
     if (!previous.none())
       for (const auto sequence : pending_.sent_to(previous.instance))
         if (location.getInstance() != previous.instance || !location.getLive())
@@ -173,17 +175,17 @@ class proxy final : public node_actor {
                       {body.begin(), body.size()}});
   }
 
-  // -- ends
+  // -- Timeouts and completion
   void check_timeouts() {
     const auto due = pending_.check_timeouts(now(), locator_.newest());
     for (const auto sequence : due.resend)
       send_to(sequence, instance_address{pending_.destination(sequence)});
     for (const auto sequence : due.rejected)
       finish(sequence, error_reply(Outcome::REJECTED, Reason::NO_LEADER,
-                                   "no instance was live within the time of the request"));
+                                   "request timed out: the singleton has no running instance"));
     for (const auto sequence : due.unknown)
       finish(sequence, error_reply(Outcome::UNKNOWN, Reason::TIMED_OUT,
-                                   "the instance that it was sent to did not answer"));
+                                   "request timed out: the singleton's instance did not reply"));
     send_waiting();
     after(config_.heartbeat / 2, [this] { check_timeouts(); });
   }
@@ -208,8 +210,8 @@ class proxy final : public node_actor {
   void stop() {
     for (const auto& [sequence, sent] : pending_.all())
       finish(sequence, error_reply(sent ? Outcome::UNKNOWN : Outcome::REJECTED, Reason::STOPPING,
-                                   "this node stops"));
-    // What is in the mailbox now is answered, even if only with a refusal.
+                                   "this node is shutting down"));
+    // Defer the exit, so that the requests that are already in the mailbox get a rejection.
     defer([this] { quit(); });
   }
 

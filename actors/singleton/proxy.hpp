@@ -1,13 +1,15 @@
 #pragma once
-/// The way to a singleton on each node: keeps requests until an instance is live, sends them to
-/// it wherever it is, and ends each exactly once.
+/// The per-node proxy of a singleton. The proxy buffers requests until an instance is live,
+/// forwards the requests to the instance's node, and reports exactly one outcome per request.
 ///
-/// Receives OpenSession and SubmitBatch from clients of this node (service_client with the seat
-/// singleton_key), SingletonAt and SingletonReply from hosts. Sends SessionOpened and ReplyBatch,
-/// and SingletonRequest. A request that was sent to no instance may be rejected. One that was sent
-/// ends as the instance's host says, or as unknown (request_book). A request that comes twice from
-/// its client is taken once. Bounded: beyond `requests_max` without outcome it rejects as
-/// overloaded. On user_shutdown every request ends, then the proxy.
+/// Receives OpenSession, SubmitBatch and WatchLeader from local clients (a service_client whose
+/// target is singleton_key()), and SingletonLocation and SingletonReply from managers. Sends
+/// SessionOpened, ReplyBatch and LeaderChanged to clients, and SingletonRequest to managers.
+///
+/// A request that was never sent to an instance can be rejected. A request that was sent gets the
+/// manager's result or the outcome unknown (see pending_requests.hpp). The proxy deduplicates the
+/// retries of its clients. Beyond `requests_max` pending requests, the proxy rejects requests as
+/// overloaded. On `user_shutdown`, the proxy completes all pending requests and then terminates.
 
 #include <understudy/actor.hpp>
 
@@ -18,6 +20,8 @@
 
 namespace understudy::singletons {
 
+/// Spawns the proxy of the singleton `settings.name`. The proxy registers itself under
+/// singleton_key().
 caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, singleton_config settings);
 
 }  // namespace understudy::singletons

@@ -14,11 +14,11 @@ namespace {
 
 using namespace singletons;
 
-/// Between the host and the seat that depends on it.
+/// The state that the start functions of the manager and the role supervisor share.
 struct singleton_parts {
   singleton definition;
   singleton_config config;
-  std::shared_ptr<instance_adapter> adapter;  ///< of the present host
+  std::shared_ptr<instance_adapter> adapter;  ///< The adapter of the current manager.
 };
 using singleton_parts_ptr = std::shared_ptr<singleton_parts>;
 
@@ -34,7 +34,7 @@ active_passive::group make_failover_group(const singleton_parts& parts) {
 }
 
 child_spec manager_child(const node_ptr& node, const singleton_parts_ptr& parts) {
-  return {.name = "host", .start = [node, parts](caf::actor_system& system) {
+  return {.name = "manager", .start = [node, parts](caf::actor_system& system) {
             const auto actor = system.spawn<manager>(node, parts->definition, parts->config);
             auto* object = static_cast<manager*>(caf::actor_cast<caf::abstract_actor*>(actor));
             parts->adapter = std::make_shared<instance_adapter>(object);
@@ -43,7 +43,7 @@ child_spec manager_child(const node_ptr& node, const singleton_parts_ptr& parts)
 }
 
 child_spec role_supervisor_child(const node_ptr& node, const singleton_parts_ptr& parts) {
-  return {.name = "seat",
+  return {.name = "role supervisor",
           .start =
               [node, parts](caf::actor_system& system) {
                 return active_passive::spawn_role_supervisor(system, node,
@@ -52,13 +52,14 @@ child_spec role_supervisor_child(const node_ptr& node, const singleton_parts_ptr
           .drain_timeout = parts->config.drain_timeout + std::chrono::seconds{2}};
 }
 
-/// The seat first hands over, for which it needs the host.
+/// Returns the supervisor of the manager and the role supervisor. The role supervisor starts last
+/// and so stops first, because its handover needs a running manager.
 child_spec lifecycle_child(const node_ptr& node, const singleton_parts_ptr& parts) {
-  return {.name = "life",
+  return {.name = "lifecycle",
           .start =
               [node, parts](caf::actor_system& system) {
                 supervisor_spec spec;
-                spec.name = "life of " + parts->definition.name;
+                spec.name = "lifecycle of " + parts->definition.name;
                 spec.strategy = strategy::rest_for_one;
                 spec.children = {manager_child(node, parts), role_supervisor_child(node, parts)};
                 return spawn_supervisor(system, node, std::move(spec)).root;

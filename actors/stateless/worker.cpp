@@ -16,10 +16,10 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t routers_max = 1024;
-/// A router that was not heard for so long is gone, or will open a new session.
+/// A router that has sent no health check for this long has stopped or will open a new session.
 constexpr duration router_idle_timeout = 10s;
 
-/// Handlers find nothing to read, and a write is refused.
+/// The record view of a stateless service. Reads find no records, and writes throw `rejected`.
 class no_records final : public request_view_base {
  public:
   using request_view_base::request_view_base;
@@ -34,7 +34,7 @@ class no_records final : public request_view_base {
  private:
   [[noreturn]] static void reject_write() {
     throw rejected{
-        "this service keeps no records (replication = \"none\"): its handler must not write any"};
+        "this service stores no records (replication = \"none\"): its handler must not write any"};
   }
 };
 
@@ -109,9 +109,9 @@ std::optional<reply_cache::cached_reply> stateless_worker::execute_one(
   const auto [is_new, cached] = replies_.check(session, sequence);
   if (cached != nullptr) return *cached;
   if (!is_new) return std::nullopt;
-  auto result = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node stops")
+  auto result = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node is shutting down")
                          : run_handler(request);
-  // What was refused stays refused too: a copy that comes late must not be executed after all.
+  // Cache rejections too, so that a delayed duplicate of a rejected request is never executed.
   const auto* type = service_.find(request.getType());
   if (type != nullptr && !type->idempotent) replies_.complete(session, sequence, result);
   return result;
@@ -150,7 +150,7 @@ void stateless_worker::send_status(const understudy::sender& to) {
       64);
 }
 
-// -- draining
+// -- Draining
 
 void stateless_worker::start_drain() {
   for (const auto& [router, last_contact] : routers_) {
@@ -163,7 +163,7 @@ void stateless_worker::start_drain() {
   after(drain_timeout, [this] { finish_drain(); });
 }
 
-/// What is in the mailbox now is answered, even if only with a refusal; then it ends.
+/// Rejects the requests that are already in the mailbox, and then exits.
 void stateless_worker::finish_drain() {
   if (std::exchange(stopped_, true)) return;
   defer([this] { quit(); });

@@ -1,16 +1,19 @@
 #pragma once
-/// The seat of a service that keeps no records here (replication "none"): every node has one, and
-/// each executes what it is sent. Routers spread requests over them; clients of this node use their
-/// own.
+/// The actor that executes the requests of a stateless service (replication = "none").
 ///
-/// Receives OpenSession, SubmitBatch, WatchLeader (this node answers, always), StatusRequest, and
-/// from routers HealthCheck and DrainNoted. Sends the answers; Draining to routers. An id is
-/// executed once, unless its type may be executed twice: answers are kept until the client has them
-/// (answer_table), and a session of a former seat is refused. A handler that throws has its request
-/// rejected; one that writes a record too, as there are none.
-/// On user_shutdown it drains: tells the routers that were heard lately, goes on executing until
-/// each has noted it (so nothing of theirs is on its way any more) or drain_max has passed, then
-/// refuses what is left in its mailbox as stopping, and ends.
+/// Every node runs one worker per stateless service. Clients send requests to the router on their
+/// own node, and the routers balance the requests across the workers.
+///
+/// The worker receives and replies to OpenSession, SubmitBatch, WatchLeader (the reply always names
+/// the local node), StatusRequest and HealthCheck. A request that is not idempotent executes at
+/// most once: the reply_cache keeps the reply until the client acknowledges the reply, and sessions
+/// of an earlier worker incarnation are rejected. A request is rejected if the handler throws or
+/// writes a record.
+///
+/// On user_shutdown, the worker drains. The worker sends Draining to all recently seen routers and
+/// keeps executing requests until each router has sent DrainAck, which means that no more requests
+/// are in flight, or until `drain_timeout` expires. The worker then rejects the remaining requests
+/// in the mailbox with reason `stopping` and exits.
 
 #include <understudy/actor.hpp>
 #include <understudy/service.hpp>
@@ -28,7 +31,8 @@
 
 namespace understudy {
 
-/// `frame_bytes`: the longest frame that links carry.
+/// Spawns the worker of a stateless service. `frame_bytes` is the maximum frame size of the network
+/// links.
 caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node,
                                   service definition, std::size_t frame_bytes = 64u << 20);
 
@@ -39,7 +43,7 @@ class stateless_worker final : public node_actor {
   stateless_worker(caf::actor_config& config, node_ptr node, service definition,
                    std::size_t frame_bytes);
 
-  const char* name() const override { return "stateless seat"; }
+  const char* name() const override { return "stateless worker"; }
   void on_exit() override;
 
  protected:
@@ -47,7 +51,8 @@ class stateless_worker final : public node_actor {
 
  private:
   void handle_submit_batch(message::SubmitBatch::Reader batch, const understudy::sender& from);
-  /// nullopt: it gets no answer.
+  /// Executes a request or returns the cached reply. Returns nullopt if the request is stale and
+  /// needs no reply.
   std::optional<reply_cache::cached_reply> execute_one(session_id session,
                                                        message::Request::Reader request);
   reply_cache::cached_reply run_handler(message::Request::Reader request);
@@ -60,8 +65,10 @@ class stateless_worker final : public node_actor {
   service service_;
   std::size_t frame_bytes_;
   reply_cache replies_;
-  std::map<understudy::address, time_point> routers_;  ///< last heard
-  std::set<understudy::address> awaiting_drain_ack_;   ///< while draining
+  /// The time of each router's last HealthCheck.
+  std::map<understudy::address, time_point> routers_;
+  /// Routers that have not acknowledged Draining yet.
+  std::set<understudy::address> awaiting_drain_ack_;
   bool stopped_ = false;
 };
 

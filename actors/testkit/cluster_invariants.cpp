@@ -7,10 +7,12 @@ namespace understudy {
 
 namespace {
 
-/// Of so many applied entries every set is looked at, of twice as many every second one, ...
+/// Convergence is checked for every state below this number of applied entries, for every second
+/// state below twice this number, and so on.
 constexpr std::uint64_t full_check_entries = 200;
 
-/// A running node is checked more often than this. A longer pause means that it was not scheduled.
+/// A running node is checked more often than this interval. A longer gap means that the node was
+/// paused.
 constexpr duration check_interval_max = std::chrono::milliseconds{50};
 
 }  // namespace
@@ -26,10 +28,10 @@ std::optional<std::string> cluster_invariants::check_replica(const std::string& 
   if (previous.start_count != start_count || previous.opened_at != view.opened_at)
     previous = {node, start_count, view.opened_at, view.epoch, view.commit_index, 0, time, {}};
   if (view.epoch < previous.epoch)
-    return "its epoch went back from " + std::to_string(previous.epoch.value) + " to " +
+    return "the replica's epoch went back from " + std::to_string(previous.epoch.value) + " to " +
            std::to_string(view.epoch.value);
   if (view.commit_index < previous.commit)
-    return "its commit went back from " + std::to_string(previous.commit.value) + " to " +
+    return "the replica's commit went back from " + std::to_string(previous.commit.value) + " to " +
            std::to_string(view.commit_index.value);
   previous.epoch = view.epoch;
   const auto voters = view.members.first(view.voters);
@@ -49,13 +51,14 @@ std::optional<std::string> cluster_invariants::check_convergence(group_state& gr
                                                                  const inspectable& replica) {
   if (std::exchange(previous.entries, view.entries_digest) == view.entries_digest)
     return std::nullopt;
-  // A digest reads all records. The same sets are looked at on every replica.
+  // Computing a state digest reads all records, so only a sample of states is checked. The sample
+  // depends only on the entries, so all replicas check the same states.
   const auto sample_period = view.applied_index.value / full_check_entries + 1;
   if ((view.entries_digest >> 1) % sample_period != 0) return std::nullopt;
   const auto digest = replica.state_digest();
   if (group.state_digests.emplace(view.entries_digest, digest).first->second == digest)
     return std::nullopt;
-  return "it holds other records than another replica did after the same entries";
+  return "divergence: another replica held different records after applying the same entries";
 }
 
 std::optional<std::string> cluster_invariants::check_leader(group_state& group,
@@ -80,12 +83,13 @@ std::optional<std::string> cluster_invariants::check_stale_leader(const group_st
   const bool is_stale = view.role == "leader" && view.epoch < group.leaders.rbegin()->first;
   previous.stale_leader_time = is_stale ? previous.stale_leader_time + elapsed : duration{0};
   if (previous.stale_leader_time <= stale_leader_max_) return std::nullopt;
-  return "it leads epoch " + std::to_string(view.epoch.value) + " still, while " +
+  return "stale leader: the replica leads epoch " + std::to_string(view.epoch.value) + " while " +
          group.leaders.rbegin()->second + " leads epoch " +
          std::to_string(group.leaders.rbegin()->first.value);
 }
 
-/// All voted, each after its last start: what was committed then, the leader has.
+/// Drops the entries that no replica has committed any longer. All replicas voted after their last
+/// restart, so the new leader has every entry that was still committed at the election.
 void cluster_invariants::discard_lost_entries(group_state& group) {
   log_index surviving_commit;
   for (const auto& replica : group.replicas)
@@ -104,7 +108,7 @@ std::optional<std::string> cluster_invariants::check_entries(group_state& group,
     const auto entry_ms = replica.entry_time_ms(previous.commit).value_or(previous.last_entry_ms);
     if (entry_ms < previous.last_entry_ms)
       return "entry " + std::to_string(previous.commit.value) +
-             " was made before the one before it";
+             " has an earlier timestamp than the previous entry";
     previous.last_entry_ms = entry_ms;
     const auto digest = replica.entry_digest(previous.commit);
     if (!digest) continue;

@@ -1,16 +1,23 @@
 #pragma once
-/// What must hold among the replicas of a group after every event, and who leads.
+/// Checks the invariants across the replicas of a group after every simulation event, and records
+/// the leader of each epoch.
 ///
-/// One leader per epoch; epoch and commit of a running replica never go back, nor does the group's
-/// time from one committed entry to the next; an entry that one replica has committed is the same
-/// wherever it is committed (Raft's election safety and state
-/// machine safety, Ongaro's thesis 3.6.3). A replica that starts again may have forgotten how far
-/// it had committed, not what. What a majority had is lost when so many lost power at once that
-/// their leader was elected by all (elected_after_loss): then only what some replica of the run
-/// still has committed must stay. Memory: eight bytes for every committed entry of the run.
+/// Leader-follower replication (Raft thesis, 3.6.3):
+/// - Election safety: each epoch has at most one leader.
+/// - State machine safety: all replicas commit the same entry at each index.
+/// - The epoch and the commit index of a running replica never decrease. After a restart, the
+///   commit index may be lower.
+/// - The group clock never decreases from one committed entry to the next.
+/// - A deposed leader steps down within a bounded time.
 ///
-/// Where every replica takes writes: those that have applied the same entries hold the same
-/// records, whenever and in whatever order they did.
+/// Committed entries may be lost in one case: so many replicas lost power at once that the next
+/// leader needed the votes of all replicas (`elected_after_loss`). Only the entries that some
+/// replica still has committed must then survive.
+///
+/// Leader-leader and leaderless replication: replicas that have applied the same set of entries
+/// hold the same records, in any order of application (strong eventual consistency).
+///
+/// The checker uses eight bytes of memory for each committed entry of the run.
 
 #include "runtime/node/inspection.hpp"
 
@@ -23,25 +30,36 @@
 
 namespace understudy {
 
+/// The leader of one epoch.
 struct leadership {
+  /// The epoch (Raft's term).
   understudy::epoch epoch;
+  /// The name of the leader's node.
   std::string node;
 };
 
+/// The invariant checker of a simulated_cluster. Tracks each group by its name, such as "kv" or
+/// "kv/5".
 class cluster_invariants {
  public:
+  /// Creates a checker. A leader may remain in its role for at most `stale_leader_max` after a
+  /// leader with a higher epoch has appeared.
   explicit cluster_invariants(duration stale_leader_max) : stale_leader_max_(stale_leader_max) {}
 
-  /// A replica of `node`, started for the `start`-th time, after an event. What is wrong, or
-  /// nullopt. `at`: the time since the run began.
+  /// @internal Checks `replica` after an event. `node` is the name of the replica's node,
+  ///   `start_count` is the number of starts of that node, and `time` is the virtual time since the
+  ///   start of the run.
+  /// @returns a description of the violation, or nullopt if all invariants hold.
   std::optional<std::string> check_replica(const std::string& node, std::uint64_t start_count,
                                            const inspectable& replica, duration time);
 
-  /// The leader of the newest epoch so far; nullopt before the first.
+  /// Returns the leader of the highest epoch so far in the group `service`, or nullopt before the
+  /// first election.
   std::optional<leadership> latest_leadership(std::string_view service) const;
-  /// How many entries at least one replica has committed.
+  /// Returns the highest index that any replica of the group `service` has committed.
   log_index commit_index(std::string_view service) const;
-  /// Who may vote as each replica saw it last, also of nodes that are down.
+  /// Returns the voter set that each replica of the group `service` last reported, including
+  /// replicas on nodes that are down.
   std::vector<std::vector<node_id>> last_known_voters(std::string_view service) const;
 
  private:
@@ -51,21 +69,24 @@ class cluster_invariants {
     time_point opened_at{};
     understudy::epoch epoch;
     log_index commit;
-    std::int64_t last_entry_ms =
-        0;  ///< by the group's time, of the newest entry that was looked at
+    std::int64_t last_entry_ms = 0;  ///< The group clock time of the last checked entry.
     duration checked_at{0};
-    duration stale_leader_time{0};  ///< how long it leads on while a newer leader exists
+    /// How long the replica has kept leading although a newer leader exists.
+    duration stale_leader_time{0};
     std::vector<node_id> voters = {};
-    std::uint64_t entries = 0;  ///< where all write: what it had applied when it was checked
+    /// Multi-writer patterns: the digest of the applied entries at the last check.
+    std::uint64_t entries = 0;
   };
-  // After every event: few services, few nodes, found faster in a row than in a tree.
+  // Groups and replicas are looked up after every event. There are few of each, so a linear search
+  // in a vector is faster than a map.
   struct group_state {
     std::string service;
     std::map<understudy::epoch, std::string> leaders;
-    std::vector<std::uint64_t> entry_digests;  ///< of entry 1, 2, ...; 0: committed, not seen
+    /// The digest of each committed entry, from index 1 on; 0 if the digest is not known yet.
+    std::vector<std::uint64_t> entry_digests;
     std::vector<replica_state> replicas;
-    std::map<std::uint64_t, std::uint64_t>
-        state_digests;  ///< where all write: by the set of entries
+    /// Multi-writer patterns: maps the digest of a set of entries to the digest of the records.
+    std::map<std::uint64_t, std::uint64_t> state_digests;
   };
 
   group_state& group_of(std::string_view service);

@@ -27,12 +27,14 @@ void detail::call_state::complete(const understudy::outcome& result) {
   if (on_complete) std::exchange(on_complete, nullptr)();
 }
 
-/// Shared by the handle and its actor; the actor's life is that of its node's incarnation.
+/// The state that the simulated_client shares with its actor. The actor terminates when the node
+/// goes down.
 struct simulated_client::connection {
-  std::shared_ptr<partitioned_client> client;  ///< null once the actor has ended
+  std::shared_ptr<partitioned_client> client;  ///< Null once the actor has terminated.
   std::unordered_map<std::uint64_t, std::shared_ptr<detail::call_state>> pending;
   bool submitting = false;
-  /// While they were submitted, before their sequences were known here.
+  /// The rejections that were reported during submit(), before the sequence numbers were in
+  /// `pending`.
   std::vector<std::pair<request_sequence, understudy::outcome>> early_rejections;
 
   void complete(request_sequence sequence, const understudy::outcome& result) {

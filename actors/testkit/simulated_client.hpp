@@ -1,13 +1,17 @@
 #pragma once
-/// A client of a service in a simulated cluster: submits requests from a node, as an edge there
-/// would, and keeps what became of each.
+/// A client of a service in a simulated cluster. The client submits requests from one node, as a
+/// frontend on that node would, and records the outcome of each request.
 ///
-///   auto put = cluster.client_at("a").call<Put, Stored>([](Put::Builder put) { put.setKey("k");
-///   }); cluster.advance(1s); EXPECT_EQ(put.outcome(), understudy::outcome_kind::done);
+/// @code
+///   auto put = cluster.client_at("a").call<Put, Stored>(
+///       [](Put::Builder request) { request.setKey("k"); });
+///   cluster.advance(1s);
+///   EXPECT_EQ(put.outcome(), understudy::outcome_kind::done);
+/// @endcode
 ///
-/// A call ends as done, rejected (certainly not executed) or unknown; until then it has no outcome.
-/// When the client's node goes down, its open calls end as unknown, as for clients whose connection
-/// breaks; a call from a node that is down is rejected.
+/// A call completes as done, rejected (certainly not executed) or unknown. If the client's node
+/// goes down, the pending calls complete as unknown, as for a real client whose connection breaks.
+/// A call from a node that is down is rejected.
 
 #include <understudy/client.hpp>
 #include <understudy/service.hpp>
@@ -32,50 +36,71 @@ class node;
 
 namespace detail {
 
+/// @internal The state that all copies of a simulated_call share.
 struct call_state {
+  /// The outcome, or nullopt while the call is pending.
   std::optional<outcome_kind> outcome;
+  /// A copy of outcome::reason.
   message::Reason reason = message::Reason::NONE;
+  /// A copy of outcome::text.
   std::string error_message;
+  /// A copy of outcome::index.
   log_index index;
+  /// A copy of outcome::age.
   std::optional<duration> age;
+  /// A copy of outcome::session_token.
   std::string session_token;
+  /// The bytes of the reply.
   kj::Array<capnp::word> reply;
+  /// The reader over `reply`.
   std::unique_ptr<capnp::FlatArrayMessageReader> reader;
+  /// The callback that simulated_call::then() has set.
   std::function<void()> on_complete;
 
+  /// @internal Stores `result` and runs `on_complete`.
   void complete(const understudy::outcome& result);
 };
 
 }  // namespace detail
 
-/// What becomes of one request. Copies share it.
+/// A handle to the future outcome of one request. All copies refer to the same request. Advance the
+/// cluster's time to let the request complete.
 template <class Reply>
 class simulated_call {
  public:
+  /// @internal Creates a handle for `state`.
   explicit simulated_call(std::shared_ptr<detail::call_state> state) : state_(std::move(state)) {}
 
+  /// Returns true once the call has an outcome of any kind.
   bool completed() const { return state_->outcome.has_value(); }
+  /// Returns the outcome, or nullopt while the call is pending.
   std::optional<outcome_kind> outcome() const { return state_->outcome; }
+  /// Returns true if the request was executed and reply() is available.
   bool done() const { return state_->outcome == outcome_kind::done; }
-  /// Whether the service itself said no: its handler threw.
+  /// Returns true if the service itself rejected the request because the handler threw an
+  /// exception.
   bool handler_failed() const { return state_->reason == message::Reason::FAILED; }
-  /// Why it is rejected or unknown, for people.
+  /// Returns the explanation for a rejected or unknown outcome.
   const std::string& error_message() const { return state_->error_message; }
-  /// Of a call that is done; see understudy::outcome.
+  /// Returns outcome::index of a call that is done.
   log_index index() const { return state_->index; }
+  /// Returns outcome::age, the staleness of a read that is done.
   std::optional<duration> age() const { return state_->age; }
+  /// Returns outcome::session_token of a call that is done.
   const std::string& session_token() const { return state_->session_token; }
-  /// The reply of a call that is done; throws std::logic_error otherwise.
+  /// Returns the reply. The Reader is valid while any copy of this handle exists.
+  /// @throws std::logic_error if the call is not done.
   typename Reply::Reader reply() const {
     if (!done()) throw std::logic_error{"the call is not done: it has no reply"};
     return state_->reader->template getRoot<Reply>();
   }
-  /// Calls `f(*this)` when it ends, within an actor's turn: it may look at the call and at the
-  /// time, and not at the simulation's nodes.
+  /// Calls `f(*this)` when the call completes, or immediately if the call is already complete.
+  /// Replaces an earlier callback. `f` runs inside an actor, so `f` may read the call and the time
+  /// but must not access the simulation's nodes.
   template <class F>
   void then(F f) {
     if (completed()) return f(*this);
-    // The state holds the function: a strong reference in it would keep both for ever.
+    // The state owns the callback, so a strong reference in the callback would form a cycle.
     state_->on_complete = [weak = std::weak_ptr{state_}, f = std::move(f)] {
       if (auto state = weak.lock()) f(simulated_call{state});
     };
@@ -85,19 +110,28 @@ class simulated_call {
   std::shared_ptr<detail::call_state> state_;
 };
 
+/// Submits requests to one service from one simulated node. Get a client from
+/// simulated_cluster::client_at() or simulated_cluster::client_for().
 class simulated_client {
  public:
+  /// A function that sets the type and the body of a request.
   using request_builder = std::function<void(message::Request::Builder)>;
 
-  /// Of this service on this node, which outlives it. `number` tells the clients of a node apart.
+  /// Creates a client of `service` on the node `host`, which must outlive the client.
+  /// `client_index` distinguishes the clients of one node.
   simulated_client(sim::node& host, std::string service, unsigned client_index,
                    partitioning partitions = {});
-  /// Of a seat that is not the service's, and whose refusals are final: a singleton's proxy.
+  /// Creates a client that sends to the local actor `target`, such as a singleton's proxy, instead
+  /// of the service's replica. The client treats rejections from `target` as final (see
+  /// service_client::options::final_rejections).
   simulated_client(sim::node& host, std::string service, unsigned client_index, actor_key target);
-  /// Calls that are still open stay so, and tell nobody.
+  /// Abandons the pending calls, which never complete and never run their callbacks.
   ~simulated_client();
+  /// A client cannot be moved or copied.
   simulated_client(simulated_client&&) = delete;
 
+  /// Submits one request of type `Request`, which `f(Request::Builder)` fills in. Does not wait for
+  /// the outcome.
   template <class Request, class Reply, class Fill>
   simulated_call<Reply> call(Fill f, const submit_options& options = {}) {
     return call_any<Reply>(
@@ -107,13 +141,14 @@ class simulated_client {
         },
         options);
   }
-  /// A request of a type that is known only now: `f` sets type and body.
+  /// Submits one request whose type is known only at run time. `f` sets the type and the body.
   template <class Reply = capnp::AnyPointer>
   simulated_call<Reply> call_any(const request_builder& f, const submit_options& options = {}) {
     return simulated_call<Reply>{submit({&f, 1}, options).front()};
   }
-  /// Several in one batch, as a Redis client's pipeline: those of one partition are executed in
-  /// this order. Returns a call for each.
+  /// Submits several requests as one batch, like a Redis pipeline. The requests for each partition
+  /// execute in the given order.
+  /// @returns one call per request, in the order of `builders`.
   template <class Reply = capnp::AnyPointer>
   std::vector<simulated_call<Reply>> pipeline(const std::vector<request_builder>& builders,
                                               const submit_options& options = {}) {
@@ -121,7 +156,7 @@ class simulated_client {
     return std::vector<simulated_call<Reply>>(calls.begin(), calls.end());
   }
 
-  /// How many calls have no outcome yet.
+  /// Returns the number of calls without an outcome.
   std::size_t pending_count() const;
 
  private:
@@ -134,7 +169,7 @@ class simulated_client {
   sim::node& node_;
   std::string service_;
   unsigned client_index_;
-  actor_key target_;  ///< none: the service's
+  actor_key target_;  ///< None selects the service's replica.
   partitioning partitions_;
   std::uint64_t connection_count_ = 0;
   std::shared_ptr<connection> connection_;

@@ -2,6 +2,7 @@
 #include <understudy/simulated_cluster.hpp>
 
 #include "actors/leader_follower/open_store.hpp"
+#include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/singleton/keys.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -35,15 +36,15 @@ app_factory shared_app_factory(const app& application) {
     if (each.has_captures())
       throw std::invalid_argument{
           "handlers of service " + each.name() +
-          " capture something. All simulated nodes would share it, and it would outlive their "
-          "crashes: give the cluster the function that makes the service, counter_service instead "
-          "of counter_service()"};
+          " have captures, which all simulated nodes would share and which would survive a "
+          "crash: pass the function that creates the service, such as counter_service instead of "
+          "counter_service()"};
   return [application] { return application; };
 }
 
 node_program per_start_program(const app_factory& factory, const app& first,
                                const cluster_config& config) {
-  (void)make_program(first, config);  // report errors now, not when a node starts
+  (void)make_program(first, config);  // Report errors now, not when a node starts.
   return [factory, config](caf::actor_system& system, const node_ptr& node) {
     return make_program(factory(), config)(system, node);
   };
@@ -348,7 +349,7 @@ void simulated_cluster::run_safety_phase() {
 void simulated_cluster::run_liveness_phase(duration limit) {
   sim_.heal_all();
   const auto deadline = now() + limit;
-  if (!wait_for_leader(limit)) sim_.fail("healed, and yet there is no leader");
+  if (!wait_for_leader(limit)) sim_.fail("all faults are healed, but there is no leader");
   // Under load, the replicas of a partition agree only briefly, and at different times for each
   // partition. Each partition therefore has to agree only once.
   std::vector<std::uint32_t> pending;
@@ -360,14 +361,15 @@ void simulated_cluster::run_liveness_phase(duration limit) {
     if (now() >= deadline) break;
     sim_.run_for(10ms);
   }
-  sim_.fail("healed, and yet the replicas do not agree: " + describe_divergence(pending.front()));
+  sim_.fail("all faults are healed, but the replicas do not agree: " +
+            describe_divergence(pending.front()));
 }
 
-// -- which disks a fault may destroy without losing an acknowledged write
+// -- Which disks a fault may destroy without losing an acknowledged write
 
 bool simulated_cluster::may_lose_disk(const std::string& name) const {
   if (replication_ == replication_pattern::leader_leader)
-    return true;  // no quorum depends on the disk
+    return true;  // No quorum depends on the disk.
   for (std::uint32_t i = 0; i < groups_.size(); ++i) {
     const bool allowed = replication_ == replication_pattern::leaderless
                              ? other_replicas_agree(name, i)
@@ -420,7 +422,7 @@ bool simulated_cluster::disk_counts_for_quorum(const std::string& name,
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim_.node(name).disk()));
   const auto log = log_directory_of(service_, {partition, partitions_.count});
   auto recovery = load_recovery_state(*disk, recovery_state_file(log));
-  auto copied = is_log_copied(*disk, log);  // a restored copy that the node has not opened yet
+  auto copied = is_log_copied(*disk, log);  // A restored backup that the node has not opened yet.
   return recovery && recovery->counts_for_quorum() && copied && !*copied;
 }
 

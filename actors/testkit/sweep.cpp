@@ -19,9 +19,9 @@ scenario_error run_scenario(const std::function<void(const cluster_options&)>& s
 std::string seed_failure::report(const std::string& replay_command) const {
   std::string text = "seed " + std::to_string(seed) + " fails: " + message + "\n";
   text += plan.faults.empty() ? "without any fault\n"
-                              : "with these faults, the shortest part found of " +
+                              : "with these faults, shrunk from " +
                                     std::to_string(original_fault_count) + ":\n" + to_string(plan);
-  text += "what the nodes did until then:\n" + timeline;
+  text += "timeline before the failure:\n" + timeline;
   return text + "replay: " + replay_command + "\n";
 }
 

@@ -1,10 +1,11 @@
 #pragma once
-/// Runs a scenario over many seeds. For a seed that fails it finds the shortest fault plan that
-/// still makes it fail, and reports what happened.
+/// Runs a scenario for one seed of a sweep. If the run fails, shrinks the fault plan to a shorter
+/// plan that still fails, and builds a report. This header does not depend on a test framework; see
+/// understudy/testing.hpp for GoogleTest.
 ///
-/// A scenario builds a cluster from the options it is given, which carry the seed and the plan, and
-/// throws when something is wrong. It must take time and chance from the cluster only, so that the
-/// same options give the same run.
+/// A scenario builds a cluster from the given options, which carry the seed and the fault plan, and
+/// throws on failure. A scenario must take time and random numbers only from the cluster, so that
+/// the same options always produce the same run.
 
 #include <understudy/simulated_cluster.hpp>
 
@@ -14,26 +15,33 @@
 
 namespace understudy {
 
-/// What is wrong with a run; nullopt: nothing.
+/// The description of a failed run, or nullopt if the run passed.
 using scenario_error = std::optional<std::string>;
+/// A scenario that returns its failure instead of throwing.
 using checked_scenario = std::function<scenario_error(const cluster_options&)>;
 
-/// Runs it and turns an exception into text.
+/// Runs `scenario` with `options`.
+/// @returns the message of the `std::exception` that the scenario threw, or nullopt on success.
 scenario_error run_scenario(const std::function<void(const cluster_options&)>& scenario,
                             const cluster_options& options);
 
+/// A failing seed with its shrunk fault plan.
 struct seed_failure {
+  /// The seed of the failing run.
   std::uint64_t seed;
-  fault_plan plan;                   ///< the shortest found
-  std::size_t original_fault_count;  ///< in the plan that failed first
-  std::string message;               ///< with the shortest plan
-  std::string timeline;              ///< of that run, its end
+  fault_plan plan;                   ///< The shortest failing plan that was found.
+  std::size_t original_fault_count;  ///< The number of faults before shrinking.
+  std::string message;               ///< The failure message of the run with `plan`.
+  std::string timeline;              ///< The end of the timeline of that run.
 
-  /// For people: all of it. `replay`: the command that runs it again.
+  /// Formats all fields as a multi-line report. `replay_command` is the command that repeats the
+  /// run.
   std::string report(const std::string& replay_command) const;
 };
 
-/// One seed. `shrink_runs`: how many runs may be spent on shortening the plan of one that fails.
+/// Runs `scenario` with the seed of `options`. If the run fails, spends at most `shrink_runs`
+/// further runs on shrinking the fault plan.
+/// @returns the failure, or nullopt if the run passed.
 std::optional<seed_failure> run_seed(const cluster_options& options,
                                      const checked_scenario& scenario,
                                      std::size_t shrink_runs = 200);

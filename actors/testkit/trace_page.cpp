@@ -15,7 +15,7 @@ double seconds(duration d) {
   return std::chrono::duration<double>(d).count();
 }
 
-/// A JSON string that may also stand inside a script element.
+/// Returns `text` as a JSON string that is safe to embed in an HTML script element.
 std::string script_json_string(std::string_view text) {
   std::string result = "\"";
   for (const char c : text) {
@@ -90,7 +90,7 @@ std::string trace_data_script(const trace_record& run) {
 }  // namespace
 
 std::string trace_page(const trace_record& run, const std::string& title) {
-  std::string verdict = run.failure.empty() ? "<p class=\"right\">nothing was wrong</p>"
+  std::string verdict = run.failure.empty() ? "<p class=\"right\">the run passed</p>"
                                             : "<pre>" + escape_html(run.failure) + "</pre>";
   if (run.frames_omitted > 0)
     verdict += fmt::format("<p>{} later frames are not drawn</p>", run.frames_omitted);

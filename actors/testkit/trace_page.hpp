@@ -1,7 +1,7 @@
 #pragma once
-/// A recorded run as one HTML page that needs nothing else: nodes as lanes, roles as colours with
-/// their epochs, faults as bars, frames as lines; zoom and move with the mouse, and read what
-/// stands under it.
+/// Renders a recorded simulation run as a self-contained, interactive HTML timeline. The page shows
+/// one lane per node, colored by role and labeled with the epoch. Faults appear as bars and frames
+/// as lines. The mouse zooms, pans, and shows details on hover.
 
 #include "actors/testkit/trace_recorder.hpp"
 
@@ -9,7 +9,8 @@
 
 namespace understudy {
 
-/// `title`: e.g. the seed and how it was run.
+/// Returns the HTML document for `run`. `title` is the page heading, for example the seed and the
+/// options of the run.
 std::string trace_page(const trace_record& run, const std::string& title);
 
 }  // namespace understudy

@@ -23,7 +23,7 @@ std::string type_name(std::uint64_t type) {
   using namespace message;
   static const auto names = names_of<VoteRequest, VoteReply, AppendRequest, AppendReply, TimeoutNow,
                                      SubmitBatch, ReplyBatch, OpenSession, SessionOpened>(
-      {"VoteRequest", "VoteReply", "AppendRequest", "AppendReply", "LeadNow", "SubmitBatch",
+      {"VoteRequest", "VoteReply", "AppendRequest", "AppendReply", "TimeoutNow", "SubmitBatch",
        "ReplyBatch", "OpenSession", "SessionOpened"});
   const auto it = names.find(type);
   if (it != names.end()) return it->second;
@@ -68,7 +68,7 @@ void trace_recorder::sample_nodes() {
 
 void trace_recorder::on_frame(const sim::frame_event& event) {
   if (event.type == capnp::typeId<message::Heartbeat>()) return;
-  // The members come first; a node that a test adds has no lane.
+  // The recorded nodes have the lowest indexes. A node that a test adds later has no lane.
   if (event.from >= record_.nodes.size() || event.to >= record_.nodes.size()) return;
   if (record_.frames.size() >= frames_max_) {
     ++record_.frames_omitted;

@@ -19,7 +19,7 @@ const frameColors = {arrives: 'rgba(60,60,60,.35)', damaged: '#e91e63', lost: '#
                      cut: '#f44336'};
 document.getElementById('key').innerHTML = Object.entries(colors).map(
   ([name, color]) => `<span style="background:${color}">${name}</span>`).join('') +
-  ' wheel: zoom; drag: move; double click: all';
+  ' wheel: zoom; drag: move; double click: reset';
 const canvas = document.getElementById('lanes'), what = document.getElementById('what');
 const top_ = 24, faultRow = 14, faultRows = 6, lane = 70, left = 60;
 const lanesTop = top_ + faultRow * faultRows + 10;
@@ -84,7 +84,7 @@ function draw() {
     if (gone) c.fillText('×', x(sent) - 3, half);
   }
 }
-function tell(event) {
+function showDetails(event) {
   const t = timeAt(event.offsetX), near = (to - from) / 200, y = event.offsetY;
   const lines = [t.toFixed(6) + ' s'];
   run.faults.filter(f => f[0] <= t && t <= f[1]).forEach(f => lines.push('fault: ' + f[2]));
@@ -115,7 +115,7 @@ canvas.addEventListener('mousemove', event => {
     grabbed = event.offsetX;
     draw();
   }
-  tell(event);
+  showDetails(event);
 });
 canvas.addEventListener('dblclick', () => { from = 0; to = run.length; draw(); });
 window.addEventListener('resize', draw);

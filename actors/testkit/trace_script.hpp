@@ -1,12 +1,14 @@
 #pragma once
-/// The look and the script of a trace page.
+/// The CSS and JavaScript that trace_page() embeds in its HTML document.
 
 #include <string_view>
 
 namespace understudy {
 
+/// @internal Returns the style sheet of a trace page.
 std::string_view trace_style();
-/// Draws `run` (see trace_page.cpp) on the canvas.
+/// @internal Returns the script that draws the JavaScript variable `run` (see trace_page.cpp) on
+///   the page's canvas.
 std::string_view trace_script();
 
 }  // namespace understudy

@@ -60,7 +60,7 @@ class admin_actor final : public node_actor {
   struct pending_transfer {
     leader_transfer_command command;
     bool started = false;
-    node_id leader = {};  ///< as the seat said last
+    node_id leader = {};  ///< The leader that the local replica last reported.
   };
   using transfer_iterator = std::map<std::uint64_t, pending_transfer>::iterator;
 
@@ -80,7 +80,8 @@ class admin_actor final : public node_actor {
     });
   }
 
-  /// A few at a time: a node may have thousands, and clients' requests come between.
+  /// Sends the status requests in small batches. A node can have thousands of replicas, and client
+  /// requests must be able to run between the batches.
   void send_status_requests() {
     for (std::size_t i = 0; i < status_requests_per_batch && !unqueried_replicas_.empty(); ++i) {
       send_frame<message::StatusRequest>({node().id, unqueried_replicas_.back()}, {},
@@ -122,7 +123,7 @@ class admin_actor final : public node_actor {
     after(replica_reply_timeout, [this, id] {
       const auto it = pending_transfers_.find(id);
       if (it != pending_transfers_.end() && !it->second.started)
-        finish_transfer(it, change_outcome::kind::unknown, "its seat does not answer");
+        finish_transfer(it, change_outcome::kind::unknown, "the local replica does not respond");
     });
     after(command.timeout, [this, id] {
       const auto it = pending_transfers_.find(id);
@@ -130,7 +131,7 @@ class admin_actor final : public node_actor {
       const auto& s = it->second;
       finish_transfer(it, change_outcome::kind::unknown,
                       s.command.target.name + " did not take over: " +
-                          (s.leader.is_none() ? "nobody leads " : name_of(s.leader) + " leads ") +
+                          (s.leader.is_none() ? "no node leads " : name_of(s.leader) + " leads ") +
                           group_name(s.command.service, s.command.partition));
     });
   }
@@ -142,11 +143,10 @@ class admin_actor final : public node_actor {
       return finish_transfer(it, change_outcome::kind::rejected, reply.getReason());
     auto& s = it->second;
     s.started = true;
-    if (s.leader == s.command.target.id)  // it did so before
+    if (s.leader == s.command.target.id)  // The target was already the leader.
       finish_transfer(it, change_outcome::kind::done,
                       s.command.target.name + " leads " +
-                          group_name(s.command.service, s.command.partition) +
-                          " already, and stays");
+                          group_name(s.command.service, s.command.partition) + " already");
   }
 
   void on_leader_changed(node_id leader, const understudy::sender& from) {
@@ -164,7 +164,8 @@ class admin_actor final : public node_actor {
     }
   }
 
-  /// Of a node that was added to a group, too, which the configuration does not have.
+  /// Returns the name of a node, including nodes that joined a group later and are absent from the
+  /// configuration file.
   std::string name_of(node_id id) const {
     if (!node().has_node(id))
       for (const auto& peer_status : node_table_->snapshot())
@@ -183,8 +184,8 @@ class admin_actor final : public node_actor {
   time_point started_at_;
   std::uint64_t round_ = 1;
   std::map<std::string, service_view> statuses_;
-  std::vector<actor_key> unqueried_replicas_;  ///< to be asked
-  std::size_t outstanding_ = 0;                ///< that have not answered yet
+  std::vector<actor_key> unqueried_replicas_;  ///< Replicas that still need a StatusRequest.
+  std::size_t outstanding_ = 0;                ///< The number of missing status replies.
   std::vector<decltype(node_view_query::callback)> view_callbacks_;
   std::uint64_t last_transfer_id_ = 0;
   std::map<std::uint64_t, pending_transfer> pending_transfers_;

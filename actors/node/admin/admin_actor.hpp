@@ -1,12 +1,17 @@
 #pragma once
-/// Gathers what a node knows of itself, for its HTTP threads.
+/// The actor that collects status and runs administrative commands for the HTTP threads of a node.
 ///
-/// An actor per node, listed under admin_key(). Receives collect_view from any thread and calls
-/// what it brings, in its own context; sends StatusRequest to the node's seats and takes their
-/// ServiceStatus. Questions that come while one is being answered share the answer. Takes
-/// ask_leader, sends TransferRequest and WatchLeader and takes TransferAnswer and LeaderChanged.
-/// Receives change_members, and has a members_client ask for it. Time: a seat that does not answer
-/// within half a second is left out.
+/// Each node runs one admin actor, registered under admin_key(). Any thread may send these
+/// messages:
+/// - node_view_query: the actor sends StatusRequest to every local replica and collects the
+///   ServiceStatus replies. Concurrent queries share one result. The result omits replicas that do
+///   not reply within 500 ms.
+/// - leader_transfer_command: the actor sends WatchLeader and TransferRequest to the local replica
+///   and waits for TransferReply and LeaderChanged.
+/// - members_change_command: the actor submits the change through a members_client.
+///
+/// Each message carries a callback, which runs in the actor's context. If the actor exits first,
+/// the callback is destroyed without being called.
 
 #include <understudy/actor.hpp>
 
@@ -23,41 +28,44 @@
 
 namespace understudy {
 
-/// A service whose seats tell their status.
+/// A service whose replicas appear in the node's status.
 struct reported_service {
   std::string name;
   std::uint32_t partitions = 1;
 };
 
-/// message::ServiceStatus of a service's seats that answered, by partition.
+/// The message::ServiceStatus frames of a service's local replicas, keyed by partition index. A
+/// replica that did not reply has no entry.
 using service_view = std::map<std::uint32_t, frame>;
 
-/// A node at one moment.
+/// A snapshot of the status of one node.
 struct node_view {
-  std::vector<node_status> peers;                ///< the others
-  std::map<std::string, service_view> services;  ///< of which a seat answered
+  std::vector<node_status> peers;  ///< The liveness of the other nodes.
+  /// Keyed by service name. Omits a service if no local replica replied.
+  std::map<std::string, service_view> services;
   time_point now{};
   duration uptime{};
 };
 
-/// Each of these questions has a function for the answer. When the actor ends first, the function
-/// is dropped without a call.
+/// Requests a snapshot of the node's status.
 struct node_view_query {
   std::function<void(const std::shared_ptr<const node_view>&)> callback;
 };
 
+/// Requests a membership change of one Raft group.
 struct members_change_command {
   members_client::change_request change;
   std::chrono::milliseconds timeout{0};
   std::function<void(const change_outcome&)> callback;
 };
 
-/// Asks this node's leader of a group to let another node lead. Done: that does, as this one has
-/// heard; refused: it was certainly not begun; unknown: it may yet.
+/// Requests a leadership transfer from the local leader of a group to `target`. The outcome is
+/// `done` once the local replica reports `target` as the leader, `rejected` if the transfer
+/// definitely did not start, and `unknown` if the transfer may still complete.
 struct leader_transfer_command {
   std::string service;
   partition_id partition;
-  peer target;  ///< one that the configuration may not have: it was added to the group
+  peer target;  ///< May be a member that joined later and is absent from the configuration file.
   std::chrono::milliseconds timeout{0};
   std::function<void(const change_outcome&)> callback;
 };

@@ -1,5 +1,7 @@
 #include "actors/node/admin/admin_api.hpp"
 
+#include <understudy/version.hpp>
+
 #include "actors/active_passive/roles.hpp"
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_client.hpp"
@@ -38,8 +40,9 @@ std::optional<std::uint64_t> parse_uint64(std::string_view text) {
                                                                   : std::nullopt;
 }
 
-/// What is wrong with the names of a query; empty: nothing. A parameter that is misspelt or
-/// repeated would else be left out in silence, and with it what it was to promise.
+/// Returns an error message if the query has an unknown or repeated parameter, otherwise an empty
+/// string. Ignoring a misspelled parameter would silently drop a guarantee that the client asked
+/// for.
 std::string validate_query(const http_request& request,
                            std::initializer_list<std::string_view> allowed) {
   const auto& query = request.query;
@@ -47,52 +50,56 @@ std::string validate_query(const http_request& request,
     if (std::ranges::find(allowed, name) == allowed.end()) {
       std::string names;
       for (const auto each : allowed) names.append(names.empty() ? "" : ", ").append(each);
-      return name + ": there is no such parameter here; " +
-             (names.empty() ? "this path takes none" : "there are " + names);
+      return name + ": unknown parameter; " +
+             (names.empty() ? "this path has no parameters" : "valid parameters are " + names);
     }
-    if (query.count(name) > 1) return name + ": is given twice";
+    if (query.count(name) > 1) return name + ": duplicate parameter";
   }
   return {};
 }
 
-/// When the request is answered, and by whom: `acknowledge`, `reads`, `after`; under which name it
-/// is executed once; and what the records must be that it changes.
+/// Parses the query parameters `acknowledge`, `reads` and `after`, and the headers Idempotency-Key
+/// and If-Match.
 result<submit_options> parse_submit_options(const http_request& request) {
   const auto& query = request.query;
   submit_options options;
   if (const auto header = request.headers.find("Idempotency-Key");
       header != request.headers.end()) {
     const auto& key = header->second;
-    if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: it is empty"};
+    if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: must not be empty"};
     options.idempotency_key = std::max<std::uint64_t>(XXH3_64bits(key.data(), key.size()), 1);
   }
   if (const auto parameter = query.find("acknowledge"); parameter != query.end()) {
     options.acknowledge = parse_acknowledgement(parameter->second);
     if (!options.acknowledge)
-      return failure{errc::invalid_input, "acknowledge: async, quorum or all"};
+      return failure{errc::invalid_input, "acknowledge: must be async, quorum or all"};
   }
   if (const auto parameter = query.find("reads"); parameter != query.end()) {
     const auto policy = parse_read_policy(parameter->second);
     if (!policy)
       return failure{
           errc::invalid_input,
-          "reads: linearizable, quorum, all, local, or how old an answer may be, as 50ms "
+          "reads: must be linearizable, quorum, all, local, or a maximum staleness such as 50ms "
           "or 2s"};
     options.reads = *policy;
     options.read_only = true;
   }
   if (const auto parameter = query.find("after"); parameter != query.end())
     if (!apply_read_token(parameter->second, options.reads))
-      return failure{errc::invalid_input, "after: the Understudy-Index of an earlier answer"};
+      return failure{errc::invalid_input,
+                     "after: must be the Understudy-Index of an earlier response"};
   if (const auto header = request.headers.find(if_match_header); header != request.headers.end()) {
-    const auto digest = parse_uint64(header->second);
-    if (!digest) return failure{errc::invalid_input, if_match_header + std::string{": a digest"}};
+    const auto digest = parse_etag(header->second);
+    if (!digest)
+      return failure{errc::invalid_input,
+                     if_match_header + std::string{": must be the ETag of an earlier response"}};
     options.if_match = *digest;
   }
   return options;
 }
 
-/// What the client may hand on, and how old the answer is.
+/// Returns the response headers for the read-your-writes token, the staleness of the reply and the
+/// ETag.
 http_headers headers_of(const call_outcome& outcome) {
   http_headers headers;
   if (auto token = format_read_token(outcome.index, outcome.session_token); !token.empty())
@@ -100,7 +107,7 @@ http_headers headers_of(const call_outcome& outcome) {
   if (outcome.age)
     headers.emplace("Understudy-Age-Ms",
                     std::to_string(std::chrono::ceil<milliseconds>(*outcome.age).count()));
-  if (outcome.etag != 0) headers.emplace(etag_header, std::to_string(outcome.etag));
+  if (outcome.etag != 0) headers.emplace(etag_header, format_etag(outcome.etag));
   return headers;
 }
 
@@ -115,8 +122,9 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
           .headers = headers_of(outcome)};
 }
 
-/// A full disk refuses writes only. Were it a reason not to be ready, balancers would take all
-/// nodes out, and their reads too.
+/// Returns the body of a successful /readyz response. A full disk is only a warning, because the
+/// node still serves reads. Failing the check would make load balancers remove every node with a
+/// full disk.
 std::string ready_body(const std::string& full_services) {
   const auto warning =
       full_services.empty() ? "" : ",\"warning\":" + to_json("disk full: " + full_services);
@@ -125,8 +133,13 @@ std::string ready_body(const std::string& full_services) {
 
 }  // namespace
 
+static_assert(version_string == UNDERSTUDY_VERSION && version_major == UNDERSTUDY_VERSION_MAJOR &&
+                  version_minor == UNDERSTUDY_VERSION_MINOR &&
+                  version_patch == UNDERSTUDY_VERSION_PATCH,
+              "<understudy/version.hpp> must match project(VERSION) in CMakeLists.txt");
+
 std::string_view version() {
-  return UNDERSTUDY_VERSION;
+  return version_string;
 }
 
 admin_api::admin_api(node_ptr node, std::vector<service> services,
@@ -184,20 +197,22 @@ void admin_api::handle_post(const http_request& request, const http_reply& reply
 }
 
 void admin_api::handle_health(const http_reply& reply) const {
-  // At one long piece of work it lives, and a restart would cost more than waiting.
+  // A node that is busy with one long task counts as alive, because a restart would cost more than
+  // waiting.
   const bool is_busy =
       node_->ports.clock->now() - node_->ports.busy_heartbeat->last_busy_at(node_->id) <
       event_loop_grace;
   reply.set_fallback(event_loop_grace,
-                     is_busy ? http_response{200, "{\"status\":\"at work\"}"}
-                             : error_response(503, "the node's loop did not answer within 1 s"));
+                     is_busy
+                         ? http_response{200, "{\"status\":\"busy\"}"}
+                         : error_response(503, "the node's event loop did not respond within 1 s"));
   if (auto admin = node_->registry->find(admin_key()))
     understudy::post(admin, task{[reply] { reply.send({200, "{\"status\":\"ok\"}"}); }});
 }
 
 void admin_api::with_node_view(const http_reply& reply,
                                std::function<void(const node_view&)> callback) const {
-  reply.set_fallback(status_timeout, error_response(503, "the node does not answer"));
+  reply.set_fallback(status_timeout, error_response(503, "the node does not respond"));
   if (auto admin = node_->registry->find(admin_key()))
     understudy::post(admin,
                      node_view_query{[reply, callback = std::move(callback)](const view_ptr& view) {
@@ -231,7 +246,7 @@ result<std::optional<std::uint32_t>> admin_api::parse_partition(const std::strin
   if (parameter == request.query.end()) return std::optional<std::uint32_t>{};
   const auto selected = parse_uint64(parameter->second);
   if (!selected || *selected >= partitions_of(service))
-    return failure{errc::invalid_input, "partition: " + service + " has 0 to " +
+    return failure{errc::invalid_input, "partition: " + service + " has partitions 0 to " +
                                             std::to_string(partitions_of(service) - 1)};
   return std::optional{static_cast<std::uint32_t>(*selected)};
 }
@@ -257,17 +272,16 @@ void admin_api::handle_call(std::string_view target, const http_request& request
   const auto options = parse_submit_options(request);
   if (!options) return reject(400, options.error().text);
   if (*options != submit_options{} && !is_replicated(name))
-    return reject(400, name + " is not replicated: leave out acknowledge, reads, after and " +
-                           "Idempotency-Key");
+    return reject(
+        400, name + " is not replicated: omit acknowledge, reads, after and " + "Idempotency-Key");
   using reads = read_policy::kind;
   const auto* settings = find_config(name);
   const bool needs_other_replicas =
       (*options).reads.mode == reads::linearizable || (*options).reads.mode == reads::all;
   if (request.query.contains("reads") && needs_other_replicas && settings != nullptr &&
       settings->replication == replication_pattern::leader_leader)
-    return reject(400,
-                  "reads: every node leads " + name +
-                      ", so none can tell whether another has taken a newer write; leave it out");
+    return reject(400, "reads: every node leads " + name +
+                           ", so another leader may have a newer write; omit this parameter");
   execute(name, *type, request.body, *options, reply);
 }
 
@@ -287,8 +301,9 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
       node_->timing.request_timeout + event_loop_grace,
       options.read_only
           ? rejected_response(message::Reason::TIMED_OUT,
-                              "the node ended or was silent: send it again")
-          : unknown_response("the node ended or was silent; it may or may not have happened"));
+                              "the node stopped or did not respond in time; retry the request")
+          : unknown_response("the node stopped or did not respond in time; the request may or may "
+                             "not have been executed"));
   auto on_outcome = [reply, schema = type.reply](call_outcome outcome) {
     reply.run_on_worker([reply, schema, outcome = std::move(outcome)] {
       reply.send(response_of(outcome, schema));
@@ -314,7 +329,7 @@ void admin_api::handle_members_change(const std::string& name, const http_reques
   if (auto parsed = from_json(request.body, built); !parsed)
     return reject(400, parsed.error().text);
   auto change_body = built.asReader();
-  if (change_body.getNode().size() == 0) return reject(400, "node: which one?");
+  if (change_body.getNode().size() == 0) return reject(400, "node: a node name is required");
   const std::string address = change_body.getAddress();
   if (!address.empty())
     if (auto endpoint = parse_endpoint(address); !endpoint)
@@ -338,11 +353,11 @@ http_response admin_api::handle_singleton_handover(std::string_view target) cons
   if (!node_->registry->find(singletons::manager_key(name)))
     return error_response(404, "there is no singleton " + std::string{name});
   if (!node_->registry->find(singletons::instance_key(name)))
-    return error_response(409, std::string{name} + " does not live on this node");
+    return error_response(409, std::string{name} + " does not run on this node");
   auto group_supervisor = node_->registry->find(replica_key(name));
   if (!group_supervisor) return error_response(503, "the node is not serving");
   understudy::post(group_supervisor, active_passive::handover_command{});
-  return {202, "{\"status\":\"asked\"}"};
+  return {202, "{\"status\":\"accepted\"}"};
 }
 
 void admin_api::handle_leader_transfer(const std::string& service, const http_request& request,
@@ -367,7 +382,8 @@ void admin_api::handle_leader_transfer(const std::string& service, const http_re
 void admin_api::handle_leader_transfer(const std::string& service, const peer& target,
                                        std::optional<std::uint32_t> partition,
                                        const node_view& view, const http_reply& reply) const {
-  // The groups know who belongs to them; the configuration says only where it began.
+  // The target may have joined a group later. The configuration file lists only the initial
+  // members.
   if (!node_->has_node(target.id) && !has_member(view, service, target.name))
     return reply.send(error_response(400, "there is no node " + target.name +
                                               ", and no member of " + service + " has that name"));
@@ -379,7 +395,7 @@ void admin_api::handle_leader_transfer(const std::string& service, const peer& t
   if (const auto it = view.services.find(service); it != view.services.end())
     for (const auto i : partitions_led_by(it->second, node_->name)) led.push_back({i, count});
   if (led.empty())
-    return reply.send(failure_response(409, "rejected", "refused",
+    return reply.send(failure_response(409, "rejected", "rejected",
                                        node_->name + " leads no partition of " + service));
   transfer_group_leaders(*node_, service, target, led, reply);
 }

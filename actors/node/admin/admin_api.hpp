@@ -1,9 +1,10 @@
 #pragma once
-/// A node's HTTP interface: what each path answers. See docs/operations.md for the paths.
+/// The request handlers of a node's HTTP API. docs/operations.md lists the paths.
 ///
-/// Asks the node's actors, and answers when they have; it never waits. Only /healthz is answered
-/// without the server's working thread: it says whether the loop turns, whatever else is asked
-/// meanwhile. Errors are JSON objects: {"error": "..."}.
+/// The handlers never block. A handler sends a message to an actor and responds when the actor
+/// replies. All paths run on the server's worker thread except /healthz, so that a busy worker
+/// cannot delay the liveness check of the event loop. Errors are JSON objects of the form {"error":
+/// "..."}.
 
 #include <understudy/config.hpp>
 #include <understudy/options.hpp>
@@ -23,12 +24,12 @@ namespace understudy {
 
 class admin_api {
  public:
-  /// `configured`: as the cluster's file has the services. What is not in it (a singleton, the
-  /// group of an address) is not replicated and has one partition.
+  /// Creates the API for `services`. A service that has no entry in `service_configs`, such as a
+  /// singleton or a virtual IP group, counts as unreplicated with one partition.
   admin_api(node_ptr node, std::vector<service> services,
             std::vector<service_config> service_configs = {}, status_extension extension = {});
 
-  /// For http_server; this must live as long as the server.
+  /// Handles one request of the http_server. This object must outlive the server.
   void handle(http_request request, const http_reply& reply) const;
 
  private:
@@ -37,30 +38,33 @@ class admin_api {
   void handle_get(const http_request& request, const http_reply& reply) const;
   void handle_post(const http_request& request, const http_reply& reply) const;
   void handle_health(const http_reply& reply) const;
-  /// `target`: NAME/TYPE
+  /// Executes a service request. `target` is the path suffix SERVICE/TYPE.
   void handle_call(std::string_view target, const http_request& request,
                    const http_reply& reply) const;
   void execute(const std::string& name, const service::request_type& type, std::string_view body,
                const submit_options& options, const http_reply& reply) const;
   void handle_members_change(const std::string& name, const http_request& request,
                              const http_reply& reply) const;
-  /// `target`: NAME/handover, of a singleton that lives here.
+  /// Starts the handover of a singleton that runs on this node. `target` is the path suffix
+  /// NAME/handover.
   http_response handle_singleton_handover(std::string_view target) const;
-  /// Lets another node lead what is led here of a service.
+  /// Transfers the leadership of the service's partitions that this node leads to another node.
   void handle_leader_transfer(const std::string& service, const http_request& request,
                               const http_reply& reply) const;
   void handle_leader_transfer(const std::string& service, const peer& target,
                               std::optional<std::uint32_t> partition, const node_view& view,
                               const http_reply& reply) const;
-  /// Calls `then` on the working thread with what the node's actors say of it.
+  /// Collects the node's status from the admin actor and runs `callback` on the worker thread.
   void with_node_view(const http_reply& reply,
                       std::function<void(const node_view&)> callback) const;
   const service* find_service(std::string_view name) const;
   const service_config* find_config(std::string_view service) const;
-  /// By a leader. The replicas' own word would not do: they know nothing while the leader changes.
+  /// Returns true if the service is configured with replication. Uses the configuration, because
+  /// the status of the replicas is incomplete during a leader change.
   bool is_replicated(std::string_view service) const;
   std::uint32_t partitions_of(std::string_view service) const;
-  /// The partition that the query asks for; nullopt: none. The failure is for whoever asked.
+  /// Parses the `partition` query parameter. Returns nullopt if the parameter is absent, and an
+  /// error for the HTTP client if the value is invalid.
   result<std::optional<std::uint32_t>> parse_partition(const std::string& service,
                                                        const http_request& request) const;
 
@@ -71,10 +75,10 @@ class admin_api {
   status_extension extension_;
 };
 
-/// The dashboard: one page that needs nothing but this server.
+/// The status page: one self-contained HTML document that loads data only from the serving node.
 extern const std::string_view dashboard_page;
 
-/// This project's version.
+/// Returns the version of Understudy.
 std::string_view version();
 
 }  // namespace understudy

@@ -10,16 +10,17 @@ namespace understudy {
 
 namespace {
 
-constexpr const char* target_node_header = "Understudy-To";
+constexpr const char* target_node_header = "Understudy-Node";
 constexpr int http_misdirected_request = 421;
 
-/// A node that listens at every address of its machine is reached where its links are.
+/// Returns the admin address to connect to. If the node listens on a wildcard address, uses the
+/// host of the node's cluster address.
 endpoint admin_endpoint(const node_config& node) {
   const bool is_wildcard = node.admin.host == "0.0.0.0" || node.admin.host == "::";
   return {is_wildcard ? node.address.host : node.admin.host, node.admin.port};
 }
 
-/// It starts or stops: the request was certainly not executed.
+/// Returns true if the node is starting or stopping and therefore did not execute the request.
 bool is_not_serving(const http_response& response) {
   return response.status == 503 &&
          response.body.find("\"reason\":\"stopping\"") != std::string::npos;
@@ -52,10 +53,10 @@ result<http_response> call_node(const cluster_config& config, const node_config&
   auto response = http_call(address, request, timeout);
   if (response && response->status == http_misdirected_request)
     return failure{errc::unreachable,
-                   "another node answers at " + to_string(address) + ": " + response->body};
-  // A node answers in JSON, whatever it answers.
+                   "another node responds at " + to_string(address) + ": " + response->body};
+  // A node responds to these requests only with JSON, including errors.
   if (response && !response->content_type.starts_with("application/json"))
-    return failure{errc::unreachable, "another program answers at " + to_string(address)};
+    return failure{errc::unreachable, "another program responds at " + to_string(address)};
   return response;
 }
 

@@ -1,8 +1,9 @@
 #pragma once
-/// A request to a node, or to the first of several, as a command makes it: over HTTP. Blocks.
+/// A blocking HTTP client for the admin API of a node, used by the CLI commands.
 ///
-/// A request names the node that is meant, and its cluster: another one that answers at the same
-/// address refuses it, with status 421. A node of a version before 0.2 does not look at that.
+/// Each request names the intended cluster and node in the Understudy-Node header. A different node
+/// at the same address rejects the request with status 421. Versions before 0.2 do not check the
+/// target.
 
 #include <understudy/config.hpp>
 
@@ -15,29 +16,33 @@
 
 namespace understudy {
 
-/// Why this node does not answer a request that is meant for another; nullopt: it is not.
+/// Returns a 421 response if the request names a different node or cluster, otherwise nullopt.
 std::optional<http_response> reject_if_misdirected(const node_context& node,
                                                    const http_request& request);
 
-/// The nodes that have an admin address; `only`: no other than this one, unless empty.
+/// Returns the nodes that have an admin address. A non-empty `only_node` restricts the result to
+/// the node with that name.
 std::vector<const node_config*> admin_nodes(const cluster_config& config,
                                             const std::string& only_node = {});
 
-/// unreachable: it certainly did not get the request; other errors: it may have.
+/// Sends `request` to the admin address of `node`. The error errc::unreachable means that the node
+/// definitely did not receive the request. After any other error, the node may have received the
+/// request.
 result<http_response> call_node(const cluster_config& config, const node_config& node,
                                 http_request request, std::chrono::milliseconds timeout);
 
-/// Asks one node after another, but only while it is certain that none executed the request. Errors
-/// are those of call_node.
+/// Sends `request` to the first of `nodes` that is reachable and serving. Tries the next node only
+/// if the request was definitely not executed. Returns the same errors as call_node().
 result<http_response> call_first_reachable(const cluster_config& config,
                                            const std::vector<const node_config*>& nodes,
                                            const http_request& request,
                                            std::chrono::milliseconds timeout);
 
-/// Prints what a node has answered, to stderr unless it is well; returns the exit code for it.
+/// Prints the response body, to stdout for status 200 and to stderr otherwise. Returns the matching
+/// process exit code.
 int print_response(const http_response& response);
 
-/// How long a request to a service may take until its answer comes.
+/// Returns the HTTP timeout for a service request: the cluster's request timeout plus 2 s.
 std::chrono::milliseconds call_timeout(const cluster_config& config);
 
 }  // namespace understudy

@@ -2,6 +2,8 @@
 
 #include "actors/node/admin/json.hpp"
 
+#include <charconv>
+
 namespace understudy {
 
 namespace {
@@ -18,12 +20,24 @@ int http_status_of(message::Reason reason) {
     case message::Reason::FAILED: return 422;
     case message::Reason::MALFORMED:
     case message::Reason::NOT_READ_ONLY: return 400;
-    case message::Reason::PRECONDITION_FAILED: return 409;
+    case message::Reason::PRECONDITION_FAILED: return 412;
     default: return 503;
   }
 }
 
 }  // namespace
+
+std::string format_etag(std::uint64_t digest) {
+  return '"' + std::to_string(digest) + '"';
+}
+
+std::optional<std::uint64_t> parse_etag(std::string_view text) {
+  if (text.size() < 3 || text.front() != '"' || text.back() != '"') return std::nullopt;
+  std::uint64_t digest = 0;
+  const auto [end, error] = std::from_chars(text.data() + 1, &text.back(), digest);
+  if (error != std::errc{} || end != &text.back()) return std::nullopt;
+  return digest;
+}
 
 http_response error_response(int status, std::string_view text) {
   return {status, "{\"error\":" + to_json(text) + "}"};

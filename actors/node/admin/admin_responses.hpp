@@ -1,9 +1,11 @@
 #pragma once
-/// Parts of a node's HTTP answers: errors and outcomes as JSON.
+/// Builds the JSON error and outcome responses of a node's HTTP API.
 
 #include "runtime/net/http/message.hpp"
 
 #include <chrono>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -11,21 +13,29 @@
 
 namespace understudy {
 
-/// What a request to the node's loop may take beyond its own timeout.
+/// The time that an HTTP handler waits for the event loop in addition to the request timeout.
 constexpr std::chrono::milliseconds event_loop_grace{1000};
 
-/// For a replay of lost requests: what the records that a request changes must be, and what they
-/// are after it; digests (runtime/storage/state/records_digest.hpp). With other ones it is refused,
-/// 409.
-inline constexpr const char* if_match_header = "Understudy-Records-Were";
-inline constexpr const char* etag_header = "Understudy-Records-Are";
+/// The headers for conditional writes, used to replay lost writes. Both values are quoted digests
+/// of the records that a request modifies (see runtime/storage/state/records_digest.hpp). If-Match
+/// is the digest expected before the request; a mismatch gives status 412. ETag is the digest after
+/// the request.
+inline constexpr const char* if_match_header = "If-Match";
+inline constexpr const char* etag_header = "ETag";
+
+/// Formats a digest as an entity tag: the decimal number in double quotes (RFC 9110, 8.8.3).
+std::string format_etag(std::uint64_t digest);
+/// Parses an entity tag that format_etag() produced. Returns nullopt for any other text.
+std::optional<std::uint64_t> parse_etag(std::string_view text);
 
 http_response error_response(int status, std::string_view text);
 http_response failure_response(int status, const char* outcome, const std::string& reason,
                                std::string_view text);
-/// Only 503 says that the service cannot do it now: for that balancers take a node out, and clients
-/// ask again. What the service itself refused is 422.
+/// Builds the response to a rejected request. Status 503 is reserved for temporary unavailability,
+/// because 503 makes load balancers remove the node and clients retry. A rejection by the service's
+/// own handler gives status 422.
 http_response rejected_response(message::Reason reason, std::string_view text);
+/// Builds the 504 response for a request that may or may not have been executed.
 http_response unknown_response(std::string_view text);
 
 }  // namespace understudy

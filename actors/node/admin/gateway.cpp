@@ -33,7 +33,8 @@ class gateway final : public node_actor {
                  {[this](const execute_request& call) { execute(call); }});
   }
 
-  // The client refers to this actor by a strong handle. Callers must not wait for nothing.
+  // Destroys the client, which holds a strong handle to this actor, and the callbacks, so that no
+  // caller keeps waiting.
   void on_exit() override {
     node_actor::on_exit();
     client_.reset();
@@ -46,7 +47,7 @@ class gateway final : public node_actor {
   struct paginated_call {
     execute_request request;
     std::unique_ptr<paginator> series;
-    std::size_t in_flight = 0;  ///< sent, and not answered
+    std::size_t in_flight = 0;  ///< The number of page requests that await a reply.
   };
 
   void execute(const execute_request& call) {
@@ -56,12 +57,13 @@ class gateway final : public node_actor {
       const auto paginated =
           std::make_shared<paginated_call>(paginated_call{call, std::move(series)});
       paginated->request.options.idempotency_key =
-          0;  // its requests are different ones, and only read
+          0;  // The pages are distinct, read-only requests.
       paginated->request.options = read_options_for(paginated->request, call.default_reads.mode);
       return send_next_pages(paginated);
     }
     if (call.default_reads.mode == reads::linearizable) return submit_unchanged(call);
-    // A write must not wait for all owners just to be told that it is none of the reads.
+    // With reads = "all", try a local read first. A write would otherwise wait for all replicas
+    // only to be rejected as not read-only.
     try_as_read(call,
                 call.default_reads.mode == reads::all ? reads::local : call.default_reads.mode);
   }
@@ -74,8 +76,9 @@ class gateway final : public node_actor {
     return options;
   }
 
-  /// Only its handler knows whether a request writes. A handler that throws may have been shown old
-  /// records, so that is no answer to a write.
+  /// Submits the request as a read at `level`, because only the handler can determine whether a
+  /// request writes. Resubmits the request normally if the handler writes or throws. A handler may
+  /// throw because of stale records, so that failure is not final.
   void try_as_read(const execute_request& call, reads level) {
     submit(call.type, *call.body, read_options_for(call, level),
            [this, call, level](call_outcome o) {
@@ -121,7 +124,8 @@ class gateway final : public node_actor {
                        std::string{o.session_token},
                        o.etag};
     auto it = handlers_.find(sequence);
-    if (it == handlers_.end()) {  // reported from within submit(): its number is not known yet
+    // The client reported the outcome inside submit(), before returning the sequence number.
+    if (it == handlers_.end()) {
       inline_outcome_ = std::move(owned);
       return;
     }
@@ -130,7 +134,7 @@ class gateway final : public node_actor {
     callback(std::move(owned));
   }
 
-  /// Sends what the series has to send now.
+  /// Submits all page requests that the paginator can produce now.
   void send_next_pages(const std::shared_ptr<paginated_call>& call) {
     for (;;) {
       capnp::MallocMessageBuilder next;
@@ -144,7 +148,7 @@ class gateway final : public node_actor {
 
   void on_page_outcome(const std::shared_ptr<paginated_call>& call, call_outcome o) {
     --call->in_flight;
-    if (!call->request.callback) return;  // one before was not executed
+    if (!call->request.callback) return;  // An earlier page has already failed.
     try {
       if (o.kind == outcome_kind::done) {
         capnp::FlatArrayMessageReader reply{as_words(o.reply), record_reader_options()};

@@ -1,9 +1,11 @@
 #pragma once
-/// Executes requests of one service for callers that are no actors: the HTTP threads.
+/// The actor that submits requests to one service on behalf of the HTTP threads, which are not
+/// actors.
 ///
-/// An actor per node and service, listed under gateway_key(). Receives execute_request from any
-/// thread; hosts a partitioned_client. Calls what the request brings with the outcome, in its own
-/// context; drops it without a call when the gateway ends first (then the outcome is unknown).
+/// Each node runs one gateway per service, registered under gateway_key(). The gateway owns a
+/// partitioned_client and receives execute_request from any thread. The request's callback runs in
+/// the gateway's context. If the gateway exits first, the callback is destroyed without being
+/// called, and the outcome is unknown.
 
 #include <understudy/client.hpp>
 #include <understudy/service.hpp>
@@ -17,13 +19,13 @@
 
 namespace understudy {
 
-/// An outcome that owns its reply.
+/// A copy of understudy::outcome that owns the reply bytes.
 struct call_outcome {
   outcome_kind kind = outcome_kind::unknown;
   message::Reason reason = message::Reason::NONE;
   std::string text;
-  std::string reply;  ///< done: a Cap'n Proto stream message
-  log_index index;    ///< as in understudy::outcome
+  std::string reply;  ///< The reply in Cap'n Proto stream format, if `kind` is `done`.
+  log_index index;    ///< See understudy::outcome::index.
   std::optional<duration> age;
   std::string session_token = {};
   std::uint64_t etag = 0;
@@ -31,16 +33,19 @@ struct call_outcome {
 
 struct execute_request {
   std::uint64_t type = 0;
-  std::shared_ptr<capnp::MessageBuilder> body;  ///< left alone by the sender from now on
+  /// The sender must not access the body after sending the request.
+  std::shared_ptr<capnp::MessageBuilder> body;
   std::function<void(call_outcome)> callback;
   submit_options options = {};
-  /// The service's own `reads`: it holds if the request turns out to only read.
+  /// The service's configured `reads` policy, which applies if the request turns out to be
+  /// read-only.
   read_policy default_reads = {};
 };
 
 actor_key gateway_key(const std::string& service);
 
-/// `seat`, `final_refusals`: see service_client::options.
+/// Spawns the gateway of `service`. See service_client::options for `target` and
+/// `final_rejections`.
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
                          actor_key target = {}, bool final_rejections = false,
                          partitioning partitions = {});

@@ -19,8 +19,9 @@ using capnp::JsonValue;
 
 constexpr double exact_integer_max = 9007199254740992.0;  // 2^53
 
-// A JsonValue can hold a number only as a double. Digits are therefore carried as the function
-// name of a call, which JSON does not have, and written as they are by write_json() below.
+// JsonValue stores numbers only as doubles. To keep all 64 bits, the encoder stores the digits as
+// the function name of a `call` value (an extension of JSON), and write_json() prints that name
+// verbatim.
 template <class Integer>
 class integer_handler final : public JsonCodec::Handler<Integer> {
   void encode(const JsonCodec&, Integer input, JsonValue::Builder output) const override {
@@ -148,9 +149,9 @@ std::optional<unsigned> parse_hex4(std::string_view text) {
   return value;
 }
 
-// The character that the escape sequence at the front stands for (one, or a surrogate pair), and
-// its length.
-// A lone surrogate becomes U+FFFD.
+// Decodes the Unicode escape or surrogate pair at the start of `text`. Returns the code point and
+// the length of the escape, or nullopt if `text` starts with no valid escape. A lone surrogate
+// becomes U+FFFD.
 std::optional<std::pair<char32_t, std::size_t>> decode_unicode_escape(std::string_view text) {
   if (!text.starts_with("\\u")) return std::nullopt;
   auto first = parse_hex4(text.substr(2));
@@ -164,9 +165,9 @@ std::optional<std::pair<char32_t, std::size_t>> decode_unicode_escape(std::strin
   return std::pair<char32_t, std::size_t>{0xfffd, 6};
 }
 
-// JsonCodec 0.9 makes one byte of an escaped character beyond ASCII, which is no UTF-8. So
-// these escapes are replaced by the characters themselves first. A backslash is only ever within a
-// string.
+// Replaces non-ASCII Unicode escapes with UTF-8. JsonCodec 0.9 decodes such an escape to a single
+// byte, which is invalid UTF-8. Valid JSON has backslashes only inside strings, so the scan need
+// not track quotes.
 std::string expand_unicode_escapes(std::string_view text) {
   std::string out;
   out.reserve(text.size());

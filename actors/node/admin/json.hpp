@@ -1,10 +1,10 @@
 #pragma once
-/// Cap'n Proto structs as JSON and back, for people and scripts.
+/// Converts Cap'n Proto structs to and from JSON, for the HTTP API and the CLI.
 ///
-/// As capnp's JsonCodec has it, with these differences: 64-bit integers are exact JSON numbers,
-/// Data that is UTF-8 text is a string (other Data an array of bytes). Reading takes a 64-bit
-/// integer also as a string, and must beyond 2^53: JSON numbers are read as doubles. Names given by
-/// $Json.name are used.
+/// The format follows capnp::JsonCodec and honors $Json.name, with these differences:
+/// - 64-bit integers are written as exact JSON numbers. The parser also accepts strings, and
+///   requires a string above 2^53 because JSON numbers are parsed as doubles.
+/// - Data is written as a string if the bytes are valid UTF-8, and as an array of bytes otherwise.
 
 #include <understudy/error.hpp>
 
@@ -15,16 +15,18 @@
 
 namespace understudy {
 
-/// Throws kj::Exception for what JSON cannot say (a field of type AnyPointer or an interface).
+/// Encodes a struct as JSON. Throws kj::Exception for a field of type AnyPointer or of an interface
+/// type.
 std::string to_json(capnp::DynamicStruct::Reader value);
-/// A JSON string.
+/// Encodes `text` as a quoted JSON string.
 std::string to_json(std::string_view text);
 
-/// What to do with a member that the schema does not have: a person's request is wrong, a
-/// newer node's answer is not.
+/// Selects how from_json() treats a JSON member that the schema lacks. Use `reject` for user input,
+/// and `skip` for responses of nodes that may run a newer version.
 enum class unknown_fields { reject, skip };
 
-/// Reads an object into a fresh struct. invalid_config: what is wrong, in one line.
+/// Parses a JSON object into the newly initialized struct `out`. Returns errc::invalid_config with
+/// a one-line description if the input is invalid.
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out,
                  unknown_fields unknown = unknown_fields::reject);
 

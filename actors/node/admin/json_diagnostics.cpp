@@ -26,7 +26,7 @@ std::string name_of(capnp::StructSchema::Field field) {
   return field.getProto().getName().cStr();
 }
 
-/// "has name and amount"
+/// Lists the fields of a struct, for example "has name and amount".
 std::string describe_fields(capnp::StructSchema schema) {
   std::string text;
   const auto fields = schema.getFields();
@@ -41,8 +41,8 @@ std::string display_name(capnp::StructSchema schema) {
 
 constexpr double number_max = 9007199254740992.0;  // 2^53
 
-/// The lowest and the highest number that a JSON number may give an integer of the type; nullopt:
-/// it is of another type.
+/// Returns the inclusive range of JSON numbers that an integer type accepts, or nullopt if `type`
+/// is not an integer type.
 std::optional<std::pair<double, double>> integer_range(capnp::Type type) {
   const auto of_signed = [](double end) { return std::pair{-end, end - 1}; };
   switch (type.which()) {
@@ -61,13 +61,13 @@ std::optional<std::pair<double, double>> integer_range(capnp::Type type) {
 std::string describe_integer_type(capnp::Type type) {
   const auto [low, high] = *integer_range(type);
   if (high == number_max)
-    return std::string{"an integer"} + (low < 0 ? "" : " from 0 on") +
+    return std::string{"an integer"} + (low < 0 ? "" : " of at least 0") +
            " (beyond 2^53 in double quotes)";
   return "an integer from " + std::to_string(static_cast<std::int64_t>(low)) + " to " +
          std::to_string(static_cast<std::int64_t>(high));
 }
 
-/// What a field of the type takes, for a person.
+/// Describes the JSON values that a field of `type` accepts.
 std::string describe_type(capnp::Type type) {
   if (integer_range(type)) return describe_integer_type(type);
   switch (type.which()) {
@@ -92,7 +92,8 @@ bool is_byte(JsonValue::Reader value) {
          value.getNumber() == std::trunc(value.getNumber());
 }
 
-/// Whether a text may stand for a value of the type: a number or a name in quotes.
+/// Returns true if the JSON string `text` can represent a value of `type`, such as a quoted integer
+/// or an enumerant name.
 bool is_valid_string_for(std::string_view text, capnp::Type type) {
   if (type.isEnum()) return type.asEnum().findEnumerantByName(std::string{text}.c_str()) != nullptr;
   const auto range = integer_range(type);
@@ -127,7 +128,7 @@ std::string excerpt(JsonValue::Reader value) {
   const std::string all{text.begin(), text.size()};
   if (all.size() <= shown_max) return all;
   auto end = shown_max;
-  while (end > 0 && (all[end] & 0xc0) == 0x80) --end;  // no part of a character
+  while (end > 0 && (all[end] & 0xc0) == 0x80) --end;  // Do not split a UTF-8 character.
   return all.substr(0, end) + "...";
 }
 
@@ -164,7 +165,8 @@ std::string find_schema_error(JsonValue::Reader value, capnp::Type type, const s
   return {};
 }
 
-/// Calls f(JsonValue::Reader); not when the text is no JSON.
+/// Parses `json` and returns f(JsonValue::Reader). Returns an empty string if the text is not valid
+/// JSON or `f` throws.
 template <class F>
 std::string with_parsed_json(std::string_view json, F f) try {
   capnp::JsonCodec codec;
@@ -174,8 +176,9 @@ std::string with_parsed_json(std::string_view json, F f) try {
   codec.decodeRaw({json.data(), json.size()}, value);
   return f(value.asReader());
 } catch (const std::exception&) {
-  return {};  // also what a service's own function of the key throws: it does so again where it
-              // counts
+  // Also ignores an exception from the service's key function, which throws again when the request
+  // is routed.
+  return {};
 }
 
 bool has_member(JsonValue::Reader object, const std::string& name) {
@@ -184,7 +187,8 @@ bool has_member(JsonValue::Reader object, const std::string& name) {
   return false;
 }
 
-/// False: it is of a type that no key is made of.
+/// Sets `field` to a non-default value, to test whether the field affects the record key. Returns
+/// false if the field's type is not text, data or an integer.
 bool set_probe_value(capnp::DynamicStruct::Builder builder, capnp::StructSchema::Field field) {
   const auto type = field.getType();
   if (type.isText())
@@ -220,7 +224,7 @@ std::string find_missing_key_field(std::string_view json, const service::request
       other.setRoot(request);
       if (!set_probe_value(other.getRoot<capnp::DynamicStruct>(type.request), field)) continue;
       if (type.keys_of(other.getRoot<capnp::AnyPointer>().asReader()).keys == keys) continue;
-      return name + " is missing: it says what the request is about. " +
+      return name + " is missing: the field identifies the record that the request accesses. " +
              display_name(type.request) + " " + describe_fields(type.request);
     }
     return {};

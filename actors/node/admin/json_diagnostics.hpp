@@ -1,6 +1,6 @@
 #pragma once
-/// What is wrong with a request in JSON, in words that name the place, what stands there and what
-/// would be right. For people: looked for only once the text was refused.
+/// Produces human-readable errors for invalid JSON requests. An error states the location, the
+/// value found and the value expected.
 
 #include <understudy/service.hpp>
 
@@ -12,12 +12,12 @@
 
 namespace understudy {
 
-/// Of a text that the schema does not take: the first place where it is no JSON; else the first
-/// member that is no field, or has a value of another type. Empty: none of that.
+/// Explains why `json` failed to parse as `schema`. Reports the first syntax error, or else the
+/// first unknown field or type mismatch. Returns an empty string if no such error is found.
 std::string diagnose_json(std::string_view json, capnp::StructSchema schema);
 
-/// Of a request that was read from `json`: the member that is left out and says which record the
-/// request is about. Empty: none is.
+/// Returns an error message if `json` omits a field that determines the record key of the request,
+/// otherwise an empty string. `request` is the struct that was parsed from `json`.
 std::string find_missing_key_field(std::string_view json, const service::request_type& type,
                                    capnp::AnyPointer::Reader request);
 

@@ -16,7 +16,7 @@ class json_scanner {
 
   std::string run() {
     skip_whitespace();
-    if (position_ == text_.size()) return "there is no JSON: an object was expected, {...}";
+    if (position_ == text_.size()) return "empty input: expected a JSON object, {...}";
     if (!parse_value(0)) return error_;
     skip_whitespace();
     if (position_ < text_.size()) (void)fail_expecting("the end of the text");
@@ -42,17 +42,18 @@ class json_scanner {
     return (line == 1 ? "" : "line " + std::to_string(line) + ", ") + "character " +
            std::to_string(column);
   }
-  /// What stands here: a word, or one character.
+  /// Describes the word or single character at the current position, for an error message.
   std::string describe_token() const {
-    if (position_ == text_.size()) return "the text ends";
+    if (position_ == text_.size()) return "found the end of the text";
     const auto is_alphanumeric = [](char c) {
       return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
     };
     auto end = position_;
     while (end < text_.size() && end < position_ + 20 && is_alphanumeric(text_[end])) ++end;
     if (end == position_) ++end;
-    while (end < text_.size() && (text_[end] & 0xc0) == 0x80) ++end;  // the rest of a character
-    return "there is " + std::string{text_.substr(position_, end - position_)};
+    // Include UTF-8 continuation bytes.
+    while (end < text_.size() && (text_[end] & 0xc0) == 0x80) ++end;
+    return "found " + std::string{text_.substr(position_, end - position_)};
   }
   bool fail_expecting(std::string_view expectation) {
     error_ = describe_position(position_) + ": " + describe_token() + " instead of " +
@@ -77,7 +78,7 @@ class json_scanner {
       skip_whitespace();
       if (peek() != '"') return fail_expecting("a name in double quotes");
       if (!parse_string()) return false;
-      if (!consume(':')) return fail_expecting("the : behind a name");
+      if (!consume(':')) return fail_expecting("the : after a name");
       if (!parse_value(depth + 1)) return false;
     } while (consume(','));
     return consume('}') ||
@@ -99,7 +100,7 @@ class json_scanner {
       if (text_[position_] == '\\') ++position_;
     }
     position_ = text_.size();
-    return fail_expecting("the \" that ends the string from " + describe_position(start) + " on");
+    return fail_expecting("the \" that ends the string that began at " + describe_position(start));
   }
   bool parse_literal() {
     for (const std::string_view literal : {"true", "false", "null"})

@@ -1,13 +1,14 @@
 #pragma once
-/// Where a text stops being JSON (RFC 8259), and what is missing there.
+/// A JSON (RFC 8259) syntax checker that reports the position and the expected token of an error.
 
 #include <string>
 #include <string_view>
 
 namespace understudy {
 
-/// "character 3: there is name instead of a name in double quotes". Empty: it is one JSON value, or
-/// is nested too deeply to tell.
+/// Describes the first syntax error, for example "character 3: found name instead of a name in
+/// double quotes". Returns an empty string if `json` is one valid JSON value or is nested too
+/// deeply to check.
 std::string find_syntax_error(std::string_view json);
 
 }  // namespace understudy

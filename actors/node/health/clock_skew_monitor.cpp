@@ -7,7 +7,8 @@ namespace understudy {
 
 namespace {
 
-/// A message that came late makes its sender's clock seem late too, but not for so long.
+/// How long a change must persist before being reported. A delayed heartbeat makes the sender's
+/// clock appear to be behind, but only briefly.
 constexpr std::chrono::seconds confirmation_delay{3};
 constexpr double second_ms = 1000;
 
@@ -24,8 +25,9 @@ void clock_skew_monitor::check(const peer& target) {
   auto& state = it->second;
   if (added)
     state.offset_gauge = node_.metrics->make_gauge(
-        "understudy_clock_ahead_seconds", "How far its wall clock is ahead of the other nodes'",
-        {{"member", target.name}});
+        "understudy_clock_offset_seconds",
+        "Offset of the node's wall clock from the other nodes' clocks; positive if ahead",
+        {{"node", target.name}});
   state.offset_gauge.set(static_cast<double>(offset) / second_ms);
   const auto distance = std::abs(offset);
   const bool is_skewed = distance > (state.is_skewed ? clock_skew_max_ms / 2 : clock_skew_max_ms);
@@ -37,7 +39,7 @@ void clock_skew_monitor::check(const peer& target) {
   const auto description = is_skewed ? "is " + seconds_text(distance) +
                                            (offset > 0 ? " ahead of" : " behind") +
                                            " the other nodes' clocks"
-                                     : std::string{"is right again"};
+                                     : std::string{"is in sync again"};
   node_.ports.log->write(severity::event, "the clock of " + target.name + " " + description +
                                               " (seen from " + node_.name + ")");
 }

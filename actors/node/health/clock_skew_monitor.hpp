@@ -1,6 +1,9 @@
 #pragma once
-/// Reports a node whose wall clock disagrees with the others', by an event when that begins and
-/// when it ends, and by a metric. Not thread-safe; reads wall_clocks.hpp.
+/// Detects nodes whose wall clock deviates from the clocks of the other nodes.
+///
+/// The monitor exports each node's clock offset as a metric, and logs an event when clock skew
+/// starts and when the skew ends. The offsets come from runtime/node/wall_clocks.hpp. Not
+/// thread-safe.
 
 #include "runtime/node/context.hpp"
 
@@ -14,14 +17,16 @@ class clock_skew_monitor {
   explicit clock_skew_monitor(const node_context& node) : node_(node) {}
 
   static constexpr std::chrono::milliseconds interval{500};
-  /// To be called at that interval for every node, this one too.
+  /// Checks the clock of `target`. Call once per `interval` for every node, including the local
+  /// node.
   void check(const peer& target);
 
  private:
   struct clock_state {
     metrics::gauge offset_gauge;
     bool is_skewed = false;
-    std::optional<time_point> changing_since;  ///< it has been otherwise than `off` says
+    /// The time since which the measurements have contradicted `is_skewed`.
+    std::optional<time_point> changing_since;
   };
 
   const node_context& node_;

@@ -66,9 +66,10 @@ void checker::probe(std::size_t index) {
   const duration interval = entry.target.check.interval;
   entry.next_probe_at += interval;
   if (entry.next_probe_at < now())
-    entry.next_probe_at = now() + interval;  // this node was not scheduled
+    entry.next_probe_at = now() + interval;  // The local process was paused.
   after(entry.next_probe_at - now(), [this, index] { probe(index); });
-  if (std::exchange(entry.probing, true)) return;  // its result is late and will count
+  // The previous probe is still running, and its result will be used.
+  if (std::exchange(entry.probing, true)) return;
   prober_->run(entry.target.check.probe, entry.target.check.timeout, handle(),
                [this, index](const probe_result& result) { on_result(index, result); });
 }

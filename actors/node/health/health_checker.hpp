@@ -1,12 +1,14 @@
 #pragma once
-/// Checks targets on a schedule and says when their state changes.
+/// The actor that runs periodic health checks and reports state changes.
 ///
-/// An actor. Owns the histories of its targets. Probes each target at once and then every interval
-/// through the prober port; the second probes are spread over the first interval, so that many
-/// targets are not always asked together. Sends check_changed to its watcher on every change of
-/// state, the first result included; says nothing while a target is unknown. Ends with its parent,
-/// or on any exit. Time: the node's monotonic clock; a late tick delays one probe and not those
-/// after it.
+/// The checker owns the check history of each target. The checker probes every target at startup
+/// and then once per interval, through the prober port. The second probes are staggered across the
+/// first interval, so that the targets are not all probed at the same time.
+///
+/// The checker sends check_changed to the watcher on every state change, including the first
+/// result, and sends nothing while a state is unknown. The actor stops with the parent actor or on
+/// any exit message. Timers use the node's monotonic clock; a late timer delays one probe but does
+/// not shift the schedule.
 
 #include "runtime/cluster/health_check.hpp"
 #include "runtime/node/context.hpp"
@@ -20,11 +22,13 @@
 
 namespace understudy {
 
-/// From the checker to its watcher.
+/// Sent by the health checker to the watcher when the state of a target changes.
 struct check_changed {
   std::string target;
   check_state state = check_state::unknown;
-  std::string reason;  ///< the result that decided: "connection refused"; empty when it is well
+  /// The probe failure that caused the change, for example "connection refused". Empty if the
+  /// target is up.
+  std::string reason;
 };
 
 caf::actor spawn_checker(caf::actor_system& system, node_ptr node, std::shared_ptr<prober> prober,

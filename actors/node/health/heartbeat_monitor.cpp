@@ -16,8 +16,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// Those who watch early are told when a silence is so unusual, and longer than a busy machine's
-/// scheduler may take.
+/// The thresholds for notifying early watchers (see watch_nodes::early). The time without a
+/// heartbeat must reach this phi value, and must exceed the scheduling delays of a loaded host.
 constexpr double early_phi = 3;
 constexpr milliseconds early_silence_min{100};
 
@@ -30,11 +30,12 @@ struct monitored_node {
   node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;
-  std::uint64_t incarnation = 0;        ///< 0: never heard
-  std::uint64_t ended_incarnation = 0;  ///< the incarnation that ended
-  time_point ignore_ended_until;        ///< so long its beats are taken for late ones
+  std::uint64_t incarnation = 0;        ///< 0 until the first heartbeat arrives.
+  std::uint64_t ended_incarnation = 0;  ///< The last incarnation that left or was replaced.
+  /// Until this time, heartbeats of `ended_incarnation` are ignored as delayed.
+  time_point ignore_ended_until;
   std::optional<time_point> last_contact;
-  bool suspected_early = false;  ///< alive, but suspected by those who watch early
+  bool suspected_early = false;  ///< True if only the early watchers were notified of a suspicion.
   metrics::gauge alive_gauge;
 };
 
@@ -78,7 +79,7 @@ class heartbeat_monitor final : public node_actor {
   std::uint64_t last_version_ = 0;
   std::uint64_t sequence_ = 0;
   time_point tick_due_;
-  time_point on_schedule_since_;  ///< this node's own ticks come on time
+  time_point on_schedule_since_;  ///< The time since which no local tick has been late.
   time_point grace_until_;
   metrics::counter local_pauses_;
   clock_skew_monitor skew_monitor_;
@@ -89,11 +90,12 @@ heartbeat_monitor::heartbeat_monitor(caf::actor_config& config, node_ptr context
                                      std::shared_ptr<node_status_table> table)
     : node_actor(config, std::move(context)), table_(std::move(table)), skew_monitor_(node()) {
   const auto& timing = node().timing;
-  // At the profiles' ratios phi 8 then is about 9 intervals of silence.
+  // With these options, phi reaches 8 after about 9 heartbeat intervals without a heartbeat.
   detector_options_ = {timing.heartbeat, timing.heartbeat * 3 / 2};
   for (const auto& other : node().nodes) add(other);
-  local_pauses_ = node().metrics->make_counter("understudy_heartbeat_doubts_total",
-                                               "Times this node was itself not scheduled");
+  local_pauses_ = node().metrics->make_counter(
+      "understudy_local_pauses_total",
+      "Number of pauses of this process that delayed the failure detector");
   register_as(monitor_key());
 }
 
@@ -101,7 +103,8 @@ void heartbeat_monitor::add(const peer& other) {
   if (other.id == node().id || find(other.id) != nullptr) return;
   nodes_.emplace_back(other, detector_options_);
   nodes_.back().alive_gauge = node().metrics->make_gauge(
-      "understudy_member_alive", "1 while its heartbeats come", {{"member", other.name}});
+      "understudy_node_alive", "1 if the failure detector considers the node alive, else 0",
+      {{"node", other.name}});
   publish(nodes_.back());
 }
 
@@ -167,7 +170,8 @@ void heartbeat_monitor::send_heartbeats() {
   for (const auto& target : nodes_) (void)node().send(target.identity.id, heartbeat);
 }
 
-// This node was stopped or starved. What it did not hear in that time says nothing.
+// Starts a grace period after the local process was paused or starved of CPU. Heartbeats missed
+// during the pause are no evidence that a peer has failed.
 void heartbeat_monitor::discount_local_pause(time_point time) {
   local_pauses_.add();
   grace_until_ = time + node().timing.heartbeat_timeout;
@@ -177,25 +181,27 @@ void heartbeat_monitor::discount_local_pause(time_point time) {
 }
 
 void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) {
-  // Before the next beat is due nothing can be unusual.
+  // The next heartbeat is not due yet.
   if (target.state != node_state::alive || target.detector.silence(time) < node().timing.heartbeat)
     return;
-  // Who is at work cannot beat: that is no silence.
+  // A node that runs a long task cannot send normal heartbeats, so count from the last busy
+  // heartbeat.
   const auto last_busy = node().ports.busy_heartbeat->last_busy_at(target.identity.id);
   if (time - last_busy < target.detector.silence(time)) target.detector.skip_interval(last_busy);
   const auto silence = target.detector.silence(time);
   const auto phi = target.detector.phi(time);
   if (silence < node().timing.heartbeat_timeout && phi < node().timing.phi_threshold) {
-    // Where machines are busy, others are scheduled as late as this node.
+    // Warn early only if the local ticks were on time. Under CPU load, the peers are probably
+    // delayed as much as this node.
     const bool unusual = silence >= early_silence_min && phi >= early_phi;
     if (unusual && on_schedule_since_ <= time - silence &&
         !std::exchange(target.suspected_early, true))
-      notify_early(target, node_state::unknown, "misses its heartbeats");
+      notify_early(target, node_state::unknown, "has missed heartbeats");
     return;
   }
   auto elapsed = target.last_contact ? time - *target.last_contact : silence;
   auto ms = std::chrono::duration_cast<milliseconds>(elapsed).count();
-  set_state(target, node_state::suspected, "was not heard for " + std::to_string(ms) + " ms");
+  set_state(target, node_state::suspected, "sent no heartbeat for " + std::to_string(ms) + " ms");
 }
 
 void heartbeat_monitor::on_heartbeat(monitored_node& target, std::uint64_t incarnation) {
@@ -216,22 +222,24 @@ void heartbeat_monitor::on_heartbeat(monitored_node& target, std::uint64_t incar
   if (restarted)
     set_state(target, node_state::alive, "was restarted", true);
   else if (target.state == node_state::unknown)
-    set_state(target, node_state::alive, "is heard");
+    set_state(target, node_state::alive, "is reachable");
   else if (target.state == node_state::suspected)
-    set_state(target, node_state::alive, "is heard again");
+    set_state(target, node_state::alive, "is reachable again");
   else if (suspected_early)
-    notify_early(target, node_state::alive, "is heard again");
+    notify_early(target, node_state::alive, "is reachable again");
 }
 
 void heartbeat_monitor::on_leave(node_id from, std::uint64_t incarnation) {
   auto* target = find(from);
   if (target == nullptr || incarnation == 0 || target->incarnation != incarnation) return;
   end_incarnation(*target, now());
-  if (target->state == node_state::alive) set_state(*target, node_state::suspected, "said goodbye");
+  if (target->state == node_state::alive)
+    set_state(*target, node_state::suspected, "has shut down");
 }
 
-// Beats of the ended incarnation may still be under way, but not for ever: should it live
-// after all, it is heard again.
+// Ignores the heartbeats of the ended incarnation for one timeout, because some may still be in
+// flight. If the incarnation is in fact still running, later heartbeats mark the node as alive
+// again.
 void heartbeat_monitor::end_incarnation(monitored_node& target, time_point time) {
   target.ended_incarnation = target.incarnation;
   target.ignore_ended_until = time + node().timing.heartbeat_timeout;
@@ -253,8 +261,9 @@ void heartbeat_monitor::set_state(monitored_node& target, node_state state, std:
                                          target.reason, process_ended});
 }
 
-/// The kernel closes a dead process's connections first. Its port may refuse others only after a
-/// second, when the disk is busy.
+/// Handles a closed or refused connection. The kernel closes the connections of a dead process
+/// first, but with a busy disk the port may take another second to refuse connections. A closed
+/// connection therefore already notifies the early watchers.
 void heartbeat_monitor::on_link_down(const link_down& down) {
   auto* target = find(down.node);
   if (target == nullptr || target->state != node_state::alive) return;
@@ -267,8 +276,8 @@ void heartbeat_monitor::on_link_down(const link_down& down) {
 void heartbeat_monitor::notify_early(const monitored_node& target, node_state state,
                                      const char* reason, bool process_ended) {
   node().ports.log->write(
-      severity::info, "member_told_early",
-      {{"member", target.identity.name}, {"state", to_string(state)}, {"why", reason}});
+      severity::info, "node_suspicion_changed",
+      {{"peer", target.identity.name}, {"state", to_string(state)}, {"reason", reason}});
   for (const auto& each : watchers_)
     if (each.early)
       post(each.actor,

@@ -1,17 +1,19 @@
 #pragma once
-/// Says which members of the cluster are alive (design: phi-accrual with a hard maximum).
+/// The failure detector of a node: phi accrual combined with a fixed timeout.
 ///
-/// An actor per node, listed under monitor_key(). Sends message::Heartbeat to the monitor of
-/// every other member each timing.heartbeat; takes Heartbeat and Goodbye frames, watch_members,
-/// link_down and node_learnt messages; sends member_changed to its watchers and writes events for
-/// people.
+/// Each node runs one heartbeat monitor, registered under monitor_key(). The monitor sends
+/// message::Heartbeat to the monitor of every other node once per timing.heartbeat. The monitor
+/// receives Heartbeat and Leave frames, and the local messages watch_nodes, link_up, link_down and
+/// node_discovered. State changes are logged and sent to the watchers as node_status_changed.
 ///
-/// It doubts itself first: when its own tick comes late it was not scheduled, so the silence
-/// that it sees may be its own. It then suspects nobody until it has listened for
-/// heartbeat_silence_max. Nor does it suspect a node that is at one long piece of work, which that
-/// node's pulse tells (runtime/ports/busy_heartbeat.hpp). Evidence that does not depend on its own
-/// clock (a goodbye, a refused connection) counts always. On user_shutdown it says Goodbye to the
-/// others and ends. Time: the node's monotonic clock.
+/// A late tick means that the local process was paused and may have missed heartbeats. After such a
+/// pause, the monitor suspects no node until timing.heartbeat_timeout has passed. The monitor also
+/// does not suspect a node whose busy heartbeat shows that the node is running one long task (see
+/// runtime/ports/busy_heartbeat.hpp). A Leave frame or a refused connection always takes effect,
+/// because that evidence does not depend on local timing.
+///
+/// On user_shutdown, the monitor sends Leave to all nodes and exits. All times use the node's
+/// monotonic clock.
 
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/node/context.hpp"
@@ -23,7 +25,7 @@
 
 namespace understudy {
 
-/// Starts it. `table` may be null.
+/// Spawns the heartbeat monitor, which publishes the node states to `table` unless `table` is null.
 caf::actor spawn_heartbeat_monitor(caf::actor_system& system, node_ptr node,
                                    std::shared_ptr<node_status_table> table);
 

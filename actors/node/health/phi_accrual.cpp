@@ -47,8 +47,8 @@ duration phi_accrual::silence(time_point now) const {
   return last_heartbeat_ ? now - *last_heartbeat_ : duration::zero();
 }
 
-// Never below the expected interval: beats that were held up come in a burst and would make
-// the usual rhythm look like silence.
+// The mean is at least the expected interval. Delayed heartbeats arrive in a burst, which would
+// otherwise lower the mean until normal intervals look like failures.
 double phi_accrual::mean() const {
   auto expected = milliseconds_of(options_.expected_interval);
   if (intervals_.empty()) return expected;

@@ -1,9 +1,11 @@
 #pragma once
-/// How unusual a silence is (phi-accrual failure detector): phi is minus the decimal logarithm
-/// of the probability that a heartbeat comes later than now, given the intervals seen. Pure.
+/// The phi accrual failure detector. Phi is -log10 of the probability that the next heartbeat
+/// arrives later than now, given the observed heartbeat intervals. Performs no I/O.
 ///
-/// The intervals are taken as normally distributed with at least deviation_min: on a quiet
-/// machine they hardly vary, and the first hiccup of its scheduler must not look like a death.
+/// The detector models the intervals as normally distributed with a standard deviation of at least
+/// `deviation_min`. Intervals barely vary on an idle host, so without that minimum the first
+/// scheduling delay would look like a failure.
+///
 /// Source: Hayashibara, Defago, Yared, Katayama: The phi accrual failure detector (2004).
 
 #include "runtime/ports/clock.hpp"
@@ -17,23 +19,26 @@ namespace understudy {
 class phi_accrual {
  public:
   struct options {
-    duration expected_interval;  ///< the interval, as long as few were seen
+    duration expected_interval;  ///< The initial value and the lower bound of the mean interval.
     duration deviation_min;
-    std::size_t window = 100;  ///< newest intervals that count
+    std::size_t window = 100;  ///< The number of recent intervals in the sample.
   };
 
   explicit phi_accrual(options settings) : options_(settings) {}
 
   void record_heartbeat(time_point now);
-  /// Silence counts from here: this node was not listening before. The interval that is under
-  /// way is no sample.
+  /// Restarts the measurement of silence() at `now`, for example after a local pause. The current
+  /// interval is not added to the sample.
   void skip_interval(time_point now);
-  /// Forgets the intervals too: whoever is heard next may have another rhythm.
+  /// Clears the sample and restarts the measurement, because a restarted peer may send heartbeats
+  /// at a different rate.
   void reset(time_point now);
 
-  /// Since it was heard last, or since listening began; zero before either.
+  /// Returns the time since the last heartbeat, skip_interval() or reset(), or zero before the
+  /// first of these calls.
   duration silence(time_point now) const;
-  /// 0: nothing unusual; grows without bound. Infinite beyond what a double tells apart.
+  /// Returns the suspicion level, which starts near 0 and grows without bound while no heartbeat
+  /// arrives. Returns infinity once the probability underflows.
   double phi(time_point now) const;
 
  private:
@@ -42,7 +47,7 @@ class phi_accrual {
 
   options options_;
   std::optional<time_point> last_heartbeat_;
-  bool sampling_ = false;  ///< the interval under way counts
+  bool sampling_ = false;  ///< True if the next heartbeat adds an interval to the sample.
   std::deque<double> intervals_;
   double sum_ = 0;
   double sum_of_squares_ = 0;

@@ -17,23 +17,25 @@ constexpr std::chrono::milliseconds node_query_timeout{2500};
 
 status query_node(const cluster_config& config, const node_config& node,
                   cluster_status::Node::Builder out) {
-  if (node.admin.port == 0) return failure{errc::not_found, "it has no admin address"};
+  if (node.admin.port == 0) return failure{errc::not_found, "the node has no admin address"};
   auto response = call_node(config, node, {"GET", "/api/v1/status", "", {{"partitions", "true"}}},
                             node_query_timeout);
   if (!response) return response.error();
-  if (response->status != 200) return failure{errc::unreachable, "it answers " + response->body};
+  if (response->status != 200)
+    return failure{errc::unreachable, "the node responded with " + response->body};
   if (auto read = from_json(response->body, out.initStatus(), unknown_fields::skip); !read)
     return read;
-  // One of a version before answers also when another is meant.
+  // Older versions do not reject misdirected requests, so check the identity of the responder.
   const auto reported = out.getStatus().asReader();
   if (reported.getNode() != node.name || reported.getCluster() != config.name)
     return failure{errc::unreachable, std::string{"node "} + reported.getNode().cStr() +
                                           " of cluster " + reported.getCluster().cStr() +
-                                          " answers at its address"};
+                                          " responds at this node's address"};
   return done{};
 }
 
-/// A replica that answers for the group: that leads it, or follows one that was not asked itself.
+/// Returns true if `group` is the status of the leader or active node, or of a follower whose
+/// leader was not queried.
 bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Reader node,
                       message::ServiceStatus::Reader group) {
   if (group.getRole() == "active" || is_led_by(group, node.getNode())) return true;
@@ -63,7 +65,7 @@ void collect_cluster_status(const cluster_config& config, cluster_status::Builde
 }
 
 void exclude_foreign_nodes(cluster_status::Builder cluster) {
-  std::map<std::string, std::vector<std::string>> nodes_by_id;  // by the id that they say
+  std::map<std::string, std::vector<std::string>> nodes_by_id;  // Node names, keyed by cluster id.
   for (auto node : cluster.getNodes())
     if (node.getReachable() && node.getStatus().hasClusterId())
       nodes_by_id[node.getStatus().getClusterId().cStr()].push_back(node.getNode().cStr());
@@ -79,7 +81,7 @@ void exclude_foreign_nodes(cluster_status::Builder cluster) {
     node.setForeign(true);
     node.setReachable(false);
     node.setError(
-        "it belongs to another cluster named " + std::string{cluster.getCluster().cStr()} +
+        "the node belongs to another cluster named " + std::string{cluster.getCluster().cStr()} +
         " (id " + id + ") than " + others.front() + " (" + others_id +
         "): correct its address in the configuration file, or its data directory if it was "
         "taken from the other cluster");
@@ -120,7 +122,7 @@ std::string validate_node_name(const cluster_config& config, cluster_status::Rea
                                const std::string& service, const std::string& node) {
   if (config.find_node(node) != nullptr || has_member(cluster, service, node)) return {};
   return config.file + ": there is no node " + node +
-         ", and no node that was reached knows it as a member of " + service;
+         ", and no reachable node lists it as a member of " + service;
 }
 
 bool has_member(cluster_status::Reader cluster, std::string_view service, std::string_view name) {

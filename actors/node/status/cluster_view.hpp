@@ -1,8 +1,9 @@
 #pragma once
-/// What the nodes of a cluster say of themselves, asked over HTTP by a command. Blocks.
+/// Collects the status of all nodes over HTTP, and provides queries on the result for the CLI
+/// commands. Collection blocks.
 ///
-/// Only the nodes of the configuration file are asked: a group says where its members have their
-/// links, and not where their admin addresses are.
+/// Only the nodes in the configuration file are queried. A group's membership records the cluster
+/// address of each member, but not the admin address.
 
 #include <understudy/config.hpp>
 
@@ -15,36 +16,37 @@
 
 namespace understudy {
 
-/// Asks every node, one after another; one that does not answer is listed with the reason.
+/// Queries the configured nodes sequentially. A node that does not respond is listed as
+/// unreachable, with the error.
 void collect_cluster_status(const cluster_config& config, message::ClusterStatus::Builder out);
 
-/// Part of it: marks nodes of another cluster of the same name, at whose address the configuration
-/// file has one of this, and forgets what they said. Which cluster is meant most of the nodes
-/// decide; where they do not, no node is believed.
+/// Marks foreign nodes (nodes of another cluster with the same name) as unreachable and discards
+/// their status. The cluster id that the most nodes report counts as the correct id. On a tie,
+/// every node that reports an id is marked. Called by collect_cluster_status().
 void exclude_foreign_nodes(message::ClusterStatus::Builder cluster);
 
-/// What a node says of each of its replicas: of each partition where a service has several.
+/// Returns the status of each replica on `node`, with one element per partition.
 std::vector<message::ServiceStatus::Reader> groups_of(message::ClusterStatus::Node::Reader node);
 
-/// The group as its newest leader (or active) sees it. One that leads and was not asked, because
-/// the configuration file does not have it (it was added to the group), is known by those that
-/// follow it: then this is what one of them sees, and has no `replicas`.
+/// Returns the status of a group as reported by the leader (or active node) with the highest epoch,
+/// or nullopt if the group has no known leader. If the leader joined later and is absent from the
+/// configuration file, returns the status of a follower, in which `replicas` is empty.
 std::optional<message::ServiceStatus::Reader> leader_of(message::ClusterStatus::Reader cluster,
                                                         std::string_view service,
                                                         std::uint32_t partition = 0);
 
-/// Whether that node is in the configuration file.
+/// Returns true if the node `name` is in the configuration file and was therefore queried.
 bool was_queried(message::ClusterStatus::Reader cluster, capnp::Text::Reader name);
 
-/// Whether a node that was reached knows a member of that name in any group of the service.
+/// Returns true if a reachable node lists `name` as a member of any group of the service.
 bool has_member(message::ClusterStatus::Reader cluster, std::string_view service,
                 std::string_view name);
 
-/// How people speak of the service's replicas.
+/// Returns the display labels for the replication pattern of the service.
 const pattern_labels& vocabulary_of(const cluster_config& config, std::string_view service);
 
-/// Why a command about a member is a mistake: neither the configuration file nor anybody who was
-/// reached knows the node. Empty: one does.
+/// Returns an error message if `node` is neither in the configuration file nor a known member of
+/// the service, otherwise an empty string.
 std::string validate_node_name(const cluster_config& config, message::ClusterStatus::Reader cluster,
                                const std::string& service, const std::string& node);
 

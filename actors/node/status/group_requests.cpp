@@ -12,13 +12,14 @@ namespace understudy {
 namespace {
 
 change_outcome no_reply_outcome() {
-  return {change_outcome::kind::unknown,
-          "the node ended or was silent; it may or may not have happened"};
+  return {
+      change_outcome::kind::unknown,
+      "the node stopped or did not respond in time; the request may or may not have been executed"};
 }
 
 http_response change_response(change_outcome::kind kind, const std::string& text) {
   switch (kind) {
-    case change_outcome::kind::rejected: return failure_response(409, "rejected", "refused", text);
+    case change_outcome::kind::rejected: return failure_response(409, "rejected", "rejected", text);
     case change_outcome::kind::unknown: return unknown_response(text);
     case change_outcome::kind::done: break;
   }
@@ -38,14 +39,14 @@ http_response summarize_outcomes(const std::string& service,
     return change_response(worst->status,
                            "done in " + progress + " of " + service + ": " + worst->text);
   const auto& worst_group = groups[static_cast<std::size_t>(worst - outcomes.begin())];
-  // Refused is what was certainly done in none.
+  // Report `rejected` only if the change definitely took effect in no group.
   const auto kind = done > 0 ? change_outcome::kind::unknown : worst->status;
   return change_response(kind, group_name(service, worst_group) + ": " + worst->text +
-                                   "; done in " + progress + ": ask for the same again");
+                                   "; done in " + progress + ": retry the request");
 }
 
-/// What the groups have said. Everyone who may still add something holds it: when the last lets go,
-/// the answer is given.
+/// Collects the outcome of each group. Every pending callback shares ownership of the collector,
+/// and the destructor sends the HTTP response.
 struct outcome_collector {
   outcome_collector(std::string service_name, std::vector<partition_id> partitions, http_reply to)
       : service(std::move(service_name)),
@@ -62,7 +63,8 @@ struct outcome_collector {
   http_reply reply;
 };
 
-/// `ask(group, into)` has an actor call `into` with the outcome.
+/// Calls `send(group, callback)` for each group. `send` must arrange for an actor to pass the
+/// group's outcome to `callback`.
 template <class Send>
 void request_all(const node_context& node, const std::string& service,
                  const std::vector<partition_id>& groups, const http_reply& reply, Send send) {

@@ -1,9 +1,10 @@
 #pragma once
-/// Asks groups of a service for the same, all at once, and makes one answer of theirs: changes of
-/// members, and of leaders.
+/// Applies a membership change or a leadership transfer to several groups of a service in parallel,
+/// and combines the outcomes into one HTTP response.
 ///
-/// With several groups the answer is done when all have done it, and refused when all have refused
-/// it; else unknown: it says which has not done it, and how many have.
+/// The combined outcome is `done` if all groups succeeded, and `rejected` if all groups rejected
+/// the request. Otherwise the outcome is `unknown`, and the response names one unsuccessful group
+/// and the number of successful groups.
 
 #include "actors/client/members_client.hpp"
 #include "runtime/net/http/http_server.hpp"
@@ -15,11 +16,11 @@
 
 namespace understudy {
 
-/// `what`: of which partition is set here.
+/// Applies `change` to each of `groups`. The value of `change.partition` is ignored.
 void change_group_members(const node_context& node, const members_client::change_request& change,
                           const std::vector<partition_id>& groups, const http_reply& reply);
 
-/// Groups that are led here.
+/// Transfers the leadership of `groups`, which this node must lead, to `target`.
 void transfer_group_leaders(const node_context& node, const std::string& service,
                             const peer& target, const std::vector<partition_id>& groups,
                             const http_reply& reply);

@@ -55,14 +55,15 @@ void fill_services(message::NodeStatus::Builder out, const node_view& view,
   }
 }
 
-// Why this node's replicas of a service cannot answer now; empty when they can.
+// Returns the reason why a local replica of `service` cannot serve requests, or an empty string if
+// all are ready.
 std::string service_unready_reason(const node_view& view, const std::string& service,
                                    std::uint32_t partitions) {
   const auto it = view.services.find(service);
   for (std::uint32_t i = 0; i < partitions; ++i) {
     const auto name = group_name(service, {i, partitions});
     if (it == view.services.end() || !it->second.contains(i))
-      return name + ": its seat does not answer";
+      return name + ": the local replica does not respond";
     opened_frame opened{it->second.at(i)};
     if (auto reason = replica_unready_reason(name, opened.body<message::ServiceStatus>());
         !reason.empty())

@@ -1,5 +1,5 @@
 #pragma once
-/// What a node says of itself over HTTP, made of what its actors told.
+/// Derives the HTTP status and readiness responses of a node from a node_view.
 
 #include "actors/node/admin/admin_actor.hpp"
 #include "runtime/node/context.hpp"
@@ -13,22 +13,25 @@
 
 namespace understudy {
 
-/// Adds what the app knows to the status.
+/// A callback that adds application-specific fields to the node's status.
 using status_extension = std::function<void(const node_context&, message::NodeStatus::Builder)>;
 
-/// As JSON. `each`: what every partition's replica says, too.
+/// Returns the node's message::NodeStatus as JSON. If `per_partition` is true, includes the status
+/// of each partition's replica.
 std::string node_status_json(const node_context& node, const node_view& view,
                              const std::vector<reported_service>& services, bool per_partition,
                              const status_extension& extension);
 
-/// Why a replica of this node cannot answer now; empty when all can.
+/// Returns the reason why a local replica cannot serve requests, or an empty string if all replicas
+/// are ready.
 std::string node_unready_reason(const node_view& view,
                                 const std::vector<reported_service>& services);
 
-/// The services that take no writes here for want of disk space, by name; empty: all do.
+/// Returns the comma-separated names of the services that reject writes on this node for lack of
+/// disk space, or an empty string if no service does.
 std::string services_with_full_disk(const node_view& view);
 
-/// Whether any group of the service has a member of that name.
+/// Returns true if any group of the service has a member called `name`.
 bool has_member(const node_view& view, const std::string& service, std::string_view name);
 
 }  // namespace understudy

@@ -10,7 +10,7 @@ namespace {
 
 using service_status = message::ServiceStatus;
 
-/// Of a follower, over the partitions that are led here.
+/// The replication progress of one follower, aggregated over the partitions that this node leads.
 struct follower_summary {
   std::uint64_t match = 0;
   std::uint64_t lag_entries = 0;
@@ -117,12 +117,13 @@ std::string replica_unready_reason(const std::string& name, service_status::Read
   const std::string role = status.getRole();
   const std::string reason = status.getReason();
   const bool has_leader = status.getLeader().size() > 0;
-  if (role == "active" || role == "passive") return {};  // it answers, or stands by, by itself
-  if (role == "removed" || role == "refusing" || (!has_leader && !reason.empty()))
+  if (role == "active" || role == "passive") return {};  // These roles need no leader.
+  if (role == "removed" || role == "rejecting" || (!has_leader && !reason.empty()))
     return name + ": " + reason;
-  constexpr std::array<std::string_view, 7> serving_roles{
-      "leader", "follower", "witness", "executing", "owner", "no owner", "candidate"};
-  const bool is_candidate = role == "candidate";  // while somebody else is known to lead
+  constexpr std::array<std::string_view, 6> serving_roles{"leader",  "follower", "witness",
+                                                          "replica", "proxy",    "candidate"};
+  // A candidate is not ready even if a leader is known.
+  const bool is_candidate = role == "candidate";
   if (std::ranges::find(serving_roles, role) == serving_roles.end() || (has_leader && is_candidate))
     return name + ": this replica is " + role;
   return has_leader ? std::string{} : name + ": no leader is known";

@@ -1,6 +1,6 @@
 #pragma once
-/// What a node says of a service with several partitions: the sum of its replicas, and each of them
-/// when asked for.
+/// Interprets the status of replicas, and aggregates the local replicas of a partitioned service
+/// into one summary.
 
 #include "actors/node/admin/admin_actor.hpp"
 
@@ -8,22 +8,26 @@
 
 namespace understudy {
 
-/// Whether that node executes the requests of the group's clients, by what it says of itself: each
-/// pattern has a word of its own for that role.
+/// Returns true if `status` names `node` as the leader, that is, as the node that executes client
+/// requests. Unlike the role name, the `leader` field has this meaning in every replication
+/// pattern.
 bool is_led_by(message::ServiceStatus::Reader status, const std::string& node);
 
-/// Fills the sum of what the partitions' seats on `node` said. One that did not answer is in
-/// nothing, but is leaderless. `each`: adds what every one of them said.
+/// Fills `out` with the aggregated status of the service's replicas on `node`. A partition that is
+/// missing from `view` counts as leaderless and adds nothing to the totals. If `per_partition` is
+/// true, also lists the status of each replica.
 void fill_partitioned(message::ServiceStatus::Builder out, const reported_service& service,
                       const service_view& view, const std::string& node, bool per_partition);
 
-/// What is null has no member in the JSON; scripts rely on these.
+/// Initializes the fields `leader`, `replicas` and `members` if unset. The JSON encoder omits null
+/// fields, and scripts rely on these three keys.
 void fill_defaults(message::ServiceStatus::Builder out);
 
-/// Why a replica cannot answer now; empty when it can. `name`: of its group.
+/// Returns the reason why a replica cannot serve requests, or an empty string if the replica is
+/// ready. `name` is the name of the replica's group.
 std::string replica_unready_reason(const std::string& name, message::ServiceStatus::Reader status);
 
-/// The partitions that this node leads, by what their seats said.
+/// Returns the indexes of the partitions in `view` that `node` leads.
 std::vector<std::uint32_t> partitions_led_by(const service_view& view, const std::string& node);
 
 }  // namespace understudy

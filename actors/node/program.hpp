@@ -1,0 +1,44 @@
+#pragma once
+/// Assembles the actors of a node from an `app` and a configuration, and validates both inputs.
+/// The command line, the test kit and the lab use these functions. They are not public API.
+
+#include <understudy/app.hpp>
+
+#include "runtime/node/program.hpp"
+#include "runtime/ports/vip_manager.hpp"
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+/// Returns the services that clients can call by name: the app's services, followed by the app's
+/// singletons in the form of services.
+std::vector<service> callable_services(const app& application);
+
+/// Returns the services that appear in a node's status: the callable services, followed by one
+/// entry for each group that holds the virtual IP addresses of a service.
+std::vector<service> reported_services(const app& application, const cluster_config& config);
+
+/// Creates a node's manager for the virtual IP addresses that follow the leader of `service`.
+using vip_manager_factory =
+    std::function<std::shared_ptr<vip_manager>(const node_ptr&, const std::string& service)>;
+
+/// Returns the program that each node runs. One supervisor owns the heartbeat monitor, the replicas
+/// of each service, the singleton managers, the frontends and the app's own actors.
+/// @throws std::invalid_argument if a service is invalid, if two services have the same name, or if
+/// a service has virtual IP addresses and `make_vip_manager` is empty.
+node_program make_program(const app& application, const cluster_config& config,
+                          const vip_manager_factory& make_vip_manager = {});
+
+/// Throws std::invalid_argument if a service fails `service::validate()`.
+void validate_services(const app& application);
+
+/// Checks that the data directory holds each service with the configured replication pattern,
+/// partition count and placement. A new directory records these settings for the next start.
+/// @returns an error that names the configuration file if a setting differs or the disk fails.
+status validate_data_directory(const cluster_config& config, disk& data);
+
+}  // namespace understudy

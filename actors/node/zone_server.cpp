@@ -1,0 +1,58 @@
+// Connects the zone actor to the live UDP and TCP listeners and to the live prober.
+#include <understudy/dns.hpp>
+
+#include "actors/dns/zone_actor.hpp"
+#include "runtime/live/probes/live_prober.hpp"
+#include "runtime/net/dns/dns_tcp.hpp"
+#include "runtime/net/dns/dns_udp.hpp"
+
+namespace understudy::dns {
+
+namespace {
+
+struct responders {
+  std::unique_ptr<dns_udp> udp;
+  std::unique_ptr<dns_tcp> tcp;
+};
+
+}  // namespace
+
+result<caf::actor> zone_server::start(caf::actor_system& system, const node_ptr& node,
+                                      const endpoint& address, const zone_server_options& options) {
+  const auto answers = std::make_shared<answer_table_holder>();
+  const dns_udp_options udp_options{options.responses_per_second, node->ports.random->next()};
+  auto udp = dns_udp::open(address, udp_options, answers, node->metrics);
+  if (!udp) return udp.error();
+  const dns_tcp_options tcp_options{.connections_max = options.tcp_connections_max};
+  auto tcp = dns_tcp::open(address, tcp_options, answers, node->metrics);
+  if (!tcp) return tcp.error();
+  auto listeners = std::make_shared<responders>(responders{std::move(*udp), std::move(*tcp)});
+  node->ports.log->write(severity::info, "dns_listening",
+                         {{"at", understudy::to_string(address)}, {"zone", options.zone.name}});
+  return spawn_zone_actor(system, node,
+                          {options.zone, options.checks, std::make_shared<live_prober>(), answers,
+                           table_of(node->id), std::move(listeners)});
+}
+
+void zone_server::add_status(const node_context& node, message::NodeStatus::Builder status) {
+  const auto backends = table_of(node.id)->snapshot();
+  auto list = status.initBackends(static_cast<unsigned>(backends.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const auto& each = backends[i];
+    list[i].setName(each.name);
+    list[i].setState(each.healthy ? "up" : "down");
+    list[i].setLocal(understudy::to_string(each.local_state));
+    list[i].setVotesUp(static_cast<std::uint32_t>(each.votes.up));
+    list[i].setVotesDown(static_cast<std::uint32_t>(each.votes.down));
+    list[i].setReason(each.reason);
+  }
+}
+
+std::shared_ptr<backend_table> zone_server::table_of(node_id node) {
+  const std::lock_guard lock{mutex_};
+  auto& table = tables_[node];
+  if (!table) table = std::make_shared<backend_table>();
+  return table;
+}
+
+}  // namespace understudy::dns

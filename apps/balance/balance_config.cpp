@@ -1,7 +1,6 @@
 #include "apps/balance/balance_config.hpp"
 
-#include "runtime/config/check_reader.hpp"
-#include "runtime/config/toml_reader.hpp"
+#include <understudy/config_reader.hpp>
 
 #include <arpa/inet.h>
 #include <map>
@@ -23,9 +22,8 @@ bool is_ip_address(const std::string& text) {
 std::string read_name(const understudy::toml_reader& from, const char* key,
                       const std::string& name) {
   if (name != understudy::dns::apex && !understudy::dns::is_valid_name(name))
-    from.fail(key,
-              "\"" + name +
-                  "\" is no name in a zone: labels of a-z, 0-9, - and _ with dots between them");
+    from.fail(key, "\"" + name +
+                       "\" is not a valid name: use labels of a-z, 0-9, - and _ separated by dots");
   return name;
 }
 
@@ -41,7 +39,7 @@ void read_zone(const understudy::toml_reader& file, understudy::dns::zone& out) 
       {"name", "ttl_s", "negative_ttl_s", "static_ttl_s", "all_down", "answers_max", "ns"});
   out.name = from->string("name");
   if (!understudy::dns::is_valid_name(out.name))
-    from->fail("name", "\"" + out.name + "\" is no name of a zone, such as \"example.test\"");
+    from->fail("name", "\"" + out.name + "\" is not a valid zone name, such as \"example.test\"");
   out.ttl_s = read_seconds(*from, "ttl_s", out.ttl_s);
   out.negative_ttl_s = read_seconds(*from, "negative_ttl_s", out.negative_ttl_s);
   out.static_ttl_s = read_seconds(*from, "static_ttl_s", out.static_ttl_s);
@@ -52,7 +50,8 @@ void read_zone(const understudy::toml_reader& file, understudy::dns::zone& out) 
       from->integer_or("answers_max", 1, backends_max, static_cast<std::int64_t>(out.answers_max)));
 }
 
-// Where strangers reach a node's responder: what [zone.ns] says, else where it listens.
+// Adds a name server record for each node that serves DNS. The public address comes from [zone.ns]
+// and defaults to the node's listen address.
 void read_name_servers(const understudy::toml_reader& file,
                        const understudy::cluster_config& cluster, understudy::dns::zone& out) {
   const auto zone = *file.table("zone");
@@ -60,7 +59,8 @@ void read_name_servers(const understudy::toml_reader& file,
   std::vector<std::string> dns_nodes;
   for (const auto& node : cluster.nodes)
     if (node.frontends.contains("dns")) dns_nodes.push_back(node.name);
-  if (dns_nodes.empty()) file.fail("node", "no node has a key dns: nobody would answer");
+  if (dns_nodes.empty())
+    file.fail("node", "no node has the key dns, so no node would answer queries");
   if (ns_table) ns_table->allow_only(dns_nodes);
   for (const auto& name : dns_nodes) {
     auto address = cluster.find_node(name)->frontends.at("dns").host;
@@ -68,12 +68,13 @@ void read_name_servers(const understudy::toml_reader& file,
     if (address == "localhost") address = "127.0.0.1";
     if (address == "0.0.0.0" || address == "::" || !is_ip_address(address))
       zone.fail("ns", "node " + name + " listens at " + address +
-                          "; say where clients reach it: ns = { " + name + " = \"192.0.2.1\" }");
+                          "; set the address that clients use: ns = { " + name +
+                          " = \"192.0.2.1\" }");
     out.name_servers.push_back({"ns-" + name, address});
   }
 }
 
-/// Refuses backends that share a name or a place.
+/// Rejects backends with a duplicate name or a duplicate endpoint.
 class backend_validator {
  public:
   explicit backend_validator(const understudy::dns::zone& zone) {
@@ -86,8 +87,8 @@ class backend_validator {
     for (const auto& service : services_)
       if (hosts_.contains(service))
         from.fail("name", "\"" + service +
-                              "\" is the name of a backend and of what is served; choose another "
-                              "for one of them");
+                              "\" is the name of both a backend and a service; rename "
+                              "the backend or the service");
     auto description = b.service + " at " + b.address + " port " + std::to_string(b.port);
     if (!endpoints_.insert(description).second)
       from.fail("address", "another backend serves " + description);
@@ -113,12 +114,13 @@ understudy::dns::backend read_backend(const understudy::toml_reader& from,
     from.fail("srv", "\"" + b.srv + "\" must be like \"_http._tcp\"");
   for (const auto& name : {understudy::dns::absolute_name(zone, b.name),
                            b.srv + "." + understudy::dns::absolute_name(zone, b.service)})
-    if (name.size() > 253) from.fail("name", "\"" + name + "\" is longer than a name may be (253)");
+    if (name.size() > 253)
+      from.fail("name", "\"" + name + "\" exceeds the maximum name length (253)");
   auto address = understudy::parse_endpoint(from.string("address"));
   if (!address) from.fail("address", address.error().text);
   if (!is_ip_address(address->host))
-    from.fail("address",
-              "\"" + address->host + "\" must be an IP address: it is what clients are answered");
+    from.fail("address", "\"" + address->host +
+                             "\" must be an IP address, because DNS answers contain this address");
   b.address = address->host;
   b.port = address->port;
   b.weight = static_cast<std::uint16_t>(from.integer_or("weight", 1, 65535, 1));

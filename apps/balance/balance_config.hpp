@@ -1,28 +1,22 @@
 #pragma once
-/// The tables of balance in its configuration: [zone], [check], [[backend]], [limits].
-/// docs/dns.md has an example of everything.
+/// Parses the configuration tables of the `balance` DNS server: [zone], [check], [[backend]] and
+/// [limits]. docs/dns.md has a complete example.
 
 #include <understudy/config.hpp>
-
-#include "runtime/cluster/health_check.hpp"
-#include "runtime/dns/zone.hpp"
+#include <understudy/dns.hpp>
 
 #include <string>
 #include <vector>
 
 namespace balance {
 
-struct config {
-  understudy::dns::zone zone;
-  std::vector<understudy::check_target> checks;  ///< one per backend, in its order
-  std::uint32_t responses_per_second = 10'000;   ///< to one network over UDP; 0: no limit
-  std::size_t tcp_connections_max = 256;
-};
+using config = understudy::dns::zone_server_options;
 
-/// The names of its tables.
+/// Returns the names of the top-level tables that read_config() parses.
 std::vector<std::string> config_table_names();
 
-/// Throws understudy::config_error.
+/// Parses and validates the tables. Throws understudy::config_error if the configuration is
+/// invalid.
 config read_config(const understudy::toml_reader& file, const understudy::cluster_config& cluster);
 
 }  // namespace balance

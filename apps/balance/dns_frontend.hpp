@@ -1,5 +1,6 @@
 #pragma once
-/// balance as an app: DNS in front of any servers, checked by every node.
+/// Defines `balance`, a DNS load balancer for arbitrary servers. Every node runs health checks
+/// against all backends.
 
 #include <understudy/app.hpp>
 

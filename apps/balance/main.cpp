@@ -1,4 +1,4 @@
-// balance: a DNS zone for any set of servers, which names only those that live.
+// balance: a DNS load balancer that answers queries with the addresses of healthy backends only.
 #include "apps/balance/dns_frontend.hpp"
 
 int main(int argc, char** argv) {

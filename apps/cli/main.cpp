@@ -1,4 +1,5 @@
 #include "actors/node/admin/admin_api.hpp"
+#include "actors/node/program.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/config/command_line.hpp"
 
@@ -10,7 +11,7 @@ namespace understudy {
 
 namespace {
 
-/// What the command line said.
+/// The parsed command-line options of all subcommands.
 struct cli_options {
   std::string config;
   std::string log_format = "text";
@@ -46,18 +47,20 @@ CLI::App* add_command(CLI::App& parser, cli_options& cli, const char* name, cons
   auto* command = parser.add_subcommand(name, text);
   command
       ->add_option("-c,--config", cli.config,
-                   "The cluster's configuration file; without it the one in UNDERSTUDY_CONFIG")
+                   "The cluster's configuration file (default: $UNDERSTUDY_CONFIG)")
       ->capture_default_str();
   return command;
 }
 
 void add_log_options(CLI::App* command, cli_options& cli, const char* default_level) {
-  command->add_option("--log-format", cli.log_format, "text, or json: one object a line")
+  command
+      ->add_option("--log-format", cli.log_format,
+                   "Log format: text, or json (one object per line)")
       ->check(CLI::IsMember({"text", "json"}))
       ->capture_default_str();
   command
       ->add_option("--log-level", cli.log_level,
-                   "What to log: debug, info, warning, error; or event: only the cluster's events")
+                   "Log level: debug, info, warning, error, or event (cluster events only)")
       ->check(CLI::IsMember({"debug", "info", "warning", "error", "event"}))
       ->default_str(default_level);
 }
@@ -66,7 +69,7 @@ logging_options logging_options_of(const cli_options& cli, severity fallback) {
   return {cli.log_format == "json", severity_of(cli.log_level).value_or(fallback)};
 }
 
-// "TYPE JSON" or "SERVICE TYPE JSON".
+// Splits the positional arguments of `call`, which are "TYPE JSON" or "SERVICE TYPE JSON".
 void parse_call_args(cli_options& cli) {
   auto& args = cli.call_args;
   if (args.size() == 3) {
@@ -90,51 +93,54 @@ std::string help_footer(const app& application) {
   return "Start here:\n"
          "  " +
          name + " cluster --config " + name +
-         ".toml      a process per node, on this machine\n"
+         ".toml      run one process per node on this machine\n"
          "  " +
          name + " status --config " + name +
-         ".toml       who leads, who is behind\n"
+         ".toml       show leaders and replication lag\n"
          "On several machines, with the same file on each:\n"
          "  " +
          name + " run --config " + name +
          ".toml --node a\n"
          "Without --config the file is " +
          name +
-         ".toml in the working directory, or what\n"
+         ".toml in the working directory, or the file that\n"
          "UNDERSTUDY_CONFIG names. '" +
          name +
-         " COMMAND --help' tells more.\n"
-         "Exit codes: 0 well, 1 failed at run time, 2 wrong usage or configuration.";
+         " COMMAND --help' shows the options of a command.\n"
+         "Exit codes: 0 success, 1 runtime failure, 2 invalid usage or configuration.";
 }
 
 void add_losses_command(CLI::App& parser, cli_options& cli) {
   auto& losses = cli.losses;
-  auto* command = add_command(parser, cli, "losses",
-                              "List what was lost, by the loss journals of data directories");
+  auto* command =
+      add_command(parser, cli, "losses",
+                  "List or replay the lost writes in the loss journals of data directories");
   command->add_option("--data", losses.data_directories, "A node's data directory")->required();
-  command->add_flag("--json", losses.json, "As JSON, with the requests");
+  command->add_flag("--json", losses.json, "Print JSON, including the requests");
   auto* replay = command->add_flag("--replay", losses.replay,
-                                   "Submit the lost requests that were acknowledged again");
+                                   "Resubmit the lost writes that were acknowledged");
   command
-      ->add_flag("--copies", losses.include_copies,
-                 "Replay also what another node executed, whose own journal is gone")
+      ->add_flag(
+          "--copies", losses.include_copies,
+          "Also replay writes that another node executed (use if that node's journal is lost)")
       ->needs(replay);
   command
-      ->add_option("--entry", losses.entries, "Replay only this one, EPOCH/ENTRY as it is listed")
+      ->add_option("--entry", losses.entries,
+                   "Replay only this entry, given as EPOCH/ENTRY from the listing")
       ->needs(replay);
   command
       ->add_flag("--uncertain", losses.include_uncertain,
-                 "Replay also requests that may have been executed again")
+                 "Also replay requests that may already have been executed again")
       ->needs(replay);
   command
       ->add_flag("--overwrite", losses.overwrite,
-                 "Replay also requests whose records were written since")
+                 "Also replay requests whose records were modified after the loss")
       ->needs(replay);
   command->footer(
-      "A replayed request is executed on the records as they are now. With --overwrite a SET or "
+      "A replayed request is executed on the current records. With --overwrite a SET or "
       "DEL\n"
-      "undoes what was written there since, and an addition adds to it.\n"
-      "Exit code 0, or 1 when something was left out or could not be replayed.");
+      "overwrites newer writes, and an increment is added to the current value.\n"
+      "The exit code is 1 if a request was skipped or could not be replayed, otherwise 0.");
 }
 
 void add_members_command(CLI::App& parser, cli_options& cli) {
@@ -146,61 +152,65 @@ void add_members_command(CLI::App& parser, cli_options& cli) {
       ->capture_default_str();
   command->add_option("-n,--node", members.node, "The node to add, promote or remove");
   command->add_option("--address", members.address,
-                      "Where the others reach the node that is added, HOST:PORT (default: as the "
-                      "configuration file says)");
+                      "Cluster address of the new member, HOST:PORT (default: from the "
+                      "configuration file)");
   command->add_flag("--witness", members.witness,
-                    "Add it as a witness: it votes and keeps no records");
-  command->add_option("--service", members.service, "Default: the only replicated one");
-  command->add_option("--partition", members.partition, "Only of this one (default: all)");
+                    "Add the node as a witness, which votes but stores no records");
+  command->add_option("--service", members.service,
+                      "The service (default: the only replicated service)");
+  command->add_option("--partition", members.partition, "Only this partition (default: all)");
   command->footer(
-      "A node is added as learner: it gets everything and counts for nothing. Promote it once it\n"
-      "has caught up. To replace a machine: add the new one, promote it, remove the old one.\n"
-      "Every change may be asked for again. Exit code 0 once it is committed, else 1.");
+      "A node joins as a learner, which receives the log but does not vote. Promote it once it\n"
+      "has caught up. To replace a machine: add the new node, promote it, remove the old node.\n"
+      "Every change is safe to retry. The exit code is 0 once the change is committed, otherwise "
+      "1.");
 }
 
 void add_commands(CLI::App& parser, cli_options& cli, const app& application) {
   auto* run = add_command(parser, cli, "run", "Run nodes in this process");
-  run->add_option("-n,--node", cli.run.node, "Only this node (default: every node of the file)")
-      ->check([](const std::string& name) {  // from a variable that is not set, say
+  run->add_option("-n,--node", cli.run.node, "Only this node (default: all configured nodes)")
+      ->check([](const std::string& name) {  // For example, from an unset shell variable.
         return name.empty() ? std::string{"the name is empty"} : std::string{};
       });
   run->add_option("--ready-fd", cli.run.ready_fd)->group("");
   add_log_options(run, cli, "info");
 
-  auto* cluster = add_command(parser, cli, "cluster",
-                              "Run a process per node on this machine; restart those that die");
+  auto* cluster =
+      add_command(parser, cli, "cluster",
+                  "Run one process per node on this machine and restart processes that exit");
   add_log_options(cluster, cli, "warning");
 
-  auto* status = add_command(parser, cli, "status", "Ask every node what it does");
-  status->add_flag("--json", cli.status.json, "As JSON");
-  status->add_flag("--partitions", cli.status.partitions, "A line for each partition");
-  status->footer("Exit code 0 when somebody executes the requests of every service, else 1.");
+  auto* status = add_command(parser, cli, "status", "Show the status of every node");
+  status->add_flag("--json", cli.status.json, "Print JSON");
+  status->add_flag("--partitions", cli.status.partitions, "Print one row per partition");
+  status->footer("The exit code is 0 if every service has a leader or active node, otherwise 1.");
 
   add_losses_command(parser, cli);
   add_members_command(parser, cli);
 
-  auto* lead =
-      add_command(parser, cli, "lead", "Have another node lead, without an election timeout");
-  lead->add_option("-n,--node", cli.lead.node, "The node that is to lead")->required();
-  lead->add_option("-s,--service", cli.lead.service, "Of this service (default: the only one)");
-  lead->add_option("--partition", cli.lead.partition, "Only this one (default: all)");
+  auto* lead = add_command(parser, cli, "lead", "Transfer leadership to another node");
+  lead->add_option("-n,--node", cli.lead.node, "The node that should become the leader")
+      ->required();
+  lead->add_option("-s,--service", cli.lead.service, "The service (default: the only service)");
+  lead->add_option("--partition", cli.lead.partition, "Only this partition (default: all)");
   lead->footer(
-      "The leader sends it what it lacks, refuses new requests meanwhile (their clients ask "
-      "again)\n"
-      "and lets it stand. Refused for a node that is not heard or not caught up. When it does not\n"
-      "take over within an election timeout, the leader goes on.\n"
-      "Exit code 0 when the node leads.");
+      "The leader sends the target its missing entries, rejects new requests meanwhile (clients "
+      "retry)\n"
+      "and tells the target to campaign. An unreachable or lagging target is rejected. If the "
+      "target\n"
+      "does not take over within an election timeout, the current leader resumes.\n"
+      "The exit code is 0 if the target is the leader.");
 
   auto* call =
       add_command(parser, cli, "call", "Send one request, given as JSON, and print the reply");
   call->add_option("-n,--node", cli.call.node,
-                   "Ask this node (default: the first that is reached)");
+                   "Send the request to this node (default: the first reachable node)");
   call->add_option("--acknowledge", cli.call.acknowledge,
-                   "When it is answered: async, quorum or all (default: as the service says)")
+                   "Acknowledgement policy: async, quorum or all (default: the service's setting)")
       ->check(CLI::IsMember({"async", "quorum", "all"}));
   call->add_option("--reads", cli.call.reads,
-                   "A request that only reads may be answered by the node that is asked, if it is "
-                   "known not to be older than this (50ms, 2s), or however old it is (local); "
+                   "Lets the contacted node serve a read-only request, with a maximum staleness "
+                   "(such as 50ms or 2s) or with any staleness (local); "
                    "default: linearizable");
   call->add_option("REQUEST", cli.call_args, "[SERVICE] TYPE JSON")->required()->expected(2, 3);
   call->footer(call_help_text(application));
@@ -240,8 +250,8 @@ int main(int argc, char** argv, const app_factory& make_app) {
   reserve_standard_descriptors();
   const auto application = make_app();
   cli_options cli;
-  // Not left to CLI11: that sets it after the command line, for the subcommands that were not
-  // called.
+  // CLI11's environment support is not used here. CLI11 applies the variable after parsing, for the
+  // subcommands that were not selected, which would overwrite --config.
   cli.config = default_config_file(application.name);
   CLI::App parser{application.name + ": " + application.description + " (understudy " +
                   std::string{version()} + ")"};

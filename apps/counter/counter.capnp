@@ -1,17 +1,17 @@
 @0xb0c4d7e85f19a326;
 using Cxx = import "/capnp/c++.capnp";
-using Merge = import "/messages/merge.capnp";
+using Merge = import "/understudy/merge.capnp";
 $Cxx.namespace("counter");
 
-struct Add {            # a request: add an amount to the counter of that name
+struct Add {            # Request: adds an amount to the named counter.
   name @0 :Text;
   amount @1 :Int64;
 }
 
-struct Get {            # a request: what does the counter stand at?
+struct Get {            # Request: returns the value of the named counter.
   name @0 :Text;
 }
 
-struct Total {          # the reply, and the record that is kept for each name
-  value @0 :Int64 $Merge.counter;   # where several nodes write: what each adds is added everywhere
+struct Total {          # The reply, and the record that is stored for each counter.
+  value @0 :Int64 $Merge.counter;   # A CRDT counter: concurrent additions are summed.
 }

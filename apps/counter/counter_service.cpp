@@ -8,7 +8,7 @@ using counter::Total;
 
 understudy::service counter_service() {
   understudy::service s{"counter"};
-  s.on<Add, Total>([](Add::Reader add) { return add.getName(); },  // which record it is about
+  s.on<Add, Total>([](Add::Reader add) { return add.getName(); },  // the record's key
                    [](understudy::record<Total>& total, Add::Reader add, Total::Builder reply) {
                      total.edit().setValue(total.read().getValue() + add.getAmount());
                      reply.setValue(total.read().getValue());

@@ -1,6 +1,7 @@
 #pragma once
-/// The tutorial's service: counters by name, of which requests add to one or ask for one.
+/// The tutorial's service: named counters. `Add` increments a counter, and `Get` reads a counter.
 
 #include <understudy/service.hpp>
 
+/// Creates the counter service.
 understudy::service counter_service();

@@ -1,6 +1,6 @@
 #pragma once
-/// What guard's command line can be told to do. Each returns the process's exit code, as the
-/// commands of other programs do.
+/// The subcommands of `guard`, the virtual IP failover daemon. Each function returns a process exit
+/// code, as defined in apps/cli/commands/commands.hpp.
 
 #include "apps/cli/commands/commands.hpp"
 #include "apps/guard/guard_config.hpp"
@@ -14,16 +14,17 @@ using understudy::exit_failed;
 using understudy::exit_ok;
 using understudy::exit_usage;
 
-/// Runs a node until a signal, or until it gives up.
+/// Runs a node until a shutdown signal arrives or the node fails permanently.
 int run(const config& settings, const std::string& node, understudy::log_style style);
-/// Prints what each node says of itself; exit_failed when nobody is active.
+/// Prints the status of every node. Returns exit_failed if no node is active.
 int show_status(const config& settings, bool json);
-/// Has the active hand over to the best passive.
+/// Moves the virtual IPs from the active node to the highest-ranked passive node. Returns
+/// exit_failed if no other node becomes active within 3 s.
 int hand_over(const config& settings);
-/// Asks one node; exit_usage when the file has none of that name, or no way to ask it. `path`: of
-/// the HTTP interface.
+/// Sends a POST request for `path` to the admin API of `node`. Returns exit_usage if the node is
+/// not configured or has no admin address.
 int post_to_node(const config& settings, const std::string& node, const std::string& path);
-/// Says what a file has in which nothing is wrong.
+/// Prints the addresses and nodes of a valid configuration.
 int print_config_summary(const config& settings);
 
 }  // namespace guard

@@ -39,7 +39,8 @@ void read_cluster(const toml_reader& file, understudy::cluster_config& out) {
   out.insecure = from->boolean_or("insecure", false);
 }
 
-/// The profile's heartbeat, by which an active is replaced within 100 ms, 600 ms or 3 s.
+/// Returns the default timing of a profile. Failover takes up to 100 ms (local), 600 ms (lan) or 3
+/// s (wan).
 understudy::active_passive::group_timing profile_timing(const std::string& profile) {
   understudy::active_passive::group_timing timing;
   if (profile == "lan") timing.heartbeat = milliseconds{150};
@@ -50,17 +51,17 @@ understudy::active_passive::group_timing profile_timing(const std::string& profi
 void read_vip(const toml_reader& file, config& out) {
   const auto from = file.table("vip");
   if (!from) file.fail("vip", "missing; add a table [vip] with the addresses");
-  from->allow_only({"addresses", "safety", "heartbeat_ms", "missed", "lease_ms", "drift_ppm",
-                    "preempt", "preempt_delay_ms", "announce_every_s", "kernel_lifetime_s",
-                    "flap_max", "flap_window_s"});
+  from->allow_only({"addresses", "safety", "heartbeat_ms", "missed_heartbeats", "lease_ms",
+                    "drift_ppm", "preempt", "preempt_delay_ms", "announce_every_s",
+                    "kernel_lifetime_s", "flap_max", "flap_window_s"});
   out.addresses = understudy::read_addresses(*from);
   out.safety = from->choice_or("safety", {"heartbeat", "lease"}, "heartbeat") == "lease"
                    ? safety::lease
                    : safety::heartbeat;
   auto& timing = out.timing = profile_timing(out.cluster.profile);
   timing.heartbeat = read_ms(*from, "heartbeat_ms", timing.heartbeat, 5);
-  timing.missed_heartbeats =
-      static_cast<unsigned>(from->integer_or("missed", 2, 100, timing.missed_heartbeats));
+  timing.missed_heartbeats = static_cast<unsigned>(
+      from->integer_or("missed_heartbeats", 2, 100, timing.missed_heartbeats));
   timing.lease = read_ms(*from, "lease_ms", timing.heartbeat * 5);
   timing.drift_ppm = from->integer_or("drift_ppm", 0, 100'000, timing.drift_ppm);
   timing.preempt_delay = read_ms(*from, "preempt_delay_ms", timing.preempt_delay, 0);
@@ -74,7 +75,8 @@ void read_vip(const toml_reader& file, config& out) {
                "must be at least three times heartbeat_ms, so that two renewals may fail");
 }
 
-/// [server.NAME]: what must live on a node for it to be active.
+/// Reads the [server.NAME] tables, which define the health checks that a node must pass to be
+/// active.
 void read_servers(const toml_reader& file, config& out) {
   for (const auto& [name, from] : file.tables_of("server")) {
     from.allow_only({"address", "check"});
@@ -85,7 +87,7 @@ void read_servers(const toml_reader& file, config& out) {
     const auto check_table = from.table("check");
     const auto check = check_table ? understudy::read_check(*check_table, fallback) : fallback;
     if (check.probe.kind != understudy::probe_kind::command && !from.has("address"))
-      from.fail("address", "missing; the check asks there");
+      from.fail("address", "missing; the health check needs an address to probe");
     out.checks.push_back({name, check});
   }
 }
@@ -134,7 +136,7 @@ void validate_nodes(const toml_reader& file, const config& parsed) {
     file.fail("node", "missing; add a table [[node]] for each node");
   const auto eligible = std::count_if(parsed.nodes.begin(), parsed.nodes.end(),
                                       [](const auto& node) { return !node.second.witness; });
-  if (eligible == 0) file.fail("node", "every node is a witness; who should be active?");
+  if (eligible == 0) file.fail("node", "every node is a witness, so no node can become active");
   if (parsed.safety == safety::lease && parsed.cluster.nodes.size() < 3)
     file.fail("vip.safety",
               "\"lease\" needs three nodes, so that a majority is left when one fails; the third "

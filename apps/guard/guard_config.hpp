@@ -1,8 +1,8 @@
 #pragma once
-/// guard's configuration: one TOML file, the same for every node. docs/active-passive.md has all
-/// keys.
+/// The configuration of `guard`, the virtual IP failover daemon. All nodes use the same TOML file.
+/// docs/active-passive.md lists the keys.
 ///
-/// Errors: every mistake is one line "file:line: key: what is wrong and what would be right".
+/// Each error is one line of the form "file:line: key: problem and remedy".
 
 #include <understudy/config.hpp>
 
@@ -18,17 +18,20 @@
 namespace guard {
 
 struct node_settings {
-  std::string interface;  ///< holds the addresses; empty: witness
+  std::string interface;  ///< The interface for the virtual IPs. Empty on a witness.
   unsigned priority = 100;
   bool witness = false;
-  std::vector<understudy::endpoint> paths;  ///< heartbeats: `address`, then the second path
+  /// The endpoints for heartbeats: `address`, then the optional `second_address`.
+  std::vector<understudy::endpoint> paths;
 };
 
+/// The external commands that guard runs on role changes, each as an argument vector. An empty
+/// vector disables the hook.
 struct hook_settings {
-  std::vector<std::string> active;   ///< became active
-  std::vector<std::string> passive;  ///< is no longer, or never was
-  std::vector<std::string> fault;    ///< cannot be: stands aside
-  std::vector<std::string> fence;    ///< makes sure that the former active is off
+  std::vector<std::string> active;   ///< Runs when the node becomes active.
+  std::vector<std::string> passive;  ///< Runs when the node becomes passive, also at startup.
+  std::vector<std::string> fault;    ///< Runs when the node becomes ineligible.
+  std::vector<std::string> fence;  ///< Runs before a takeover to fence the previously active node.
   std::chrono::milliseconds timeout{5000};
 };
 
@@ -41,7 +44,7 @@ struct config {
   unsigned kernel_lifetime_s = 2;
   std::vector<understudy::check_target> checks;
   hook_settings hooks;
-  std::map<std::string, node_settings> nodes;  ///< by name
+  std::map<std::string, node_settings> nodes;  ///< Keyed by node name.
 };
 
 understudy::result<config> load(const std::string& file);

@@ -113,7 +113,7 @@ understudy::http_response guard_node::handle_post(const std::string& path) const
     understudy::post(group_supervisor, ap::maintenance_changed{false});
   else
     return understudy::error_response(404, "no such path");
-  return {202, "{\"status\":\"asked\"}"};
+  return {202, "{\"status\":\"accepted\"}"};
 }
 
 }  // namespace guard

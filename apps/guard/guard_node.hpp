@@ -1,8 +1,9 @@
 #pragma once
-/// One running guard: its node, sockets, address owner and HTTP, from start to orderly end.
+/// One running node of `guard`, the virtual IP failover daemon.
 ///
-/// Owns the machinery under the actors; they run on the node's loop. Ends when asked, or when the
-/// node gives up.
+/// A guard_node owns the resources that the actors use: the live node, the datagram sockets, the
+/// VIP manager, the hook executor and the HTTP server. The actors run on the node's event loop
+/// until shutdown or until the root supervisor fails.
 
 #include "actors/node/admin/admin_api.hpp"
 #include "apps/guard/guard_config.hpp"
@@ -23,7 +24,8 @@ namespace guard {
 
 class guard_node {
  public:
-  /// Errors are one line for a person: a missing capability, interface or address.
+  /// Opens the resources of the node `name`. Returns a one-line error if a capability, interface or
+  /// address is missing.
   static understudy::result<std::unique_ptr<guard_node>> open(understudy::live_system& system,
                                                               const config& settings,
                                                               const std::string& name,
@@ -31,9 +33,9 @@ class guard_node {
   ~guard_node();
 
   const understudy::node_ptr& node() const { return live_->node(); }
-  /// Starts the actors and the HTTP interface; returns their root.
+  /// Starts the actors and the HTTP server. Returns the root supervisor.
   caf::actor start();
-  /// Once the root has ended.
+  /// Releases all resources. Call after the root supervisor has exited.
   void stop();
 
  private:
@@ -43,7 +45,7 @@ class guard_node {
   understudy::status open_network();
   understudy::status open_vip_manager();
   void handle_http(understudy::http_request request, const understudy::http_reply& reply) const;
-  /// `path`: POST.
+  /// Handles the POST requests for handover and maintenance.
   understudy::http_response handle_post(const std::string& path) const;
 
   understudy::live_system& system_;
@@ -58,14 +60,15 @@ class guard_node {
   std::unique_ptr<understudy::admin_api> api_;
 };
 
-/// What a node is made from, beside its configuration.
+/// The external dependencies of a guard node's actors.
 struct node_dependencies {
-  std::shared_ptr<understudy::vip_manager> vip;  ///< null: witness
+  std::shared_ptr<understudy::vip_manager> vip;  ///< Null on a witness.
   std::shared_ptr<understudy::executor> hook_executor;
   std::shared_ptr<understudy::prober> prober;
 };
 
-/// What the node runs: checker, guardian, seat and status, under one supervisor.
+/// Returns the program of a guard node. One supervisor runs the hook runner, the health checker,
+/// the role supervisor, the cluster id actor and the admin actor.
 understudy::node_program make_program(const config& settings, const std::string& name,
                                       node_dependencies dependencies);
 

@@ -17,14 +17,16 @@ namespace {
 
 using namespace understudy::active_passive;
 
-/// What the actors of the node are made from.
+/// The configuration and shared objects from which the supervisor starts the actors of the node.
 struct node_plan {
   config settings;
   std::string name;
   node_dependencies dependencies;
   std::shared_ptr<understudy::node_status_table> node_table =
       std::make_shared<understudy::node_status_table>();
-  caf::actor hook_runner;  ///< the current one: who depends on it is started after it
+  /// The running hook runner. When the hook runner restarts, the actors that use this handle
+  /// restart afterwards.
+  caf::actor hook_runner;
 };
 using plan_ptr = std::shared_ptr<node_plan>;
 
@@ -48,7 +50,7 @@ understudy::supervisor_spec root_spec(const understudy::node_ptr& node, const pl
   understudy::supervisor_spec spec;
   spec.name = "node " + node->name;
   spec.strategy = understudy::strategy::rest_for_one;
-  spec.children.push_back({.name = "guardian", .start = [node, plan](caf::actor_system& system) {
+  spec.children.push_back({.name = "hook runner", .start = [node, plan](caf::actor_system& system) {
                              plan->hook_runner = spawn_hook_runner(
                                  system, node, plan->settings, plan->dependencies.hook_executor);
                              return plan->hook_runner;
@@ -59,10 +61,10 @@ understudy::supervisor_spec root_spec(const understudy::node_ptr& node, const pl
                                    system, node, plan->dependencies.prober, plan->settings.checks,
                                    plan->hook_runner);
                              }});
-  spec.children.push_back({.name = "seat", .start = [node, plan](caf::actor_system& system) {
-                             return spawn_role_supervisor(system, node,
-                                                          make_vip_group(node, *plan));
-                           }});
+  spec.children.push_back(
+      {.name = "role supervisor", .start = [node, plan](caf::actor_system& system) {
+         return spawn_role_supervisor(system, node, make_vip_group(node, *plan));
+       }});
   spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
                              return understudy::spawn_cluster_id_actor(system, node);
                            }});
@@ -82,7 +84,7 @@ understudy::node_program make_program(const config& settings, const std::string&
   plan->settings = settings;
   plan->name = name;
   plan->dependencies = std::move(dependencies);
-  // A witness checks nothing: it holds no address.
+  // A witness never holds the virtual IPs and therefore needs no health checks.
   if (settings.nodes.at(name).witness) plan->settings.checks.clear();
   return [plan](caf::actor_system& system, const understudy::node_ptr& node) {
     return understudy::spawn_supervisor(system, node, root_spec(node, plan)).root;

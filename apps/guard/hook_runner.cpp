@@ -19,7 +19,8 @@ namespace {
 using understudy::active_passive::role;
 using understudy::active_passive::role_changed;
 
-/// What a hook is told, as arguments and as environment: event, group, epoch, reason.
+/// Builds the command line of a hook. The event, epoch and reason are appended as arguments.
+/// Environment variables provide the same values, plus the group, the node and the addresses.
 understudy::command_line hook_command(const understudy::node_context& node, const config& settings,
                                       std::vector<std::string> argv, const std::string& event,
                                       understudy::epoch epoch, const std::string& reason) {
@@ -48,7 +49,7 @@ class hook_runner final : public understudy::node_actor {
     for (const auto& check : settings_.checks) failing_checks_[check.name] = "no result yet";
   }
 
-  const char* name() const override { return "guardian"; }
+  const char* name() const override { return "hook runner"; }
 
   caf::behavior make_behavior() override {
     return serve({}, {[this](const understudy::check_changed& change) { on_check_changed(change); },
@@ -79,7 +80,7 @@ class hook_runner final : public understudy::node_actor {
 
   void on_role_changed(const role_changed& transition) {
     update_role_metrics(*node().metrics, transition);
-    // A seat that was started anew knows nothing of the checks.
+    // Resend the failing checks, because a restarted role supervisor has lost that state.
     if (!failing_checks_.empty()) report_health();
     if (transition.new_role == role::candidate ||
         std::exchange(last_hook_role_, transition.new_role) == transition.new_role)
@@ -101,14 +102,15 @@ class hook_runner final : public understudy::node_actor {
                         [command = std::move(command), event, log] {
                           if (auto result = understudy::run_command(command); !result.succeeded)
                             log->write(understudy::severity::warning, "hook_failed",
-                                       {{"hook", event}, {"why", result.reason}});
+                                       {{"hook", event}, {"reason", result.reason}});
                         },
                         {}, {});
   }
 
   guard::config settings_;
   std::shared_ptr<understudy::executor> hook_executor_;
-  std::map<std::string, std::string> failing_checks_;  ///< why, by check
+  /// The failure reason of each failing check, keyed by check name.
+  std::map<std::string, std::string> failing_checks_;
   std::optional<role> last_hook_role_;
 };
 
@@ -133,7 +135,7 @@ understudy::active_passive::fence_function make_fence(
         hook_command(*node, settings, std::move(argv), "fence", request.epoch, request.reason);
     command.environment.push_back("UNDERSTUDY_VICTIM=" + request.victim);
     auto result = std::make_shared<understudy::command_result>();
-    // Not behind a hook that takes its time.
+    // Use a different lane from the other hooks, so that a slow hook cannot delay fencing.
     hook_executor->run(
         understudy::lane::bulk,
         [command = std::move(command), result] { *result = understudy::run_command(command); },

@@ -1,10 +1,11 @@
 #pragma once
-/// Connects a guard's group with its checks and hooks: a failing check keeps the node from being
-/// active, and each change runs a hook.
+/// The actor that connects guard's active-passive group to the health checks and the user's hook
+/// commands.
 ///
-/// An actor. Receives check_changed from the checker and tells the group's seat what fails;
-/// receives duty_changed from the seat and runs the hook for it, one after another, off the loop.
-/// Keeps the metrics of the group. A node whose checks have no result yet does not become active.
+/// The actor receives check_changed from the health checker and sends health_changed to the role
+/// supervisor. A check that fails, or has no result yet, makes the node ineligible. The actor also
+/// receives role_changed from the role supervisor, updates the group's metrics, and runs the
+/// matching hook. Hooks run sequentially and outside the event loop.
 
 #include "apps/guard/guard_config.hpp"
 #include "runtime/node/context.hpp"
@@ -17,15 +18,18 @@
 
 namespace guard {
 
-/// The group's name: part of its seat's address and of its metrics.
+/// The name of guard's active-passive group, used in the role supervisor's actor key and in metric
+/// labels.
 constexpr const char* group_name = "vip";
 
-/// `hooks`: runs them; its lanes are not the node's.
+/// Spawns the hook runner. Hooks run on `hook_executor`, which is separate from the node's
+/// executor.
 caf::actor spawn_hook_runner(caf::actor_system& system, understudy::node_ptr node,
                              const config& settings,
                              std::shared_ptr<understudy::executor> hook_executor);
 
-/// The fence hook as the group wants it; empty when none is configured.
+/// Wraps the fence hook as a fence_function. Returns an empty function if no fence hook is
+/// configured.
 understudy::active_passive::fence_function make_fence(
     const understudy::node_ptr& node, const config& settings,
     std::shared_ptr<understudy::executor> hook_executor);

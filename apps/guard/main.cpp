@@ -1,4 +1,4 @@
-// guard: keeps a virtual IP address on a living server of any kind.
+// guard: a failover daemon that keeps a virtual IP address on a healthy server.
 #include "actors/node/admin/admin_api.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
@@ -22,27 +22,30 @@ CLI::App* add_command(CLI::App& parser, cli_options& cli, const char* name, cons
   auto* command = parser.add_subcommand(name, text);
   command
       ->add_option("-c,--config", cli.config,
-                   "The guards' configuration file; without it the one in UNDERSTUDY_CONFIG")
+                   "The configuration file (default: $UNDERSTUDY_CONFIG)")
       ->capture_default_str();
   return command;
 }
 
 void add_commands(CLI::App& parser, cli_options& cli) {
-  auto* run = add_command(parser, cli, "run", "Run one node's guard");
-  run->add_option("-n,--node", cli.node, "Which node of the file this is")->required();
-  run->add_option("--log-format", cli.log_format, "text, or json: one object a line")
+  auto* run = add_command(parser, cli, "run", "Run guard on one node");
+  run->add_option("-n,--node", cli.node, "The name of this node in the configuration file")
+      ->required();
+  run->add_option("--log-format", cli.log_format, "Log format: text, or json (one object per line)")
       ->check(CLI::IsMember({"text", "json"}))
       ->capture_default_str();
   run->add_option("--log-level", cli.log_level, "debug, info, warning, error or event")
       ->check(CLI::IsMember({"debug", "info", "warning", "error", "event"}))
       ->capture_default_str();
-  auto* status = add_command(parser, cli, "status", "Ask every node what it is");
-  status->add_flag("--json", cli.json, "As JSON");
-  status->footer("Exit code 0 when a node is active, else 1.");
-  add_command(parser, cli, "handover", "Have the active hand over to the best passive");
-  add_command(parser, cli, "check", "Read the configuration, and say what it has or what is wrong");
-  auto* maintenance = add_command(parser, cli, "maintenance", "Keep a node aside, or no longer");
-  maintenance->add_option("-n,--node", cli.node, "Which node")->required();
+  auto* status = add_command(parser, cli, "status", "Show the status of every node");
+  status->add_flag("--json", cli.json, "Print JSON");
+  status->footer("The exit code is 0 if a node is active, otherwise 1.");
+  add_command(parser, cli, "handover", "Move the addresses to the highest-ranked passive node");
+  add_command(parser, cli, "check", "Validate the configuration and print a summary");
+  auto* maintenance =
+      add_command(parser, cli, "maintenance",
+                  "Turn maintenance mode on or off; a node in maintenance cannot be active");
+  maintenance->add_option("-n,--node", cli.node, "The node to change")->required();
   maintenance->add_option("STATE", cli.maintenance, "on or off")
       ->required()
       ->check(CLI::IsMember({"on", "off"}));
@@ -69,16 +72,16 @@ int main(int argc, char** argv) {
   understudy::reserve_standard_descriptors();
   cli_options cli;
   cli.config = understudy::default_config_file("guard");
-  CLI::App parser{"guard: keeps a virtual IP address on a living server; made with understudy " +
+  CLI::App parser{"guard: keeps a virtual IP address on a healthy server; built with understudy " +
                   std::string{understudy::version()}};
   parser.name("guard");
   parser.footer(
       "On each machine, with the same file:\n"
       "  guard run --config guard.toml --node a\n"
-      "Without --config the file is guard.toml in the working directory, or what\n"
+      "Without --config the file is guard.toml in the working directory, or the file that\n"
       "UNDERSTUDY_CONFIG names.\n"
       "It needs CAP_NET_ADMIN and CAP_NET_RAW: run it as root or with these capabilities.\n"
-      "Exit codes: 0 well, 1 failed at run time, 2 wrong usage or configuration.");
+      "Exit codes: 0 success, 1 runtime failure, 2 invalid usage or configuration.");
   parser.set_version_flag("--version", std::string{understudy::version()});
   parser.require_subcommand(1);
   add_commands(parser, cli);

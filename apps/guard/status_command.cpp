@@ -19,23 +19,25 @@ namespace guard {
 namespace {
 
 constexpr std::chrono::milliseconds admin_timeout{2500};
-/// How long a hand-over may take before it counts as failed, and how often is asked.
+/// The time that a handover may take before the command fails, and the interval between status
+/// polls.
 constexpr std::chrono::milliseconds handover_timeout{3000};
 constexpr std::chrono::milliseconds handover_poll_interval{50};
 
 understudy::result<std::string> fetch_status(const config& settings,
                                              const understudy::node_config& node) {
   if (node.admin.port == 0)
-    return understudy::failure{understudy::errc::not_found, "it has no admin address"};
+    return understudy::failure{understudy::errc::not_found, "the node has no admin address"};
   auto response =
       understudy::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
   if (!response) return response.error();
   if (response->status != 200)
-    return understudy::failure{understudy::errc::unreachable, "it answers " + response->body};
+    return understudy::failure{understudy::errc::unreachable,
+                               "the node responded with " + response->body};
   return response->body;
 }
 
-/// What a group is on the node that says so.
+/// The status of an active-passive group as reported by one node.
 struct group_row {
   std::string role;
   std::uint64_t epoch = 0;
@@ -51,7 +53,7 @@ understudy::result<std::vector<group_row>> parse_groups(const understudy::node_c
   const std::string responder = status.asReader().getNode();
   if (responder != node.name)
     return understudy::failure{understudy::errc::unreachable,
-                               "node " + responder + " answers at its address"};
+                               "node " + responder + " responds at this node's address"};
   std::vector<group_row> rows;
   for (auto group : status.asReader().getServices())
     rows.push_back({group.getRole().cStr(), group.getEpoch(), group.getLeader().cStr()});
@@ -69,7 +71,7 @@ bool has_active(const std::vector<group_row>& rows) {
   return std::ranges::any_of(rows, [](const group_row& row) { return row.role == "active"; });
 }
 
-/// True when the node says that it is active.
+/// Prints the table rows of one node. Returns true if the node reports itself as active.
 bool print_rows(const std::string& name, const understudy::result<std::vector<group_row>>& rows) {
   if (!rows) {
     std::printf("%-12s  unreachable  %s\n", name.c_str(), rows.error().text.c_str());
@@ -82,7 +84,7 @@ bool print_rows(const std::string& name, const understudy::result<std::vector<gr
   return has_active(*rows);
 }
 
-/// The node that is active now; null when none says so.
+/// Returns the node that reports itself as active, or null if no node does.
 const understudy::node_config* find_active_node(const config& settings) {
   for (const auto& node : settings.cluster.nodes)
     if (const auto rows = fetch_groups(settings, node); rows && has_active(*rows)) return &node;
@@ -113,10 +115,11 @@ int show_status(const config& settings, bool json) {
   return active ? exit_ok : exit_failed;
 }
 
-// Only the active is asked: its successor, asked in its turn, would hand back.
+// Sends the request only to the active node. If every node received the request, the successor
+// would hand the addresses back.
 int hand_over(const config& settings) {
   const auto* previous = find_active_node(settings);
-  if (previous == nullptr) return understudy::report_failure("no node says that it is active");
+  if (previous == nullptr) return understudy::report_failure("no node is active");
   if (const auto exit_code = post_to_node(settings, previous->name, "/api/v1/handover");
       exit_code != exit_ok)
     return exit_code;
@@ -129,8 +132,8 @@ int hand_over(const config& settings) {
     }
     std::this_thread::sleep_for(handover_poll_interval);
   }
-  return understudy::report_failure("nobody took over from " + previous->name +
-                                    "; guard status tells what the others are");
+  return understudy::report_failure("no node took over from " + previous->name +
+                                    "; run guard status to see the roles of the other nodes");
 }
 
 int post_to_node(const config& settings, const std::string& name, const std::string& path) {
@@ -139,7 +142,7 @@ int post_to_node(const config& settings, const std::string& name, const std::str
     return understudy::usage_error(understudy::unknown_node_message(settings.cluster, name));
   if (node->admin.port == 0)
     return understudy::usage_error(settings.cluster.file + ": node " + name +
-                                   " has no admin address, so it cannot be asked for anything");
+                                   " has no admin address and cannot receive commands");
   auto response =
       understudy::call_node(settings.cluster, *node, {"POST", path, "{}"}, admin_timeout);
   if (response && response->status == 202) return exit_ok;
@@ -155,7 +158,7 @@ int print_config_summary(const config& settings) {
   std::string addresses;
   for (const auto& each : settings.addresses)
     addresses += (addresses.empty() ? "" : ", ") + to_string(each);
-  std::printf("%s is right: %s on one of the nodes %s\n", settings.cluster.file.c_str(),
+  std::printf("%s is valid: %s on one of the nodes %s\n", settings.cluster.file.c_str(),
               addresses.c_str(), names.c_str());
   return exit_ok;
 }

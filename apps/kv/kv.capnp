@@ -1,39 +1,44 @@
 @0x8f3d21b6c4e0a975;
-# The kv service: Redis commands over records.
+# The requests, replies and records of the kv service, which executes Redis commands.
 
 using Cxx = import "/capnp/c++.capnp";
-using Merge = import "/messages/merge.capnp";
+using Merge = import "/understudy/merge.capnp";
 $Cxx.namespace("kv");
 
 struct Command {
-  arguments @0 :List(Data);   # the command's name first, as the client sent it
+  arguments @0 :List(Data);   # The command name and the arguments, as the client sent them.
 }
 
-struct Transaction {         # from MULTI to EXEC: all of it is executed, one command after another, or nothing
+struct Transaction {
+  # The commands between MULTI and EXEC. The service executes either all commands in order or no
+  # command.
   commands @0 :List(Command);
-  watched @1 :List(WatchedKey); # nothing is executed if one of these keys was changed since
+  watched @1 :List(WatchedKey); # If a watched key has changed since WATCH, no command is executed.
 }
 
 struct WatchedKey {
   key @0 :Data;
-  revision @1 :Int64;            # what WATCH answered for it
+  revision @1 :Int64;            # The revision that WATCH returned for the key.
 }
 
-struct Reply {              # what a Redis server would reply; it is logged with the change, so it is small
+struct Reply {  # A Redis reply. Replies are stored in the change log, so the encoding is compact.
   union {
     nil @0 :Void;
     ok @1 :Void;             # +OK
     simple @2 :Text;
-    error @3 :Text;          # without the leading '-'
+    error @3 :Text;          # The error text, without the leading '-'.
     integer @4 :Int64;
     bulk @5 :Data;
     array @6 :List(Reply);
     double @7 :Float64;
-    nilArray @8 :Void;       # of a transaction: a watched key was changed, nothing was executed
+    nilArray @8 :Void;
+    # The reply to EXEC if a watched key has changed and no command was executed.
   }
 }
 
 struct Value {
-  data @0 :Data $Merge.counter;                # where several nodes write, what INCR adds is added everywhere
-  expiresAtMillis @1 :Int64 $Merge.expires;    # by the group's time, since 1970; 0: never
+  data @0 :Data $Merge.counter;
+  # The value. With multi-writer replication, concurrent increments merge as a CRDT counter.
+  expiresAtMillis @1 :Int64 $Merge.expires;
+  # The expiry time in Unix milliseconds of the replica group's clock. 0 means no expiry.
 }

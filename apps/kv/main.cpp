@@ -1,4 +1,4 @@
-// The kv sample: Redis clients on every node of a cluster that keeps answering.
+// The kv sample application: a replicated key-value store that serves Redis clients on every node.
 #include <understudy/app.hpp>
 
 #include "apps/kv/commands/commands.hpp"
@@ -10,6 +10,6 @@ int main(int argc, char** argv) {
         .name = "kv",
         .services = {kv::make_service()},
         .frontends = {kv::redis_frontend()},
-        .description = "a store for Redis clients that keeps answering when a node dies"};
+        .description = "a Redis-compatible store that stays available when a node fails"};
   });
 }

@@ -1,4 +1,5 @@
-# The lab: experiments with clusters, and checkers of what clients saw. One file pair per subcommand.
+# The `lab` program runs experiments on clusters and checks client histories. Each subcommand has
+# its own header and source file.
 add_subdirectory(compare)
 understudy_schemas(TARGET lab_schemas FILES notes.capnp register.capnp)
 understudy_executable(lab SOURCES main.cpp check_command.cpp simulate_command.cpp simulate_config.cpp

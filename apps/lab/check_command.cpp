@@ -71,7 +71,7 @@ int print_verdict(const understudy::checkers::linearizability_result& result) {
     case understudy::checkers::verdict::undecided: break;
   }
   std::cout << "linearizable: undecided" << std::endl;
-  std::cerr << result.explanation << "give it more with --memory or --seconds\n";
+  std::cerr << result.explanation << "raise the limit with --memory or --seconds\n";
   return exit_undecided;
 }
 
@@ -83,7 +83,7 @@ int run_check(const check_options& options) {
     return exit_unreadable;
   }
   if ((*loaded).empty()) {
-    std::cerr << options.file << ": has no operation, so there is nothing to check" << std::endl;
+    std::cerr << options.file << ": the history contains no operations" << std::endl;
     return exit_unreadable;
   }
   return print_verdict(
@@ -95,39 +95,41 @@ int check_within_memory(const check_options& options) {
     return run_check(options);
   } catch (const std::bad_alloc&) {
     std::cout << "linearizable: undecided" << std::endl;
-    std::cerr << "this machine's memory is used up\n";
+    std::cerr << "the search ran out of memory\n";
     return exit_undecided;
   }
 }
 
 constexpr const char* check_footer =
-    R"(The history is one JSON object a line, in the order in which things happened:
+    R"(The history has one JSON object per line, in the order in which the events occurred:
   {"process":0,"type":"invoke","f":"write","key":"x","value":3,"time_ns":17}
   {"process":0,"type":"ok","f":"write","key":"x","value":3,"time_ns":25}
-type: invoke; ok; fail (certainly did not happen; of a cas: did not match); info (not known).
+type: invoke, ok, fail (no effect; for a cas: the value did not match) or info (outcome unknown).
 f: read, write, cas (value [old,new]) with --model register; get, put, append with --model kv.
-docs/testing.md has the whole of it.
+See docs/testing.md for the full format.
 
-Exit: 0 linearizable, 1 not, 2 the input or the command line cannot be read, 3 undecided.)";
+Exit codes: 0 linearizable, 1 not linearizable, 2 invalid input or command line, 3 undecided.)";
 
 }  // namespace
 
 void add_check_command(CLI::App& app, int& exit_code) {
-  auto* command = app.add_subcommand("check", "Is a recorded history linearizable?");
+  auto* command = app.add_subcommand("check", "Check whether a recorded history is linearizable");
   const auto options = std::make_shared<check_options>();
-  command->add_option("--model", options->model, "What the keys are: register or kv")
+  command->add_option("--model", options->model, "Object model of each key: register or kv")
       ->required()
       ->check(CLI::IsMember({"register", "kv"}));
-  command->add_option("--format", options->format, "How the file is written: json or porcupine")
+  command->add_option("--format", options->format, "File format: json or porcupine")
       ->check(CLI::IsMember({"json", "porcupine"}))
       ->capture_default_str();
-  command->add_option("--memory", options->memory_mib, "MiB that the search may remember")
+  command->add_option("--memory", options->memory_mib, "Memory limit of the search, in MiB")
       ->check(CLI::Range(std::size_t{1}, std::size_t{1} << 24u))
       ->capture_default_str();
-  command->add_option("--seconds", options->seconds, "How long to search; 0: to the end")
+  command
+      ->add_option("--seconds", options->seconds,
+                   "Time limit of the search, in seconds; 0 means no limit")
       ->check(CLI::Range(0.0, 1e9))
       ->capture_default_str();
-  command->add_option("FILE", options->file, "The history; - reads standard input")->required();
+  command->add_option("FILE", options->file, "History file; - reads standard input")->required();
   command->footer(check_footer);
   command->callback([options, &exit_code] { exit_code = check_within_memory(*options); });
 }

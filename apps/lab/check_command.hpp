@@ -1,10 +1,10 @@
 #pragma once
-/// `lab check`: is a recorded history linearizable?
+/// The `lab check` subcommand, which checks whether a recorded history is linearizable.
 ///
-/// Prints `linearizable: true` (exit 0), `linearizable: false` (exit 1) or `linearizable:
-/// undecided` (exit 3: a limit was reached). Input that cannot be read is one line on the error
-/// stream that names file, line and what is wrong, exit 2. Why a history is not linearizable is
-/// told on the error stream, too.
+/// The command prints `linearizable: true` (exit code 0), `linearizable: false` (exit code 1) or,
+/// if the search reached a memory or time limit, `linearizable: undecided` (exit code 3). A
+/// counterexample goes to standard error. Invalid input gives exit code 2 and one line on standard
+/// error with the file, the line number and the cause.
 
 namespace CLI {
 class App;
@@ -12,7 +12,8 @@ class App;
 
 namespace lab {
 
-/// Adds the command; when it was chosen, `exit_code` has its outcome after parsing.
+/// Adds the `check` subcommand to `app`. If the user selects the subcommand, parsing runs the check
+/// and stores the result in `exit_code`.
 void add_check_command(CLI::App& app, int& exit_code);
 
 }  // namespace lab

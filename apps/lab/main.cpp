@@ -1,4 +1,4 @@
-// The lab: experiments with clusters, and checkers of what clients saw.
+// Entry point of the `lab` program, which runs experiments on clusters and checks client histories.
 #include "apps/lab/check_command.hpp"
 #include "apps/lab/compare/command.hpp"
 #include "apps/lab/notes_service.hpp"
@@ -16,14 +16,13 @@ constexpr int exit_usage = 2;
 int run(int argc, char** argv) {
   const auto notes = lab::notes_experiment();
   if (const auto code = understudy::compare::run_as_node(argc, argv, notes)) return *code;
-  CLI::App app{"lab: does a cluster keep what it promises?"};
+  CLI::App app{"lab: test and compare cluster configurations under faults"};
   app.require_subcommand(1);
-  app.footer("lab COMMAND --help tells more of a command.");
+  app.footer("Run lab COMMAND --help for the options of a command.");
   int exit_code = 0;
   understudy::compare::add_options(
       *app.add_subcommand(
-          "compare",
-          "What does each way to keep a service available give under the same faults, and cost?"),
+          "compare", "Compare failover and replication patterns under the same load and faults"),
       exit_code, notes);
   lab::add_simulate_command(app, exit_code);
   lab::add_check_command(app, exit_code);

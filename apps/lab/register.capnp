@@ -1,5 +1,6 @@
 @0xe2d84b1f6a9c7035;
-# The lab's service: registers by key, which are read, written, and compared and set.
+# Requests and records of the service that `lab simulate` tests: one integer register per key, with
+# read, write and compare-and-set.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("lab::message");
@@ -13,17 +14,17 @@ struct Write {
   value @1 :Int64;
 }
 
-struct Cas {                 # writes `value` if the register holds `expected`
+struct Cas {                 # Writes `value` if the register holds `expected`.
   key @0 :Text;
   expected @1 :Int64;
   value @2 :Int64;
 }
 
-struct Register {            # the record, and what is answered
-  written @0 :Bool;          # false: nobody wrote it yet
+struct Register {            # A stored register, and the reply to Read and Write.
+  written @0 :Bool;          # False if the register has never been written.
   value @1 :Int64;
 }
 
-struct CasReply {             # the answer to Cas
+struct CasReply {             # The reply to Cas.
   matched @0 :Bool;
 }

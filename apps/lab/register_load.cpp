@@ -41,7 +41,8 @@ bool register_load::issue_request() {
 }
 
 understudy::simulated_client& register_load::connection(std::uint32_t client) {
-  // Its own node, or the next one that runs: a client that is refused a connection tries another.
+  // Use the client's home node or, if the home node is down, the next running node. A real client
+  // also tries another node after "connection refused".
   const auto& nodes = cluster_.nodes();
   auto node_index = client % nodes.size();
   for (std::size_t i = 0; i < nodes.size() && !cluster_.node(nodes[node_index]).running(); ++i)
@@ -78,7 +79,8 @@ void register_load::record_completion(std::uint32_t client,
       break;
     case understudy::outcome_kind::rejected:
       ++counts_.rejected;
-      // A failed cas would be an observation, and this one saw nothing.
+      // In a history, a failed cas means that the register did not hold the expected value. A
+      // rejected cas never read the register, so the cas is recorded as open.
       result.outcome =
           history_[op_index].f == "cas" ? operation_outcome::open : operation_outcome::failed;
       break;
@@ -114,7 +116,7 @@ void register_load::write(std::uint32_t client, const std::string& key) {
 
 void register_load::cas(std::uint32_t client, const std::string& key) {
   auto& random = cluster_.world().random();
-  // One of the newest values: some match.
+  // Expect a recently written value, so that some cas operations succeed.
   const auto distance = static_cast<std::int64_t>(random.between(1, 2 * options_.keys));
   const auto expected = std::max<std::int64_t>(next_value_ - distance, 1);
   const auto value = next_value_++;

@@ -1,9 +1,11 @@
 #pragma once
-/// Clients of the register service in a simulated cluster, and the history of what they saw.
+/// Generates client load for the register service in a simulated cluster, and records the history
+/// for the linearizability checker.
 ///
-/// Each client does one thing at a time: a read, a write of a value that nobody else writes, or a
-/// cas. A request that begins while no client is idle is left out. What is rejected certainly did
-/// not happen; what is unknown stays open.
+/// Each client has at most one request in flight: a read, a write of a unique value, or a
+/// compare-and-set (cas). If all clients are busy when a request is due, the request is skipped. A
+/// rejected read or write is recorded as failed. A request with an unknown outcome stays open in
+/// the history.
 
 #include <understudy/simulated_cluster.hpp>
 
@@ -16,12 +18,14 @@
 
 namespace lab {
 
+/// The size of the load. `requests_per_second` is the total of all clients, in virtual time.
 struct load_options {
   std::uint32_t clients = 20;
   std::uint32_t requests_per_second = 200;
   std::uint32_t keys = 5;
 };
 
+/// The number of completed requests, by outcome.
 struct load_counts {
   std::uint64_t done = 0;
   std::uint64_t rejected = 0;
@@ -33,13 +37,13 @@ struct load_counts {
 
 class register_load {
  public:
-  /// The cluster outlives this.
+  /// `cluster` must outlive this object.
   register_load(understudy::simulated_cluster& cluster, load_options options);
 
-  /// Requests begin from now on, evenly.
+  /// Starts issuing requests at a constant rate.
   void start();
   void stop() { stopped_ = true; }
-  /// Whether every request has ended.
+  /// Returns true if no request is in flight.
   bool is_idle() const { return counts_.total() == issued_; }
 
   const understudy::checkers::history& history() const { return history_; }
@@ -61,7 +65,7 @@ class register_load {
   load_options options_;
   understudy::checkers::history history_;
   load_counts counts_;
-  std::vector<bool> busy_;  ///< by client
+  std::vector<bool> busy_;  ///< Indexed by client. True while the client has a request in flight.
   std::uint64_t issued_ = 0;
   std::uint32_t next_client_ = 0;
   std::int64_t next_value_ = 1;

@@ -18,7 +18,8 @@ void check_history(understudy::simulated_cluster& cluster,
   if (result.verdict == understudy::checkers::verdict::not_linearizable)
     cluster.world().fail("not linearizable: " + result.explanation);
   if (result.verdict == understudy::checkers::verdict::undecided)
-    cluster.world().fail("cannot decide whether it is linearizable: " + result.explanation);
+    cluster.world().fail("cannot decide whether the history is linearizable: " +
+                         result.explanation);
 }
 
 void run_phases(understudy::simulated_cluster& cluster, register_load& load) {
@@ -26,9 +27,9 @@ void run_phases(understudy::simulated_cluster& cluster, register_load& load) {
   cluster.run_safety_phase();
   cluster.run_liveness_phase();
   load.stop();
-  // What began under faults ends by its own timeout.
+  // A request that started during a fault completes at the latest when the request times out.
   if (!cluster.advance_until([&] { return load.is_idle(); }, 30s))
-    cluster.world().fail("healed and quiet, and yet some requests never end");
+    cluster.world().fail("some requests did not complete within 30 s after all faults were healed");
   check_history(cluster, load.history());
 }
 

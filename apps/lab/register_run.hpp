@@ -1,6 +1,6 @@
 #pragma once
-/// One simulated run of the lab: a cluster of the register service under a fault plan, then healed;
-/// everything is checked.
+/// One run of `lab simulate`: the register service runs in a simulated cluster under a fault plan,
+/// and the run then checks liveness and linearizability.
 
 #include "apps/lab/register_load.hpp"
 
@@ -20,14 +20,16 @@ struct run_result {
   std::uint64_t trace_hash = 0;
 };
 
-/// Called with the cluster before it runs, and after, also when the run fails.
+/// Optional callbacks of a run. `on_start` receives the cluster before the load starts. `on_finish`
+/// receives the client history at the end, even if the run fails.
 struct run_hooks {
   std::function<void(understudy::simulated_cluster&)> on_start;
   std::function<void(const understudy::checkers::history&)> on_finish;
 };
 
-/// Safety under the plan, liveness once healed, then every request ends and the history must be
-/// linearizable. Throws understudy::simulation_failure when something is wrong.
+/// Runs the safety phase under the fault plan, heals all faults and runs the liveness phase. Then
+/// waits for all requests to complete and checks that the history is linearizable.
+/// @throws understudy::simulation_failure if a check fails.
 run_result run_register(const run_options& options, const run_hooks& hooks = {});
 
 }  // namespace lab

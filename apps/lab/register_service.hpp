@@ -1,5 +1,5 @@
 #pragma once
-/// The lab's service: registers (register.capnp).
+/// The service that `lab simulate` tests: one integer register per key. See register.capnp.
 
 #include <understudy/service.hpp>
 

@@ -1,5 +1,5 @@
 #pragma once
-/// Runs many seeds of one scenario on several threads, each with clusters of its own.
+/// Runs one simulation scenario with many seeds on several threads. Each seed gets a new cluster.
 
 #include "apps/lab/register_run.hpp"
 
@@ -11,11 +11,11 @@
 namespace lab {
 
 struct sweep_result {
-  std::uint64_t seeds = 0;  ///< that ran
+  std::uint64_t seeds = 0;  ///< The number of completed seeds.
   load_counts requests;
-  understudy::duration length{0};  ///< of all runs, virtual
+  understudy::duration length{0};  ///< The total virtual time of all runs.
   std::uint64_t events = 0;
-  std::map<std::uint64_t, std::string> failures;  ///< what was wrong, by seed
+  std::map<std::uint64_t, std::string> failures;  ///< The error message of each failed seed.
 };
 
 struct sweep_options {
@@ -24,7 +24,8 @@ struct sweep_options {
   unsigned jobs = 1;
 };
 
-/// `progress(so far)` is called after every seed, by one thread at a time.
+/// Runs all seeds of `sweep` and returns the totals. Calls `progress` with the running totals after
+/// each seed, from one thread at a time.
 sweep_result sweep_seeds(const run_options& options, const sweep_options& sweep,
                          const std::function<void(const sweep_result&)>& progress);
 

@@ -45,18 +45,19 @@ void print_totals(const load_counts& requests, understudy::duration length, std:
                   real_clock::time_point started_at) {
   const std::chrono::duration<double> elapsed = real_clock::now() - started_at;
   const auto total = std::max<std::uint64_t>(requests.total(), 1);
-  std::printf("requests      %llu done, %llu rejected, %llu of unknown outcome: %.3f %% answered\n",
+  std::printf("requests      %llu done, %llu rejected, %llu unknown: %.3f %% answered\n",
               static_cast<unsigned long long>(requests.done),
               static_cast<unsigned long long>(requests.rejected),
               static_cast<unsigned long long>(requests.unknown),
               100.0 * static_cast<double>(requests.done) / static_cast<double>(total));
   std::printf(
-      "virtual time  %.2f hours in %.1f s: %.0f times faster than time; %.1f million events\n",
+      "virtual time  %.2f hours in %.1f s: %.0f times faster than real time; %.1f million events\n",
       seconds(length) / 3600, elapsed.count(), seconds(length) / elapsed.count(),
       static_cast<double>(events) / 1e6);
 }
 
-/// On a terminal one line that is written over; else one a tenth of the way.
+/// Prints the progress to standard error. On a terminal, overwrites a single line. Otherwise prints
+/// a new line after each tenth of the seeds.
 void print_progress(const sweep_result& progress, std::uint64_t seeds) {
   const bool terminal = isatty(STDERR_FILENO) == 1;
   const auto step = std::max<std::uint64_t>(seeds / 10, 1);
@@ -74,9 +75,10 @@ std::string replay_command_line(const simulate_options& args, std::uint64_t seed
          std::to_string(seed) + ".html";
 }
 
-/// The shortest plan with which the seed fails, as a file, and all that is known of it.
+/// Shrinks the fault plan of a failed seed, saves the shrunk plan as seed-N.toml, and prints the
+/// failure report with a replay command.
 void print_failure(const simulate_options& args, run_options options, std::uint64_t seed) {
-  std::fprintf(stderr, "looking for the shortest fault plan with which seed %llu fails\n",
+  std::fprintf(stderr, "shrinking the fault plan of failed seed %llu\n",
                static_cast<unsigned long long>(seed));
   options.cluster.seed = seed;
   const auto failure =
@@ -86,7 +88,8 @@ void print_failure(const simulate_options& args, run_options options, std::uint6
         return understudy::run_scenario(
             [&](const understudy::cluster_options&) { (void)run_register(rerun); }, cluster);
       });
-  if (!failure) throw std::runtime_error{"seed " + std::to_string(seed) + " failed and then held"};
+  if (!failure)
+    throw std::runtime_error{"seed " + std::to_string(seed) + " failed, but passed when replayed"};
   const auto file = "seed-" + std::to_string(seed) + ".toml";
   const bool saved = static_cast<bool>(std::ofstream{file} << understudy::to_toml(failure->plan));
   std::cout << failure->report(replay_command_line(args, seed, saved ? file : "")) << std::flush;
@@ -153,7 +156,7 @@ int run_one(const simulate_options& args, run_options options) {
     std::cout << error << std::endl;
     return exit_failed;
   }
-  std::printf("seed          %llu held; trace hash %016llx\n",
+  std::printf("seed          %llu passed; trace hash %016llx\n",
               static_cast<unsigned long long>(*args.seed),
               static_cast<unsigned long long>(run.trace_hash));
   print_totals(run.requests, run.length, run.events, started_at);
@@ -182,36 +185,39 @@ int simulate(const simulate_options& args) {
 }
 
 constexpr const char* simulate_footer =
-    R"(Runs a cluster of registers in this process under virtual time, with clients, under the faults of
-the file or, without one, five nodes under ten seconds of rough faults. Then everything is healed,
-the cluster must live, and what the clients saw must be linearizable.
+    R"(Runs a register service and its clients in a simulated cluster, in virtual time. Without --config,
+the cluster has five nodes and runs for ten seconds under random faults of intensity "rough". After
+all faults are healed, the cluster must make progress and the client history must be linearizable.
 
-  lab simulate --seeds 1000                      on all cores
+  lab simulate --seeds 1000                      uses all cores
   lab simulate --config FILE --seed 17 --trace out.html --history out.jsonl
 
-The first seed that fails is run again with ever fewer faults, and the shortest plan found is kept
-as seed-N.toml. docs/testing.md tells how to write FILE.
+The fault plan of the first failed seed is shrunk, and the shortest failing plan is saved as
+seed-N.toml. See docs/testing.md for the format of FILE.
 
-Exit: 0 every seed held, 1 one did not, 2 the command line or a file cannot be used.)";
+Exit codes: 0 all seeds passed, 1 a seed failed, 2 invalid command line or file.)";
 
 }  // namespace
 
 void add_simulate_command(CLI::App& app, int& exit_code) {
   auto* command =
-      app.add_subcommand("simulate", "Does a simulated cluster hold under faults, seed by seed?");
+      app.add_subcommand("simulate", "Test a simulated cluster under faults, with many seeds");
   const auto args = std::make_shared<simulate_options>();
-  command->add_option("--config", args->config, "Nodes, load and faults, as TOML");
-  command->add_option("--plan", args->plan, "A fault plan to play instead, as TOML");
-  command->add_option("--seeds", args->seeds, "How many")
+  command->add_option("--config", args->config, "TOML file with nodes, load and faults");
+  command->add_option("--plan", args->plan, "TOML fault plan that replaces the configured faults");
+  command->add_option("--seeds", args->seeds, "Number of seeds")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1} << 40u))
       ->capture_default_str();
-  command->add_option("--first-seed", args->first_seed, "The first of them")->capture_default_str();
-  command->add_option("--jobs", args->jobs, "Seeds at a time")
+  command->add_option("--first-seed", args->first_seed, "First seed to run")->capture_default_str();
+  command->add_option("--jobs", args->jobs, "Number of seeds to run in parallel")
       ->check(CLI::Range(1u, 4096u))
       ->capture_default_str();
-  auto* seed = command->add_option("--seed", args->seed, "Only this one");
-  command->add_option("--trace", args->trace, "Draw it as an HTML page")->needs(seed);
-  command->add_option("--history", args->history, "Write what the clients saw, for lab check")
+  auto* seed = command->add_option("--seed", args->seed, "Run only this seed");
+  command->add_option("--trace", args->trace, "Write a timeline of the run to this HTML file")
+      ->needs(seed);
+  command
+      ->add_option("--history", args->history,
+                   "Write the client history to this file, for lab check")
       ->needs(seed);
   command->footer(simulate_footer);
   command->callback([args, &exit_code] { exit_code = simulate(*args); });

@@ -1,12 +1,13 @@
 #pragma once
-/// `lab simulate`: many seeds on all cores, or one seed to look at.
+/// The `lab simulate` subcommand, which runs many seeds in parallel or replays a single seed.
 
 #include <CLI/CLI.hpp>
 
 namespace lab {
 
-/// Adds the subcommand; when it is chosen it sets the exit code: 0 every seed held, 1 one did not,
-/// 2 the command line or a file cannot be used.
+/// Adds the `simulate` subcommand to `app`. If the user selects the subcommand, parsing sets
+/// `exit_code`: 0 if all seeds passed, 1 if a seed failed, 2 if the command line or a file is
+/// invalid.
 void add_simulate_command(CLI::App& app, int& exit_code);
 
 }  // namespace lab

@@ -1,18 +1,16 @@
 #pragma once
-/// The file that says what `lab simulate` runs:
+/// Reads the TOML configuration file of `lab simulate`.
 ///
 ///   [simulation]
 ///   nodes = 5
 ///   partitions = 1
-///   clients = 20                  # each does one thing at a time
-///   requests_per_second = 200     # of virtual time, all clients together
+///   clients = 20                  # each client has at most one request in flight
+///   requests_per_second = 200     # total of all clients, in virtual time
 ///   keys = 5
 ///
-///   [generate]                    # and [[fault]], length: a fault plan
+///   [generate]                    # with [[fault]] and length: a fault plan (plan_file.hpp)
 ///   intensity = "rough"           # calm | rough | brutal
 ///   length = "10s"
-///
-/// Errors: one line naming file, line and key.
 
 #include <understudy/error.hpp>
 
@@ -22,9 +20,12 @@
 
 namespace lab {
 
-/// What runs without a file: five nodes, 200 requests a second, ten seconds of rough faults.
+/// Returns the options that apply without a configuration file: five nodes, 200 requests per
+/// second, and ten seconds of faults of intensity `rough`.
 run_options default_run_options();
 
+/// Loads the run options from `file`. An error is one line with the file, the line number and the
+/// key.
 understudy::result<run_options> load_run_options(const std::string& file);
 
 }  // namespace lab

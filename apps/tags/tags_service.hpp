@@ -1,7 +1,8 @@
 #pragma once
-/// Items by name, each with a set of tags: a sample of records that merge where several nodes write
-/// (docs/conflicts.md).
+/// An example service that stores a set of tags for each named item. The set is a CRDT, so
+/// concurrent writes on different nodes are merged (see docs/conflicts.md).
 
 #include <understudy/service.hpp>
 
+/// Creates the tags service.
 understudy::service tags_service();

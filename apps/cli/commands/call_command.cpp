@@ -1,4 +1,5 @@
 #include "actors/node/admin/admin_client.hpp"
+#include "actors/node/program.hpp"
 #include "apps/cli/commands/commands.hpp"
 
 #include <cstdio>
@@ -25,7 +26,7 @@ int call_service(const app& application, const cluster_config& config,
   if (!response) return report_failure(response.error().text);
   const auto code = print_response(*response);
   if (const auto age = response->headers.find("Understudy-Age-Ms"); age != response->headers.end())
-    std::fprintf(stderr, "not older than %s ms\n", age->second.c_str());
+    std::fprintf(stderr, "staleness at most %s ms\n", age->second.c_str());
   return code;
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-/// What the command line can be told to do. Each returns the process's exit code:
-/// 0 it went well; 1 it failed at run time; 2 the command or the configuration is wrong.
+/// The subcommands of the CLI. Each function returns the process exit code: 0 for success, 1 for a
+/// runtime failure, and 2 for invalid usage or configuration.
 
 #include <understudy/app.hpp>
 
@@ -18,12 +18,12 @@ constexpr int exit_ok = 0;
 constexpr int exit_failed = 1;
 constexpr int exit_usage = 2;
 
-/// Tells a person what went wrong; returns `code`.
+/// Prints `text` to stderr and returns `code`.
 inline int report_failure(const std::string& text, int code = exit_failed) {
   std::fprintf(stderr, "%s\n", text.c_str());
   return code;
 }
-/// The same of the command line or the file.
+/// Prints an error in the command line or configuration file to stderr and returns exit_usage.
 inline int usage_error(const std::string& text) {
   return report_failure(text, exit_usage);
 }
@@ -34,72 +34,86 @@ struct logging_options {
 };
 
 struct run_options {
-  std::string node;  ///< empty: every node of the file
+  std::string node;  ///< The node to run. Empty selects all configured nodes.
   logging_options log;
-  int ready_fd = -1;  ///< a byte is written here once everything listens
+  /// If not -1, the process writes one byte to this descriptor once all nodes are up.
+  int ready_fd = -1;
 };
 
 struct call_options {
-  std::string node;     ///< empty: the first that is reached
-  std::string service;  ///< empty: the only one
+  std::string node;     ///< The node to contact. Empty selects the first reachable node.
+  std::string service;  ///< May be empty if the program has only one service.
   std::string type;
   std::string json;
-  std::string acknowledge;  ///< empty: as the service is configured
-  std::string reads;        ///< as read_policy_of() takes it; empty: linearizable
+  std::string acknowledge;  ///< Empty selects the service's configured policy.
+  /// A value for parse_read_policy(). Empty selects the service's configured policy.
+  std::string reads;
 };
 
 struct status_options {
   bool json = false;
-  bool partitions = false;  ///< a line for each, instead of one for a service on a node
+  /// Prints one row per partition instead of one row per service and node.
+  bool partitions = false;
 };
 
 struct losses_options {
-  std::vector<std::string> data_directories;  ///< nodes' data directories
+  std::vector<std::string> data_directories;  ///< The directories whose loss journals are read.
   bool json = false;
   bool replay = false;
-  bool include_copies = false;  ///< replay also what other nodes noted of a leader that executed it
-  bool include_uncertain = false;    ///< replay also what may have been executed again
-  bool overwrite = false;            ///< replay also what changes records that were written since
-  std::vector<std::string> entries;  ///< replay only these, "EPOCH/ENTRY" as listed; empty: all
+  /// Also replays journal entries that a node recorded for writes that another node executed.
+  bool include_copies = false;
+  /// Also replays requests that may already have been executed again.
+  bool include_uncertain = false;
+  bool overwrite = false;  ///< Also replays requests whose records were modified after the loss.
+  /// The entries to replay, each as "EPOCH/ENTRY". Empty selects all entries.
+  std::vector<std::string> entries;
 };
 
 struct members_options {
-  std::string action = "list";  ///< list, add, promote, remove
-  std::string service;          ///< empty: the only replicated one
+  std::string action = "list";  ///< One of list, add, promote and remove.
+  std::string service;          ///< May be empty if only one service is replicated.
   std::string node;
-  std::string address;                          ///< add: empty: as the configuration file says
-  bool witness = false;                         ///< add: to become one
-  std::optional<std::uint32_t> partition = {};  ///< nullopt: all of the service
+  /// For `add`, the new member's address. Empty selects the address in the configuration file.
+  std::string address;
+  bool witness = false;                         ///< For `add`, makes the new member a witness.
+  std::optional<std::uint32_t> partition = {};  ///< nullopt selects all partitions.
 };
 
 struct lead_options {
-  std::string node;                             ///< that is to lead
-  std::string service;                          ///< empty: the only one
-  std::optional<std::uint32_t> partition = {};  ///< nullopt: all of the service
+  std::string node;                             ///< The node that should become the leader.
+  std::string service;                          ///< May be empty if only one service is configured.
+  std::optional<std::uint32_t> partition = {};  ///< nullopt selects all partitions.
 };
 
-/// Runs nodes in this process until a signal, or until one of them gives up.
+/// Runs nodes in this process until a shutdown signal arrives or a node fails permanently.
 int run_nodes(const app_factory& make_app, const cluster_config& config,
               const run_options& options);
 
-/// Runs a process per node, restarts those that die, until a signal.
+/// Runs one child process per node and restarts children that exit, until a shutdown signal
+/// arrives.
 int run_cluster(const cluster_config& config, const logging_options& log);
 
-/// Prints what each node says of itself; exit_failed when a service has no leader.
+/// Prints the status of every node. Returns exit_failed if no node is reachable or a service has no
+/// leader.
 int show_status(const cluster_config& config, const status_options& options);
 
-/// Lists what is in the loss journals of data directories. Nodes may be running meanwhile.
+/// Lists the lost writes in the loss journals of the data directories. Safe to call while the nodes
+/// are running.
 int list_losses(const app& application, const losses_options& options);
-/// Submits what is lost again to the running cluster; exit_failed unless all of it is done.
+/// Resubmits lost writes to the running cluster. Returns exit_failed if a write was skipped or
+/// failed.
 int replay_losses(const app& application, const cluster_config& config,
                   const losses_options& options);
 
-/// Lists or changes the members of a replicated service; exit_failed unless it is committed.
+/// Lists or changes the members of a replicated service. Returns exit_failed if a listed group has
+/// no leader, or if the change is not known to be committed.
 int run_members_command(const cluster_config& config, const members_options& options);
 
-/// Has another node lead, in order; exit_failed when it does not.
+/// Transfers leadership to `options.node`. Returns exit_failed if that node does not become the
+/// leader.
 int transfer_leadership(const cluster_config& config, lead_options options);
 
+/// Sends one JSON request to a service and prints the reply.
 int call_service(const app& application, const cluster_config& config, const call_options& options);
 
 }  // namespace understudy

@@ -19,8 +19,8 @@ std::uint32_t partitions_of(const cluster_config& config, const std::string& ser
   return settings == nullptr ? 1 : settings->partitions;
 }
 
-/// Who leads what is to be led by the wanted node: by node, how many groups. Or why that is not
-/// known.
+/// Returns the number of selected partitions that each node leads, and raises `epoch` to the
+/// highest epoch of these partitions. Fails if a partition has no known leader.
 result<std::map<std::string, std::size_t>> current_leaders(message::ClusterStatus::Reader cluster,
                                                            const cluster_config& config,
                                                            const lead_options& options,
@@ -31,21 +31,22 @@ result<std::map<std::string, std::size_t>> current_leaders(message::ClusterStatu
     if (options.partition && *options.partition != i) continue;
     const auto status = leader_of(cluster, options.service, i);
     if (!status)
-      return failure{errc::not_found,
-                     "no node says that it leads " + group_name(options.service, {i, count})};
+      return failure{errc::not_found, "no node reports itself as the leader of " +
+                                          group_name(options.service, {i, count})};
     ++leaders[status->getLeader()];
     epoch = std::max(epoch, status->getEpoch());
   }
   return leaders;
 }
 
-/// Asks a node to hand over what it leads. What it says; or why it did not.
+/// Requests that the node `from` transfer its leaderships to `options.node`. Returns the text of
+/// the response, or the error.
 result<std::string> request_transfer(const cluster_config& config, const lead_options& options,
                                      const std::string& from) {
   const auto* leader = config.find_node(from);
   if (leader == nullptr)
-    return failure{errc::not_found, from + " leads, which " + config.file +
-                                        " lacks, so it cannot be asked: use a file that has it"};
+    return failure{errc::not_found, from + " is the leader but is not listed in " + config.file +
+                                        "; use a configuration file that lists this node"};
   http_request request{"POST", "/api/v1/leaders/" + options.service,
                        "{\"node\":" + to_json(options.node) + "}"};
   if (options.partition) request.query.emplace("partition", std::to_string(*options.partition));
@@ -56,7 +57,7 @@ result<std::string> request_transfer(const cluster_config& config, const lead_op
   const bool parsed{from_json(response->body, reply)};
   const auto text = parsed ? std::string{reply.asReader().getText()} : response->body;
   if (!parsed || response->status != 200)
-    return failure{errc::invalid_input, from + " answers: " + text};
+    return failure{errc::invalid_input, from + " responded: " + text};
   return text;
 }
 
@@ -74,7 +75,7 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
     return report_failure(options.service + " " + std::string{vocabulary.lead_unsupported});
   const auto count = partitions_of(config, options.service);
   if (options.partition && *options.partition >= count)
-    return usage_error(options.service + " has the partitions 0 to " + std::to_string(count - 1));
+    return usage_error(options.service + " has partitions 0 to " + std::to_string(count - 1));
   capnp::MallocMessageBuilder arena;
   auto cluster = arena.initRoot<message::ClusterStatus>();
   collect_cluster_status(config, cluster);
@@ -85,7 +86,8 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
   std::uint64_t epoch = 0;
   auto leaders = current_leaders(cluster.asReader(), config, options, epoch);
   if (!leaders) return report_failure(leaders.error().text);
-  // Of several partitions, it is told that those that it leads already stay its own, if it can be.
+  // With several partitions, the target also receives the request if its address is known, so that
+  // the partitions already on the target stay there.
   if (count == 1 || config.find_node(options.node) == nullptr) leaders->erase(options.node);
   if (leaders->empty()) {
     std::printf("%s leads %s already, in epoch %llu\n", options.node.c_str(),

@@ -34,7 +34,7 @@ status load_journal(loss_list& list, const service& definition, live_disk& disk,
   if (!read) return read.error();
   list.dropped += read->dropped;
   list.unreadable_bytes += read->unreadable_bytes;
-  // What was replayed after the copy was made is not in it.
+  // A journal restored from a backup lacks the replays that happened after the backup.
   if (read->has_copied_file)
     for (auto& [key, entry] : found)
       if (is_lost(entry.state)) entry.state = loss_state::UNCERTAIN;
@@ -83,8 +83,8 @@ status load_losses(loss_list& list, const app& application, const std::string& d
     }
   }
   if (!has_journal)
-    return failure{errc::not_found, data + " is no data directory of " + application.name +
-                                        ": name the one of a node, as `data` in its [[node]]"};
+    return failure{errc::not_found, data + " is not a data directory of " + application.name +
+                                        ": use the `data` directory from a [[node]] table"};
   return done{};
 }
 

@@ -1,6 +1,7 @@
 #pragma once
-/// The loss journals of some data directories together, each loss once a journal, with what became
-/// of it.
+/// Reads the loss journals of several data directories into one list. A loss journal records writes
+/// that replication discarded. The list has one element per lost write and journal, with the latest
+/// replay state.
 
 #include <understudy/app.hpp>
 
@@ -14,38 +15,42 @@
 namespace understudy {
 
 struct listed_loss {
-  std::string directory;  ///< of the journal
+  std::string directory;  ///< The directory of the journal.
   loss record;
   loss_state state = loss_state::LOST;
-  const service::request_type* type =
-      nullptr;  ///< null: the program has no such request, or none is kept
+  /// Null if the program lacks the request type or the journal did not store the request.
+  const service::request_type* type = nullptr;
 
-  /// The node that executed it notes it, too, unless its disk is lost.
+  /// Returns true if another node executed the request. That node's journal also has the entry,
+  /// unless that node lost its disk.
   bool is_copy() const { return record.origin_node != record.node; }
 };
 
 struct loss_list {
-  std::vector<listed_loss> losses;  ///< by journal, then in the order of execution
+  std::vector<listed_loss> losses;  ///< Ordered by journal, then by execution order.
+  /// The number of entries that the journals dropped because of the size limit.
   std::uint64_t dropped = 0;
-  std::uint64_t unreadable_bytes = 0;  ///< bytes
+  std::uint64_t unreadable_bytes = 0;  ///< The size of corrupt or truncated journal data.
   struct service_conflicts {
     std::string service;
     conflict_list list;
   };
-  std::vector<service_conflicts> write_conflicts;  ///< by journal, where there are any
+  /// One element per journal that lists conflicts.
+  std::vector<service_conflicts> write_conflicts;
 };
 
-/// Reads the journals of the program's services in a data directory into `list`. not_found: there
-/// is no such directory, or it is none of a node; newer_format; what the disk reports.
+/// Appends the loss journals of all services in the data directory `data` to `list`. Returns
+/// errc::not_found if `data` is not the data directory of a node, errc::newer_format for an
+/// unsupported file format, or a disk error.
 status load_losses(loss_list& list, const app& application, const std::string& data);
 
-/// A key for a line of text: what cannot be printed as \\xNN.
+/// Formats a key for text output, escaping spaces, backslashes and non-printable bytes as \xNN.
 std::string escape_bytes(std::string_view bytes);
-/// The first keys that it had changed, for a line of text.
+/// Formats the first four keys that the lost write modified, for text output.
 std::string format_keys(const loss& lost);
 
-/// The request as JSON, for a person or to be submitted again; empty when the program cannot read
-/// it.
+/// Returns the lost request as JSON, for display or replay. Returns an empty string if the program
+/// cannot decode the request.
 std::string request_json(const listed_loss& entry);
 
 }  // namespace understudy

@@ -40,11 +40,11 @@ void print_json(const loss_list& list) {
   fmt::print("{{\"losses\":[");
   for (std::size_t i = 0; i < list.losses.size(); ++i)
     fmt::print("{}{}", i == 0 ? "\n" : ",\n", json_of(list.losses[i]));
-  fmt::print("],\"written_at_once\":[");
+  fmt::print("],\"write_conflicts\":[");
   bool first = true;
   for (const auto& [service, conflicts] : list.write_conflicts)
     for (const auto& each : conflicts.records)
-      fmt::print("{}{{\"service\":{},\"key\":{},\"conflicts\":{},\"contested\":{}}}",
+      fmt::print("{}{{\"service\":{},\"key\":{},\"conflicts\":{},\"unresolved\":{}}}",
                  std::exchange(first, false) ? "\n" : ",\n", to_json(service),
                  to_json(escape_bytes(each.key)), each.conflicts, each.unresolved);
   fmt::print("],\"dropped\":{},\"unreadable_bytes\":{}}}\n", list.dropped, list.unreadable_bytes);
@@ -52,20 +52,20 @@ void print_json(const loss_list& list) {
 
 void print_conflicts(const loss_list::service_conflicts& entry) {
   if (entry.list.unresolved_count > 0)
-    fmt::print("{} contested in {}: whose writes are lost is decided once all nodes are there\n",
-               entry.list.unresolved_count == 1
-                   ? "1 record"
-                   : fmt::format("{} records", entry.list.unresolved_count),
-               entry.service);
+    fmt::print(
+        "{} with unresolved conflicts in {}: the lost writes are determined once all nodes are "
+        "reachable\n",
+        entry.list.unresolved_count == 1 ? "1 record"
+                                         : fmt::format("{} records", entry.list.unresolved_count),
+        entry.service);
   constexpr std::size_t records_max = 10;
   std::string records;
   for (std::size_t i = 0; i < std::min(entry.list.records.size(), records_max); ++i) {
     const auto& each = entry.list.records[i];
     records += fmt::format("{}{} {} times{}", i == 0 ? "" : ", ", escape_bytes(each.key),
-                           each.conflicts, each.unresolved ? " (contested)" : "");
+                           each.conflicts, each.unresolved ? " (unresolved)" : "");
   }
-  if (!records.empty())
-    fmt::print("written at several nodes at once, since this one was started: {}\n", records);
+  if (!records.empty()) fmt::print("write conflicts since this node started: {}\n", records);
 }
 
 void print_table(const loss_list& list) {
@@ -83,8 +83,10 @@ void print_table(const loss_list& list) {
       ++(lost.kind == loss_kind::ACKNOWLEDGED ? acknowledged : unacknowledged);
     if (entry.state == loss_state::UNCERTAIN && lost.kind == loss_kind::ACKNOWLEDGED) ++uncertain;
   }
-  fmt::print("{} acknowledged and lost, {} unacknowledged and lost, {} dropped by the bound\n",
-             acknowledged, unacknowledged, list.dropped);
+  fmt::print(
+      "{} acknowledged and lost, {} unacknowledged and lost, {} dropped by the journal size "
+      "limit\n",
+      acknowledged, unacknowledged, list.dropped);
   if (uncertain > 0)
     fmt::print(
         "{} acknowledged and uncertain: lost, or executed again meanwhile; --replay submits them "

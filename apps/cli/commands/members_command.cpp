@@ -17,7 +17,8 @@ namespace understudy {
 
 namespace {
 
-/// The one that is meant; empty: none, or several.
+/// Returns the service named in `options`, or else the only replicated service. Returns an empty
+/// string if there is no unique choice.
 std::string select_service(const cluster_config& config, const members_options& options) {
   if (!options.service.empty()) return options.service;
   std::string found;
@@ -31,7 +32,8 @@ std::string select_service(const cluster_config& config, const members_options& 
 
 using service_reader = message::ServiceStatus::Reader;
 
-/// What any node says of a group that knows its members.
+/// Returns the group's status from the first node that knows the members, or nullopt if no node
+/// does.
 std::optional<service_reader> any_group_status(message::ClusterStatus::Reader cluster,
                                                const std::string& service,
                                                std::uint32_t partition) {
@@ -45,7 +47,8 @@ std::optional<service_reader> any_group_status(message::ClusterStatus::Reader cl
 
 using member_reader = message::ServiceStatus::Member::Reader;
 
-/// To lead. A witness never does, whatever its file says; and some patterns choose nobody.
+/// Formats the leader election priority of a member. Returns "-" for a witness, which never leads,
+/// and for replication patterns without elections.
 std::string priority_of(const pattern_labels& vocabulary, member_reader member) {
   const std::string_view kind = member.getKind().cStr();
   const bool never_leads =
@@ -53,7 +56,8 @@ std::string priority_of(const pattern_labels& vocabulary, member_reader member) 
   return never_leads ? "-" : std::to_string(member.getPriority());
 }
 
-/// Those that were in the configuration from the beginning have no address in the group.
+/// Returns the address of a member. The group stores no address for initial members, so the
+/// configuration file supplies those addresses.
 std::string address_of(const cluster_config& config, member_reader member) {
   const auto* node = config.find_node(member.getName().cStr());
   if (member.getAddress().size() > 0 || node == nullptr) return member.getAddress();
@@ -73,11 +77,11 @@ std::vector<std::string> member_row(const cluster_config& config, service_reader
   for (auto replica : status.getReplicas()) {
     if (replica.getNode() != member.getName()) continue;
     const bool unreachable = !vocabulary.lead_unsupported.empty() && !replica.getInSync();
-    state = replica.getRecovering() ? "catches up"
-            : unreachable           ? "is not heard"
+    state = replica.getRecovering() ? "recovering"
+            : unreachable           ? "unreachable"
                                     : vocabulary.follower_verb;
     if (replica.getSnapshotPercent() > 0)
-      state = "is sent a snapshot, " + std::to_string(replica.getSnapshotPercent()) + " %";
+      state = "receiving a snapshot, " + std::to_string(replica.getSnapshotPercent()) + " %";
     lag = std::to_string(replica.getLagEntries()) + " entries, " +
           std::to_string(replica.getLagMillis()) + " ms";
   }
@@ -85,7 +89,7 @@ std::vector<std::string> member_row(const cluster_config& config, service_reader
           lag,  address_of(config, member)};
 }
 
-/// Prints the members of one group; false: nobody says that it leads.
+/// Prints the members of one group. Returns false if the group has no known leader.
 bool print_group(const cluster_config& config, message::ClusterStatus::Reader cluster,
                  const std::string& service, const partition_id& partition) {
   auto status = leader_of(cluster, service, partition.index);
@@ -93,7 +97,7 @@ bool print_group(const cluster_config& config, message::ClusterStatus::Reader cl
   const auto name = group_name(service, partition);
   if (!has_leader) status = any_group_status(cluster, service, partition.index);
   if (!status) {
-    report_failure("no node that was reached knows the members of " + name);
+    report_failure("no reachable node knows the members of " + name);
     return false;
   }
   text_table rows{{"MEMBER", "KIND", "PRIORITY", "STATE", "LAG", "ADDRESS"}};
@@ -101,9 +105,9 @@ bool print_group(const cluster_config& config, message::ClusterStatus::Reader cl
     rows.push_back(member_row(config, *status, member, has_leader));
   if (!partition.is_sole()) std::printf("%s\n", name.c_str());
   print(rows);
-  if (!status->getMembersCommitted()) std::puts("a change is under way");
+  if (!status->getMembersCommitted()) std::puts("a membership change is in progress");
   if (!has_leader)
-    std::printf("nobody %s it: this may be out of date\n",
+    std::printf("no node %s this group: the list may be out of date\n",
                 std::string{vocabulary_of(config, service).leader_verb}.c_str());
   if (has_leader && status->getLeader().size() > 0 && !was_queried(cluster, status->getLeader()))
     std::printf("%s leads, but is not in this configuration file: lags are not known\n",
@@ -111,7 +115,7 @@ bool print_group(const cluster_config& config, message::ClusterStatus::Reader cl
   return has_leader;
 }
 
-/// What a member is in all partitions together.
+/// The state of one member, aggregated over all partitions.
 struct member_summary {
   std::map<std::string, std::size_t> kinds;
   std::size_t leader_count = 0;
@@ -130,14 +134,15 @@ std::string format_kinds(const member_summary& member, std::size_t partitions) {
   return text;
 }
 
-/// False: some partition has no leader.
+/// Prints one row per member, aggregated over all partitions. Returns false if a partition has no
+/// known leader.
 bool print_summary(const cluster_config& config, message::ClusterStatus::Reader cluster,
                    const std::string& service, std::uint32_t partitions) {
   const auto& vocabulary = vocabulary_of(config, service);
   const std::string verb{vocabulary.leader_verb};
   std::map<std::string, member_summary> members;
   std::size_t led = 0;
-  std::size_t unqueried = 0;  // partitions whose leader the configuration file lacks
+  std::size_t unqueried = 0;  // Partitions whose leader is not in the configuration file.
   for (std::uint32_t i = 0; i < partitions; ++i) {
     const auto status = leader_of(cluster, service, i);
     if (!status) continue;
@@ -156,7 +161,7 @@ bool print_summary(const cluster_config& config, message::ClusterStatus::Reader 
         }
     }
   }
-  text_table rows{{"MEMBER", "KIND", "PRIORITY", "STATE", "LAG AT MOST", "ADDRESS"}};
+  text_table rows{{"MEMBER", "KIND", "PRIORITY", "STATE", "MAX LAG", "ADDRESS"}};
   for (const auto& [name, summary] : members)
     rows.push_back(
         {name, format_kinds(summary, partitions), summary.priority,
@@ -167,11 +172,12 @@ bool print_summary(const cluster_config& config, message::ClusterStatus::Reader 
   print(rows);
   if (unqueried > 0)
     std::printf(
-        "the leaders of %zu partitions are not in this configuration file: lags are without them\n",
+        "the leaders of %zu partitions are not in this configuration file: lags exclude these "
+        "partitions\n",
         unqueried);
   if (led < partitions)
-    std::printf("nobody %s %zu of %u partitions: they are not in this list\n", verb.c_str(),
-                partitions - led, partitions);
+    std::printf("no node %s %zu of %u partitions: the list excludes these partitions\n",
+                verb.c_str(), partitions - led, partitions);
   return led == partitions;
 }
 
@@ -187,7 +193,8 @@ int list_members(const cluster_config& config, const std::string& service,
   return led ? exit_ok : exit_failed;
 }
 
-/// What must not be asked of them: nodes of another cluster of the same name.
+/// Removes the nodes that belong to another cluster with the same name, so that no change is sent
+/// to the wrong cluster.
 void exclude_foreign_nodes(std::vector<const node_config*>& nodes,
                            message::ClusterStatus::Reader cluster) {
   for (auto status : cluster.getNodes())
@@ -196,7 +203,8 @@ void exclude_foreign_nodes(std::vector<const node_config*>& nodes,
                     [&](const node_config* each) { return each->name == status.getNode().cStr(); });
 }
 
-/// Where the node is, as this file says, unless the command does.
+/// Returns the value of --address. For `add`, defaults to the node's address in the configuration
+/// file.
 std::string address_of(const cluster_config& config, const members_options& options) {
   if (!options.address.empty() || options.action != "add") return options.address;
   const auto* node = config.find_node(options.node);
@@ -212,31 +220,33 @@ int run_members_command(const cluster_config& config, const members_options& opt
   if (settings == nullptr) return usage_error(unknown_service_message(config, service));
   const auto partitions = settings->partitions;
   if (options.partition && *options.partition >= partitions)
-    return usage_error(service + " has the partitions 0 to " + std::to_string(partitions - 1));
+    return usage_error(service + " has partitions 0 to " + std::to_string(partitions - 1));
   if (options.action == "list") return list_members(config, service, options.partition, partitions);
   if (options.node.empty()) return usage_error("name the node: --node NAME");
   if (options.witness && options.action != "add")
-    return usage_error("--witness goes with add: promote knows what it was added as");
+    return usage_error(
+        "--witness is valid only with add: promote keeps the kind that the member was added with");
   auto nodes = admin_nodes(config);
   if (nodes.empty()) return usage_error(config.file + ": no node has an admin address");
   capnp::MallocMessageBuilder arena;
   auto cluster = arena.initRoot<message::ClusterStatus>();
   collect_cluster_status(config, cluster);
-  // Removing a node that nobody knows would go well, as every change that is asked for again does.
+  // Membership changes are idempotent, so removing a misspelled node would succeed. Check the name
+  // first.
   if (options.action == "remove")
     if (const auto reason = validate_node_name(config, cluster.asReader(), service, options.node);
         !reason.empty())
       return usage_error(reason);
   exclude_foreign_nodes(nodes, cluster.asReader());
   if (nodes.empty())
-    return usage_error(config.file + ": the nodes that were reached belong to several clusters");
+    return usage_error(config.file + ": the reachable nodes belong to different clusters");
   auto body = "{\"action\":" + to_json(options.action) + ",\"node\":" + to_json(options.node);
   if (const auto address = address_of(config, options); !address.empty())
     body += ",\"address\":" + to_json(address);
   if (options.witness) body += ",\"witness\":true";
   http_request request{"POST", "/api/v1/services/" + service + "/members", body + "}"};
   if (options.partition) request.query.emplace("partition", std::to_string(*options.partition));
-  // It may be asked for as often as one likes: a node that knows no leader is passed over.
+  // The change is idempotent, so try the next node after any 5xx response or connection error.
   result<http_response> response = failure{errc::unreachable, ""};
   bool maybe_applied = false;
   for (const auto* node : nodes) {
@@ -248,7 +258,7 @@ int run_members_command(const cluster_config& config, const members_options& opt
   if (!response)
     return report_failure(
         response.error().text +
-        (maybe_applied ? "; it may or may not have been done: ask for the same again" : ""));
+        (maybe_applied ? "; the change may or may not have been applied: retry the request" : ""));
   return print_response(*response);
 }
 

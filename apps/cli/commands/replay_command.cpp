@@ -17,16 +17,18 @@ namespace understudy {
 
 namespace {
 
-constexpr std::uint64_t unlimited_bytes = UINT64_MAX;  // marks are small, and one a loss
+// Replay records are small, and only a few exist per lost write.
+constexpr std::uint64_t unlimited_bytes = UINT64_MAX;
 
-/// Marks in a journal's directory, under its lock: two that replay the same journal would
-/// submit everything twice.
+/// Appends replay state records to a loss journal. Holds the lock of the journal's directory,
+/// because two concurrent replays would submit every request twice.
 class replay_journal {
  public:
   status open(const std::string& directory) {
     auto locked = live_disk::open_directory(directory);
     if (!locked)
-      return failure{locked.error().code, "another replay may be using it: " + locked.error().text};
+      return failure{locked.error().code,
+                     "another replay may be using the journal: " + locked.error().text};
     writer_.emplace(*locked, ".", loss_file_kind::replays, unlimited_bytes);
     return writer_->open();
   }
@@ -39,7 +41,7 @@ class replay_journal {
   std::optional<loss_writer> writer_;
 };
 
-/// As --entry names it.
+/// Returns the entry's name in the EPOCH/ENTRY format of --entry.
 std::string name_of(const listed_loss& entry) {
   return to_string(entry.record.key.epoch) + "/" + to_string(entry.record.key.index);
 }
@@ -62,7 +64,8 @@ bool should_replay(const listed_loss& entry, const losses_options& options) {
   }
 }
 
-/// It would be submitted, were it known that it was not executed again.
+/// Returns true if the entry is skipped only because the request may already have been executed
+/// again.
 bool is_uncertain(const listed_loss& entry, const losses_options& options) {
   auto with_uncertain = options;
   with_uncertain.include_uncertain = true;
@@ -70,17 +73,20 @@ bool is_uncertain(const listed_loss& entry, const losses_options& options) {
          should_replay(entry, with_uncertain);
 }
 
-/// What the records are that a lost request changes, if nobody has written them since: as they were
-/// when it was lost, or as this command has left them. So several requests of one record are
-/// executed one after another, and nothing that others wrote is undone.
+/// Tracks the If-Match value for each set of records during a replay. The value starts as the
+/// digest recorded with the lost write, and advances with each replayed request. Several lost
+/// writes to one record thus replay in sequence, but never overwrite a newer write of another
+/// client.
 class expected_etags {
  public:
-  /// A digest; 0: not known.
+  /// Returns the expected digest of the records that `lost` modifies, or 0 if the digest is
+  /// unknown.
   std::uint64_t get(const loss& lost) const {
     const auto it = etags_.find(id_of(lost));
     return it == etags_.end() ? lost.etag : it->second;
   }
-  /// `digest`: 0: the request changed nothing.
+  /// Stores the digest after a replayed request. An `etag` of 0 means that the request changed no
+  /// record.
   void update(const loss& lost, std::uint64_t etag) {
     if (etag != 0) etags_[id_of(lost)] = etag;
   }
@@ -93,53 +99,57 @@ class expected_etags {
   std::map<record_set_id, std::uint64_t> etags_;
 };
 
-/// One run of the command.
+/// The inputs and counters of one invocation of `losses --replay`.
 struct replay_state {
   const app& application;
   const cluster_config& config;
   const losses_options& options;
   expected_etags expected{};
-  std::set<std::string> listed_names{};  ///< the names of all that are listed
+  std::set<std::string> listed_names{};  ///< The EPOCH/ENTRY names of all journal entries.
   std::size_t replayed = 0;
   std::size_t failed = 0;
-  std::size_t uncertain = 0;  ///< left out: they may have been executed again
-  std::size_t changed = 0;    ///< left out: their records were written since
+  /// Requests skipped because they may already have been executed again.
+  std::size_t uncertain = 0;
+  /// Requests skipped because their records were modified after the loss.
+  std::size_t changed = 0;
 };
 
 struct replay_outcome {
   loss_state state = loss_state::REPLAYING;
   std::string text;
   std::uint64_t etag = 0;
-  bool changed = false;  ///< refused: a record was written since
+  bool changed = false;  ///< True if the If-Match precondition failed.
 };
 
 replay_outcome outcome_of(const http_response& response) {
   if (response.status == 200) {
     const auto etag = response.headers.find(etag_header);
     const bool has_etag = etag != response.headers.end();
-    const auto value = has_etag ? std::strtoull(etag->second.c_str(), nullptr, 10) : 0;
+    const auto value = has_etag ? parse_etag(etag->second).value_or(0) : 0;
     return {loss_state::REPLAYED, response.body, value};
   }
-  const bool changed = response.body.find("\"reason\":\"changed\"") != std::string::npos;
+  const bool changed = response.body.find("\"reason\":\"preconditionFailed\"") != std::string::npos;
   const bool not_executed = changed || response.status == 503 || response.status == 400 ||
                             response.status == 404 || response.status == 422;
   return {not_executed ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, response.body, 0,
           changed};
 }
 
-/// `records_were`: what it may change; 0: whatever is there.
+/// Submits a lost request to the cluster. `if_match` is the expected digest of the records, or 0
+/// for an unconditional write.
 replay_outcome submit(const listed_loss& entry, std::uint64_t if_match,
                       const cluster_config& config) {
   const auto body = request_json(entry);
   if (body.empty()) return {loss_state::REPLAY_REJECTED, "this program has no such request"};
   const std::string type = entry.type->request.getShortDisplayName().cStr();
   http_request request{"POST", "/api/v1/services/" + entry.record.service + "/" + type, body};
-  // Should the marks be lost or set back, the group still knows what it has replayed lately.
+  // If the replay records are lost or rolled back, the idempotency key still lets the group detect
+  // a recent duplicate.
   request.headers["Idempotency-Key"] =
       fmt::format("replay of epoch {} entry {} request {} of {}", entry.record.key.epoch.value,
                   entry.record.key.index.value, entry.record.key.position,
                   group_name(entry.record.service, entry.record.partition));
-  if (if_match != 0) request.headers[if_match_header] = std::to_string(if_match);
+  if (if_match != 0) request.headers[if_match_header] = format_etag(if_match);
   auto response = call_first_reachable(config, admin_nodes(config), request, call_timeout(config));
   if (response) return outcome_of(*response);
   return {response.error().code == errc::unreachable ? loss_state::REPLAY_REJECTED
@@ -153,7 +163,8 @@ void print_result(const listed_loss& entry, const std::string& state, const std:
              state, reason);
 }
 
-/// It is noted before it is submitted, so that whatever happens then nothing is submitted twice.
+/// Replays one lost write. Records the attempt in the journal before submitting, so that a crash
+/// cannot cause a second submission.
 status replay(const listed_loss& entry, replay_journal& journal, replay_state& progress) {
   const bool overwrite = progress.options.overwrite;
   const auto if_match = overwrite ? 0 : progress.expected.get(entry.record);
@@ -168,8 +179,8 @@ status replay(const listed_loss& entry, replay_journal& journal, replay_state& p
   }
   if (outcome.changed) {
     ++progress.changed;
-    print_result(entry, "left out",
-                 "written since, as far as is known: keys " + format_keys(entry.record));
+    print_result(entry, "skipped",
+                 "records may have been modified since: keys " + format_keys(entry.record));
     return done{};
   }
   const bool replayed = outcome.state == loss_state::REPLAYED;
@@ -179,7 +190,7 @@ status replay(const listed_loss& entry, replay_journal& journal, replay_state& p
   return done{};
 }
 
-/// The losses of one data directory, under the locks of its journals.
+/// Replays the lost writes of one data directory while holding the locks of the journals.
 status replay_directory(const std::string& data, replay_state& progress) {
   std::map<std::string, replay_journal> journals;
   loss_list before;
@@ -187,13 +198,13 @@ status replay_directory(const std::string& data, replay_state& progress) {
   for (const auto& entry : before.losses)
     if (!journals.contains(entry.directory))
       if (auto opened = journals[entry.directory].open(entry.directory); !opened) return opened;
-  loss_list list;  // as it is under the locks
+  loss_list list;  // Read the journals again, now under the locks.
   if (auto added = load_losses(list, progress.application, data); !added) return added;
   for (const auto& entry : list.losses) {
     progress.listed_names.insert(name_of(entry));
     if (is_uncertain(entry, progress.options)) {
       ++progress.uncertain;
-      print_result(entry, "left out", "uncertain: keys " + format_keys(entry.record));
+      print_result(entry, "skipped", "uncertain: keys " + format_keys(entry.record));
     }
     if (!should_replay(entry, progress.options) || !journals.contains(entry.directory)) continue;
     if (auto result = replay(entry, journals[entry.directory], progress); !result) return result;
@@ -212,14 +223,15 @@ int replay_losses(const app& application, const cluster_config& config,
       return report_failure(result.error().text,
                             result.error().code == errc::not_found ? exit_usage : exit_failed);
   }
-  fmt::print("{} replayed, {} not\n", progress.replayed, progress.failed);
+  fmt::print("{} replayed, {} failed\n", progress.replayed, progress.failed);
   for (const auto& each : options.entries)
     if (!progress.listed_names.contains(each)) return usage_error("there is no loss " + each);
   if (progress.uncertain > 0)
-    fmt::print("{} left out: they may have been executed again meanwhile; --uncertain takes them\n",
-               progress.uncertain);
+    fmt::print(
+        "{} skipped: they may have been executed again meanwhile; --uncertain replays them\n",
+        progress.uncertain);
   if (progress.changed > 0)
-    fmt::print("{} left out: their records were written since; --overwrite takes them\n",
+    fmt::print("{} skipped: their records were modified after the loss; --overwrite replays them\n",
                progress.changed);
   return progress.failed + progress.uncertain + progress.changed == 0 ? exit_ok : exit_failed;
 }

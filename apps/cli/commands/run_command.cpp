@@ -1,5 +1,6 @@
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_api.hpp"
+#include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/shutdown_coordinator.hpp"
@@ -20,14 +21,14 @@ namespace {
 
 struct running_node {
   std::unique_ptr<http_server> admin;
-  std::map<std::string, std::shared_ptr<vip_manager>> vip_managers;  ///< by service
+  std::map<std::string, std::shared_ptr<vip_manager>> vip_managers;  ///< Keyed by service name.
   std::unique_ptr<live_node> live;
   bool up = false;
 
   const node_context& node() const { return *live->node(); }
 };
 
-/// The nodes of this process, from their start to the end of the last.
+/// Starts the nodes of this process and runs until all nodes have exited.
 class node_runner {
  public:
   node_runner(const app_factory& make_app, const cluster_config& config, const run_options& options)
@@ -43,14 +44,15 @@ class node_runner {
   const app_factory& make_app_;
   const cluster_config& config_;
   const run_options& options_;
-  shutdown_coordinator shutdown_;  // before any thread starts
+  shutdown_coordinator shutdown_;  // Must be constructed before any thread starts.
   live_system system_;
   std::shared_ptr<local_network> local_ = std::make_shared<local_network>();
   std::deque<running_node> nodes_;
 };
 
-// An edge is opened by its actor, which the supervisor would try again and again: what a person has
-// to mend is found out here, before anything runs.
+// Checks that the frontend ports are available before any actor starts. A frontend actor binds its
+// own port, so the supervisor would otherwise keep retrying an error that only the operator can
+// fix.
 status check_frontend_ports(const node_config& node) {
   for (const auto& [key, address] : node.frontends)
     if (auto available = listen_on(address, key); !available) return available.error();
@@ -111,7 +113,8 @@ int node_runner::run() {
   return code;
 }
 
-// The admin actor is the last that a node starts.
+// Returns true once every node is up. A node is up when the admin actor, which starts last, is
+// registered.
 bool node_runner::all_up() {
   bool all = true;
   for (auto& n : nodes_) {
@@ -123,7 +126,7 @@ bool node_runner::all_up() {
     all = all && n.up;
   }
   if (!all || options_.ready_fd < 0) return all;
-  line_output::shared({})->flush();  // who is told has its lines by then
+  line_output::shared({})->flush();  // The launcher must see the log lines before the ready byte.
   [[maybe_unused]] auto written = write(options_.ready_fd, "1", 1);
   close(options_.ready_fd);
   return true;

@@ -16,16 +16,17 @@ namespace understudy {
 
 namespace {
 
-/// How long nodes may hand over and drain.
+/// The time that the nodes get to transfer leadership and drain.
 constexpr std::chrono::milliseconds shutdown_timeout{10'000};
 constexpr std::chrono::milliseconds ready_poll_interval{10};
 
 }  // namespace
 
-/// How its root ended is filled from the loop, and read by this thread.
+/// A node and the exit reason of its root supervisor. The event loop writes `reason`, and the main
+/// thread reads `reason`.
 struct shutdown_coordinator::watched_node {
   node_ptr node;
-  caf::actor root;  ///< held, as nobody else may hold it
+  caf::actor root;  ///< May be the only strong reference to the actor.
   wakeup exited = {};
   std::mutex mutex = {};
   std::optional<caf::error> reason = {};
@@ -63,7 +64,7 @@ int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
     else if (is_starting())
       timer_.arm(ready_poll_interval);
   }
-  nodes_.clear();  // what they hold must not outlive the actor system
+  nodes_.clear();  // The actor handles must not outlive the actor system.
   return failed_ ? exit_failed : exit_ok;
 }
 
@@ -77,12 +78,13 @@ void shutdown_coordinator::on_signal(const received_signal& received) {
   if (stopping_ && second_signal_timer_.expired()) std::_Exit(exit_failed);
   if (std::exchange(signalled_, true)) return;
   second_signal_timer_.arm(second_signal_delay);
-  for (const auto& watched : nodes_) watched->log(severity::event, watched->node->name + " stops");
+  for (const auto& watched : nodes_)
+    watched->log(severity::event, watched->node->name + " is shutting down");
   stop_all(caf::exit_reason::user_shutdown);
 }
 
 void shutdown_coordinator::on_timer() {
-  // What does not even end when it is killed never will.
+  // The actors did not exit even after being killed, so waiting longer is pointless.
   if (std::exchange(killing_, true)) std::_Exit(exit_failed);
   failed_ = true;
   stop_all(caf::exit_reason::kill);
@@ -102,7 +104,7 @@ bool shutdown_coordinator::all_exited() {
     exited = exited && reason.has_value();
     if (!reason || stopping_) continue;
     watched->log(severity::event,
-                 "node " + watched->node->name + " gave up: " + caf::to_string(*reason));
+                 "node " + watched->node->name + " failed permanently: " + caf::to_string(*reason));
     failed_ = true;
     stop_all(caf::exit_reason::user_shutdown);
   }

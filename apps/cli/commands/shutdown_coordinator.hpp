@@ -1,9 +1,10 @@
 #pragma once
-/// Waits in a program's first thread until the nodes that it runs have ended, and has them end in
-/// order when a signal asks for it, or when one of them has given up.
+/// Coordinates the shutdown of the nodes of a process from the main thread.
 ///
-/// What has not ended after 10 s is killed; 10 s later the process ends as it is, and so it does
-/// at a second signal that does not come at once after the first.
+/// A shutdown signal, or the permanent failure of one node, starts a graceful shutdown of all
+/// nodes. Actors that are still running after 10 s are killed, and after another 10 s the process
+/// exits immediately. A second signal also exits immediately, unless the signal arrives within
+/// second_signal_delay of the first.
 
 #include "apps/cli/launcher/descriptors.hpp"
 #include "runtime/node/context.hpp"
@@ -16,17 +17,20 @@
 
 namespace understudy {
 
-/// To be made before any thread starts: it takes the process's signals.
+/// Must be constructed before any thread starts, because the constructor blocks the process's
+/// signals.
 class shutdown_coordinator {
  public:
-  /// `launched`: by a launcher, which kills what must end at once. Its signal may follow one of
-  /// systemd's, so that a second one means nothing.
+  /// Pass `launched` = true if the launcher started this process. A second signal is then ignored,
+  /// because both systemd and the launcher may send SIGTERM, and the launcher uses SIGKILL to force
+  /// an exit.
   explicit shutdown_coordinator(bool launched = false) : launched_(launched) {}
 
-  /// `root`: of the node's actors.
+  /// Registers a node and the root supervisor of the node's actors.
   void add(node_ptr node, const caf::actor& root);
-  /// Until all have ended. Calls `starting`, if it is given, every 10 ms until it returns false.
-  /// The process's exit code: 0 when they have ended in order, else 1.
+  /// Blocks until all nodes have exited. If `is_starting` is set, calls the function every 10 ms
+  /// until the result is false. Returns the process exit code: 0 after a graceful shutdown,
+  /// otherwise 1.
   int wait(const std::function<bool()>& is_starting = {});
 
  private:
@@ -39,7 +43,8 @@ class shutdown_coordinator {
 
   signal_queue signals_;
   timer timer_;
-  timer second_signal_timer_;  ///< went off: one more signal ends the process at once
+  /// After this timer expires, another signal exits the process immediately.
+  timer second_signal_timer_;
   std::vector<std::shared_ptr<watched_node>> nodes_;
   bool launched_;
   bool signalled_ = false;

@@ -22,7 +22,7 @@ using table = text_table;
 
 std::string lag_of(cluster_status::Reader cluster, message::ServiceStatus::Reader status,
                    capnp::Text::Reader node) {
-  for (const auto* role_without_lag : {"active", "passive", "no owner"})
+  for (const auto* role_without_lag : {"active", "passive", "proxy"})
     if (status.getRole() == role_without_lag) return "-";
   auto leader = leader_of(cluster, status.getName().cStr(), status.getPartition());
   if (!leader) return "?";
@@ -36,7 +36,7 @@ std::string lag_of(cluster_status::Reader cluster, message::ServiceStatus::Reade
       }
   };
   add_lag(*leader);
-  // Where several lead, each knows what the others lack of it.
+  // With several leaders, each leader reports how far the other replicas lag behind its own writes.
   for (auto other : cluster.getNodes())
     for (auto source : groups_of(other))
       if (is_led_by(source, other.getNode()) && source.getName() == status.getName() &&
@@ -50,7 +50,7 @@ std::string name_of(message::ServiceStatus::Reader status) {
   return group_name(status.getName().cStr(), {status.getPartition(), status.getPartitions()});
 }
 
-/// Where nobody is elected, there is none.
+/// Formats the epoch. Returns "-" for epoch 0, which replication patterns without elections report.
 std::string epoch_of(message::ServiceStatus::Reader status) {
   return status.getEpoch() == 0 ? "-" : std::to_string(status.getEpoch());
 }
@@ -63,7 +63,8 @@ void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::
                   std::to_string(status.getRecords()), lag_of(cluster, status, node.getNode())});
 }
 
-/// A node's replicas of all partitions together. Their lag is the longest.
+/// Adds one row for all partitions of a service on `node`. The LAG column shows the maximum over
+/// the partitions.
 void add_summary_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
                      message::ServiceStatus::Reader summary, std::string_view verb) {
   std::uint64_t lag = 0;
@@ -107,13 +108,14 @@ void print_leaderless_partitions(const cluster_config& config, cluster_status::R
       if (!leader_of(cluster, service.name, i) && ++count <= listed_max)
         names += (names.empty() ? "" : ", ") + std::to_string(i);
     if (count > 0)
-      fmt::print("{}: nobody {} {} of {} partitions: {}{}\n", service.name,
+      fmt::print("{}: no node {} {} of {} partitions: {}{}\n", service.name,
                  vocabulary_of(config, service.name).leader_verb, count, service.partitions, names,
                  count > listed_max ? ", ..." : "");
   }
 }
 
-/// What the nodes know of why a group does not go on. One that leads it, or would, knows most.
+/// Prints the reported reasons why groups are unavailable. Prefers the reasons of leaders and
+/// candidates, which have the most information.
 void print_unavailable_reasons(const cluster_config& config, cluster_status::Reader cluster) {
   std::set<std::string> follower_reasons;
   std::set<std::string> leader_reasons;
@@ -130,7 +132,8 @@ void print_unavailable_reasons(const cluster_config& config, cluster_status::Rea
     fmt::print("{}\n", each);
 }
 
-/// It refuses what another node's disk could take.
+/// Prints the nodes whose disk is full. Such a node rejects writes even if the other nodes have
+/// space.
 void print_full_disks(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getServices())
@@ -140,7 +143,7 @@ void print_full_disks(cluster_status::Reader cluster) {
 }
 
 void print_backends(cluster_status::Reader cluster) {
-  table rows{{"NODE", "BACKEND", "STATE", "CHECKED", "UP", "DOWN", "WHY"}};
+  table rows{{"NODE", "BACKEND", "STATE", "LOCAL", "UP", "DOWN", "REASON"}};
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getBackends())
       rows.push_back({node.getNode(), status.getName(), status.getState(), status.getLocal(),
@@ -162,16 +165,18 @@ void print_losses(cluster_status::Reader cluster) {
             status.getLostWritesUnacknowledged());
 }
 
-/// Nodes of other clusters that have, or are reached at, the address of one of this.
+/// Prints the foreign nodes: nodes of another cluster that use the name or address of a node of
+/// this cluster.
 void print_foreign_nodes(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto peer : node.getStatus().getNodes())
       if (peer.getForeign().size() > 0)
-        fmt::print("{} refuses a stranger named {}: {}\n", node.getNode().cStr(),
+        fmt::print("{} rejects a foreign node named {}: {}\n", node.getNode().cStr(),
                    peer.getName().cStr(), peer.getForeign().cStr());
 }
 
-/// Each node says it of itself.
+/// Prints the nodes with excessive clock skew, using the offset that each node reports for its own
+/// clock.
 void print_clock_offsets(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getNodes()) {
@@ -183,7 +188,7 @@ void print_clock_offsets(cluster_status::Reader cluster) {
     }
 }
 
-/// Where virtual addresses are, and why they are nowhere.
+/// Prints for each node whether the node holds the virtual IPs, and the reason.
 void print_addresses(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getServices()) {
@@ -197,7 +202,8 @@ void print_addresses(cluster_status::Reader cluster) {
     }
 }
 
-/// Over the names of those that execute the services' requests, in the words of their patterns.
+/// Returns the heading of the leader column, which combines the labels of the configured
+/// replication patterns.
 std::string leader_column_title(const cluster_config& config) {
   std::set<std::string_view> titles;
   for (const auto& service : config.services)

@@ -1,5 +1,5 @@
 #pragma once
-/// Rows of cells for people, in columns.
+/// Prints text tables with aligned columns.
 
 #include <string>
 #include <vector>
@@ -8,7 +8,8 @@ namespace understudy {
 
 using text_table = std::vector<std::vector<std::string>>;
 
-/// The last cell of a row is not padded, so that a long text in it widens no column.
+/// Prints `rows` to stdout. The last cell of a row is not padded and does not affect the column
+/// widths.
 void print(const text_table& rows);
 
 }  // namespace understudy

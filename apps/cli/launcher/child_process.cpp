@@ -23,7 +23,7 @@ constexpr std::size_t read_chunk_bytes = 16384;
   _exit(127);
 }
 
-// Between fork and exec: system calls only.
+// Runs between fork and exec, and must therefore make only system calls.
 [[noreturn]] void exec_child(const char* path, char* const* arguments, pid_t parent, int output,
                              int ready) {
   setpgid(0, 0);
@@ -31,12 +31,13 @@ constexpr std::size_t read_chunk_bytes = 16384;
   if (getppid() != parent) _exit(127);
   int null = open("/dev/null", O_RDONLY);
   if (null < 0 || dup2(null, STDIN_FILENO) < 0) fail_in_child("stdin");
-  // dup2 drops close-on-exec; the ready end is moved out of the way of its own number first.
+  // dup2 clears close-on-exec only if the two descriptors differ, so first move `ready` above the
+  // target descriptor.
   int moved_fd = fcntl(ready, F_DUPFD_CLOEXEC, child_ready_fd + 1);
   if (moved_fd < 0 || dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0 ||
       dup2(moved_fd, child_ready_fd) < 0)
     fail_in_child("dup2");
-  fcntl(STDOUT_FILENO, F_SETFL, 0);  // the child's writes may wait
+  fcntl(STDOUT_FILENO, F_SETFL, 0);  // Make the child's writes blocking.
   sigset_t none;
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);

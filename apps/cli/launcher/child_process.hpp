@@ -1,10 +1,10 @@
 #pragma once
-/// A child process of the launcher: this program again, with other arguments; or another program.
+/// A child process of the launcher, which runs either the current executable or another program.
 ///
-/// It has a process group of its own (Ctrl-C reaches only the launcher, which stops its
-/// children in order), nothing on stdin, and gets SIGTERM when the launcher dies. What it
-/// writes, to stdout or stderr, comes through one pipe. Only its own pid is ever waited
-/// for or signalled.
+/// The child has its own process group, so Ctrl-C reaches only the launcher, which then stops the
+/// children in order. The child's stdin is /dev/null, and stdout and stderr share one pipe. The
+/// child receives SIGTERM if the launcher dies. This class waits for and signals only the child's
+/// own pid.
 
 #include "apps/cli/launcher/descriptors.hpp"
 
@@ -18,9 +18,9 @@ namespace understudy {
 
 class child_process {
  public:
-  /// The arguments of the child are `arguments` and "--ready-fd N".
+  /// Starts the current executable with `arguments`, followed by "--ready-fd N".
   static child_process start(const std::vector<std::string>& arguments);
-  /// The program at that path, with these arguments; it need not say that it is ready.
+  /// Starts the program at `path` with exactly `arguments`. The program need not report readiness.
   static child_process start(const std::string& path, std::vector<std::string> arguments);
 
   child_process() = default;
@@ -29,12 +29,13 @@ class child_process {
   int output_fd() const { return output_.get(); }
   int ready_fd() const { return ready_.get(); }
 
-  /// Appends what has been written to `into`. False: nothing more will come.
+  /// Appends the available output of the child to `out`. Returns false at the end of the output or
+  /// on a read error.
   bool read_output(std::string& out);
-  /// True once it says that it is ready; reads the descriptor.
+  /// Reads the readiness pipe. Returns true if the child has reported that it is ready.
   bool read_ready();
   void signal(int number) const;
-  /// Its status as of waitpid(), when it has ended.
+  /// Returns the waitpid() status if the child has exited, otherwise nullopt. Does not block.
   std::optional<int> reap();
 
  private:
@@ -43,18 +44,19 @@ class child_process {
   unique_fd ready_;
 };
 
-/// "exit code 1", "signal 9 (Killed)"
+/// Formats a waitpid() status, for example as "exit code 1" or "signal 9 (Killed)".
 std::string describe_exit(int wait_status);
 
-/// Cuts a stream of bytes into lines, at most line_max long.
+/// Splits a byte stream into lines of at most `line_max` bytes.
 class line_splitter {
  public:
   static constexpr std::size_t line_max = 64u << 10;
 
   std::string& buffer() { return buffer_; }
-  /// The next whole line, without its end; nothing when there is none.
+  /// Removes and returns the next line without the newline, or nullopt if no complete line is
+  /// buffered.
   std::optional<std::string> next();
-  /// What is left without an end.
+  /// Removes and returns the unterminated rest of the buffer.
   std::string take_remainder() { return std::exchange(buffer_, {}); }
 
  private:

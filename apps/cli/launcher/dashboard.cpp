@@ -2,7 +2,7 @@
 
 namespace understudy {
 
-// Everything that comes from the node is put in as text, never as markup.
+// The page inserts all data from the node as text and never as markup, to prevent HTML injection.
 const std::string_view dashboard_page = R"html(<!doctype html>
 <html lang="en">
 <head>
@@ -23,14 +23,14 @@ const std::string_view dashboard_page = R"html(<!doctype html>
 </head>
 <body>
 <h1 id="title">understudy</h1>
-<p id="note">asking the node</p>
-<h2>Nodes, as this one sees them</h2>
-<table><thead><tr><th>node</th><th>state</th><th class="number">last heard</th></tr></thead>
+<p id="note">loading status</p>
+<h2>Nodes, as seen by this node</h2>
+<table><thead><tr><th>node</th><th>state</th><th class="number">last contact</th></tr></thead>
 <tbody id="nodes"></tbody></table>
 <h2>Services on this node</h2>
-<table><thead><tr><th>service</th><th>role</th><th>executed by</th><th class="number">epoch</th>
+<table><thead><tr><th>service</th><th>role</th><th>leader</th><th class="number">epoch</th>
 <th class="number">committed</th><th class="number">applied</th><th class="number">records</th>
-<th>others behind by</th></tr></thead><tbody id="services"></tbody></table>
+<th>replica lag</th></tr></thead><tbody id="services"></tbody></table>
 <script>
 "use strict";
 const byId = id => document.getElementById(id);
@@ -44,14 +44,14 @@ function row(cells) {
   }
   return tr;
 }
-function heard(ms) { return ms < 0 ? "never" : ms + " ms ago"; }
+function lastContact(ms) { return ms < 0 ? "never" : ms + " ms ago"; }
 function lag(service) {
   return service.replicas.map(r => r.node + ": " + r.lag_entries).join(", ") || "-";
 }
 function role(service) {
   if (service.partitions <= 1) return service.role;
-  const lost = service.leaderless ? ", " + service.leaderless + " by nobody" : "";
-  return service.led + " of " + service.partitions + " partitions executed here" + lost;
+  const leaderless = service.leaderless_partitions ? ", " + service.leaderless_partitions + " without a leader" : "";
+  return "leads " + service.leader_partitions + " of " + service.partitions + " partitions" + leaderless;
 }
 function show(s) {
   document.title = byId("title").textContent = "node " + s.node + " of cluster " + s.cluster;
@@ -59,7 +59,7 @@ function show(s) {
   byId("note").textContent = "understudy " + s.version + ", up " +
     Math.round(s.uptime_ms / 1000) + " s";
   byId("nodes").replaceChildren(...s.nodes.map(n => row([[n.name],
-    [n.state, n.state], [n.name === s.node ? "this node" : heard(n.last_heard_ms), "number"]])));
+    [n.state, n.state], [n.name === s.node ? "this node" : lastContact(n.last_contact_ms), "number"]])));
   byId("services").replaceChildren(...s.services.map(v => row([[v.name], [role(v), v.role],
     [v.partitions > 1 ? "-" : v.leader || "none"], [v.epoch, "number"], [v.commit_index, "number"],
     [v.applied_index, "number"], [v.records, "number"], [lag(v)]])));

@@ -22,7 +22,8 @@ unique_fd checked_fd(int number, const char* syscall) {
   return unique_fd{number};
 }
 
-/// Without those that tell of a fault of the program, and those that a write causes.
+/// The signals that terminate a process by default, except program faults and signals caused by a
+/// write.
 constexpr int terminating_signals[]{SIGHUP,  SIGINT,  SIGQUIT,  SIGTERM,   SIGUSR1,
                                     SIGUSR2, SIGALRM, SIGPROF,  SIGVTALRM, SIGIO,
                                     SIGPWR,  SIGXCPU, SIGSTKFLT};
@@ -35,7 +36,7 @@ void add_unless_handled(sigset_t& set, int number) {
   struct sigaction current {};
   sigaction(number, nullptr, &current);
   const bool ignored = current.sa_handler == SIG_IGN;
-  const bool handled = !ignored && current.sa_handler != SIG_DFL;  // by a profiler, say
+  const bool handled = !ignored && current.sa_handler != SIG_DFL;  // For example, by a profiler.
   if (!handled && !(ignored && number == SIGHUP)) sigaddset(&set, number);
 }
 
@@ -55,7 +56,7 @@ void unique_fd::reset() {
 
 signal_queue::signal_queue(std::initializer_list<int> extra_signals)
     : had_terminal_(has_terminal()) {
-  // SIGXFSZ: a file reached its limit (ulimit -f).
+  // The kernel sends SIGXFSZ when a file reaches the size limit (ulimit -f).
   for (int write_signal : {SIGPIPE, SIGXFSZ}) signal(write_signal, SIG_IGN);
   sigset_t set;
   sigemptyset(&set);
@@ -71,7 +72,7 @@ std::optional<received_signal> signal_queue::next() {
   auto bytes_read = read(fd_.get(), &info, sizeof info);
   if (bytes_read != static_cast<ssize_t>(sizeof info)) return std::nullopt;
   const auto number = static_cast<int>(info.ssi_signo);
-  // The kernel tells of a closed terminal, or the shell that ran there passes it on.
+  // When a terminal closes, SIGHUP comes from the kernel or from the session leader (the shell).
   const bool by_terminal =
       info.ssi_code == SI_KERNEL || info.ssi_pid == static_cast<std::uint32_t>(getsid(0));
   const bool closed = number == SIGHUP && by_terminal && had_terminal_ && !has_terminal();
@@ -107,7 +108,7 @@ wakeup::wakeup() : fd_(checked_fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "event
 
 void wakeup::notify() const {
   std::uint64_t one = 1;
-  // Fails only when it is ringing already.
+  // The write fails only if the eventfd is already readable.
   [[maybe_unused]] auto written = write(fd_.get(), &one, sizeof one);
 }
 

@@ -1,8 +1,8 @@
 #pragma once
-/// File descriptors that close themselves, and those that make signals and timers things to
-/// poll() for. For the command line's own loops; nodes do not use them.
+/// RAII wrappers for file descriptors, including descriptors that expose signals and timers to
+/// poll(). Only the event loops of the CLI use these classes; nodes do not.
 ///
-/// Errors: std::system_error when the kernel has none to give.
+/// Functions that create a descriptor throw std::system_error on failure.
 
 #include <chrono>
 #include <initializer_list>
@@ -33,20 +33,21 @@ class unique_fd {
 
 struct received_signal {
   int number;
-  /// Whether it asks for an orderly end: SIGTERM and its like, or SIGHUP of a terminal that was
-  /// closed. A node ignores the others: ending would take the service away from who rotates logs.
+  /// True for SIGTERM, SIGINT, SIGQUIT, SIGPWR, and a SIGHUP from a closed terminal. Nodes ignore
+  /// all other signals, so that a SIGHUP from log rotation does not stop the service.
   bool requests_shutdown;
 };
 
-/// Every signal that would end the process, read here instead: blocked for this thread and those
-/// that it starts. A write to what nobody reads any more is an error of that write, and no signal.
+/// Receives the signals that would otherwise terminate the process, through a signalfd. The
+/// constructor blocks these signals in the calling thread and in all threads started afterwards.
+/// SIGPIPE and SIGXFSZ are ignored, so the offending write returns an error instead.
 class signal_queue {
  public:
-  /// `more`: others that are to come here. A SIGHUP that the process was started to ignore (nohup)
-  /// stays ignored.
+  /// Creates a queue that also receives `extra_signals`. SIGHUP stays ignored if the process was
+  /// started with SIGHUP ignored, as by nohup.
   explicit signal_queue(std::initializer_list<int> extra_signals = {});
   int fd() const { return fd_.get(); }
-  /// The next that came; nothing: none is left.
+  /// Returns the next pending signal, or nullopt if no signal is pending.
   std::optional<received_signal> next();
 
  private:
@@ -54,29 +55,31 @@ class signal_queue {
   bool had_terminal_;
 };
 
-/// "signal 1 (Hangup)"
+/// Formats a signal number, for example as "signal 1 (Hangup)".
 std::string signal_text(int signal);
-/// For the log of a node.
+/// Returns the log message for a signal that a node ignores.
 std::string ignored_signal_text(int signal);
 
-/// How soon after a signal to end another one is a person's second: process managers and
-/// `timeout` send the same one twice in a row.
+/// The minimum delay after which a second shutdown signal counts as deliberate. Process managers
+/// and `timeout` send the same signal twice in quick succession.
 constexpr std::chrono::milliseconds second_signal_delay{500};
 
+/// A one-shot timer whose descriptor becomes readable on expiry.
 class timer {
  public:
   timer();
   int fd() const { return fd_.get(); }
   void arm(std::chrono::milliseconds delay);
   void disarm();
-  /// True once after it went off.
+  /// Returns true if the timer has expired since the previous call.
   bool expired();
 
  private:
   unique_fd fd_;
 };
 
-/// Wakes a poll() from any thread; stays readable.
+/// An eventfd that lets any thread wake up a poll() call. The descriptor stays readable after
+/// notify().
 class wakeup {
  public:
   wakeup();
@@ -87,7 +90,7 @@ class wakeup {
   unique_fd fd_;
 };
 
-/// Non-blocking; both ends are closed by exec.
+/// Creates a non-blocking, close-on-exec pipe. Returns the read end and the write end.
 std::pair<unique_fd, unique_fd> make_pipe();
 
 }  // namespace understudy

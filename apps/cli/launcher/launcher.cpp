@@ -117,7 +117,7 @@ void launcher::on_child_exit(child& c, int status) {
 
 void launcher::schedule_restart(child& c, int status) {
   auto delay = backoff(c.failures++);
-  terminal_.print_line(fmt::format("{} ended with {}; it is started again in {} ms", c.node,
+  terminal_.print_line(fmt::format("{} exited with {}; restarting in {} ms", c.node,
                                    describe_exit(status), delay.count()));
   c.state = phase::backing_off;
   c.alarm.arm(delay);
@@ -165,7 +165,7 @@ void launcher::forward_lines(child& c) {
   while (auto line = c.lines.next()) terminal_.print_line(c.node + " | " + *line);
 }
 
-// What the child wrote before it ended.
+// Forwards the remaining output of a child that has exited.
 void launcher::drain(child& c) {
   for (;;) {
     if (c.process.output_fd() < 0) break;
@@ -184,7 +184,8 @@ void launcher::reap_children() {
     if (auto status = c.process.reap()) on_child_exit(c, *status);
 }
 
-// Negative descriptors are passed over by poll(). Three per member, after the two common ones.
+// Returns the signal and stdout descriptors, followed by three descriptors per child. poll()
+// ignores negative descriptors.
 std::vector<pollfd> launcher::poll_set() {
   std::vector<pollfd> fds{{signals_.fd(), POLLIN, 0},
                           {terminal_.has_pending_output() ? STDOUT_FILENO : -1, POLLOUT, 0}};
@@ -200,7 +201,7 @@ void launcher::handle_events(const std::vector<pollfd>& ready) {
   if (ready[1].revents != 0) terminal_.write_some();
   for (std::size_t i = 0; i < children_.size(); ++i) {
     auto& c = children_[i];
-    // What a node wrote before it was ready comes first.
+    // Print the child's earlier output before handling the readiness notification.
     if (ready[2 + 3 * i].revents != 0 || ready[3 + 3 * i].revents != 0) {
       c.process.read_output(c.lines.buffer());
       forward_lines(c);
@@ -208,12 +209,12 @@ void launcher::handle_events(const std::vector<pollfd>& ready) {
     if (ready[3 + 3 * i].revents != 0 && c.process.read_ready()) on_ready(c);
     if (ready[4 + 3 * i].revents != 0 && c.alarm.expired()) on_alarm(c);
   }
-  // Last: it replaces processes whose descriptors are in `ready`.
+  // Handle signals last, because reaping a child invalidates the child's descriptors in `ready`.
   if (ready[0].revents != 0)
     while (auto received = signals_.next()) on_signal(*received);
 }
 
-// The last lines, if stdout takes them within a second.
+// Writes the buffered output, and gives up if stdout stays blocked for one second.
 void launcher::flush() {
   pollfd out{STDOUT_FILENO, POLLOUT, 0};
   while (terminal_.has_pending_output() && poll(&out, 1, 1000) > 0) terminal_.write_some();

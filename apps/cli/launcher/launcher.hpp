@@ -1,12 +1,14 @@
 #pragma once
-/// Runs a process per node of a cluster and keeps them running.
+/// Runs a local cluster with one child process per node, and restarts children that exit.
 ///
-/// Single-threaded, around poll(). Prints what the children write, prefixed with their node.
-/// A child that dies is started again after a backoff that doubles from 200 ms to 5 s; one
-/// that stayed up for ten seconds begins at 200 ms again. A child that exits before it ever was
-/// ready has a problem that a restart does not mend (a port in use): everything stops.
-/// SIGINT, SIGTERM: children are stopped one after another, last first, each with SIGTERM
-/// and after 12 s with SIGKILL. A second signal, not at once after the first, kills all of them.
+/// The launcher is a single-threaded poll() loop that prints each child's output, prefixed with the
+/// node name. Restarts use exponential backoff from 200 ms to 5 s. The backoff resets after a child
+/// has been up for 10 s. If a child exits before ever becoming ready, the launcher stops the whole
+/// cluster, because a restart cannot fix causes such as a port in use.
+///
+/// On SIGINT or SIGTERM, the launcher stops the children one at a time in reverse order, with
+/// SIGTERM and after 12 s with SIGKILL. A second signal kills all children, unless the signal
+/// arrives within second_signal_delay of the first.
 
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/launcher/child_process.hpp"
@@ -22,7 +24,7 @@ namespace understudy {
 class launcher {
  public:
   launcher(const cluster_config& config, const logging_options& log);
-  /// Returns the exit code once every child has ended.
+  /// Runs until every child has exited, and returns the process exit code.
   int run();
 
  private:
@@ -32,10 +34,12 @@ class launcher {
     std::vector<std::string> arguments;
     child_process process;
     line_splitter lines;
-    timer alarm;  ///< starting, up: that it runs well; waiting: restart; stopping: kill
+    /// Resets the backoff in phase `up`, restarts the child in phase `backing_off`, and kills the
+    /// child during shutdown.
+    timer alarm;
     phase state = phase::exited;
     bool was_ready = false;
-    unsigned failures = 0;  ///< in a row
+    unsigned failures = 0;  ///< The number of consecutive failures.
   };
 
   void print_banner(const cluster_config& config);
@@ -58,7 +62,7 @@ class launcher {
 
   signal_queue signals_;
   terminal terminal_;
-  timer second_signal_timer_;  ///< went off: one more signal kills
+  timer second_signal_timer_;  ///< After this timer expires, another signal kills all children.
   std::deque<child> children_;
   bool stopping_ = false;
   bool ready_announced_ = false;

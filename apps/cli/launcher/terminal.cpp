@@ -19,14 +19,14 @@ void terminal::print_line(std::string_view text) {
   buffer_ += '\n';
 }
 
-// A pipe that poll() calls writable takes PIPE_BUF bytes at once.
+// A pipe that poll() reports as writable accepts PIPE_BUF bytes without blocking.
 void terminal::write_some() {
   auto size = std::min<std::size_t>(buffer_.size(), PIPE_BUF);
   auto written = write(STDOUT_FILENO, buffer_.data(), size);
   if (written > 0)
     buffer_.erase(0, static_cast<std::size_t>(written));
   else if (written < 0 && errno != EAGAIN && errno != EINTR)
-    buffer_.clear();  // nobody reads any more
+    buffer_.clear();  // The reader has closed the pipe.
 }
 
 }  // namespace understudy

@@ -1,8 +1,9 @@
 #pragma once
-/// The launcher's stdout: lines that wait here while the terminal, or the program behind a
-/// pipe, is slow, so that the launcher never blocks and its children never block on it.
+/// Buffers the launcher's stdout, so that a slow terminal or pipe blocks neither the launcher nor
+/// the child processes.
 ///
-/// Bounded: beyond waiting_max bytes lines are dropped, and their number is said.
+/// Lines that would grow the buffer beyond `buffer_bytes_max` are dropped, and the number of
+/// dropped lines is printed later.
 
 #include <cstddef>
 #include <string>
@@ -15,9 +16,10 @@ class terminal {
   static constexpr std::size_t buffer_bytes_max = 1u << 20;
 
   void print_line(std::string_view text);
-  /// Wants to be told that stdout takes bytes.
+  /// Returns true if output is buffered, in which case the caller should poll stdout for POLLOUT.
   bool has_pending_output() const { return !buffer_.empty(); }
-  /// Call when poll() says that stdout takes bytes: writes what is certain not to block.
+  /// Writes as much buffered output as possible without blocking. Call only after poll() reports
+  /// stdout as writable.
   void write_some();
 
  private:

@@ -1,9 +1,9 @@
 #pragma once
-/// One command being executed: its arguments, the records, and the answer. Used by the command
-/// functions only.
+/// The context in which a kv command function runs: the command's arguments, the records and the
+/// reply builder.
 ///
-/// Readers and views of a record are valid until that record is written; what a command
-/// answers from a record is copied into the answer before.
+/// Readers and views of a record are valid only until the record is written. A command must
+/// therefore copy a value into the reply before writing the record.
 
 #include <understudy/record.hpp>
 
@@ -25,8 +25,8 @@ inline constexpr char too_long[] = "ERR string exceeds maximum allowed size (pro
 inline constexpr char reply_too_long[] =
     "ERR the reply would exceed 33554432 bytes: ask for fewer keys, or use SCAN or GETRANGE";
 inline constexpr char no_lua[] =
-    "ERR kv runs no Lua: it knows the scripts by which client libraries release and extend their "
-    "locks, and not this one. Use WATCH, MULTI and EXEC";
+    "ERR kv runs no Lua: only the lock scripts of common client libraries are supported. "
+    "Use WATCH, MULTI and EXEC";
 inline constexpr char no_script[] = "NOSCRIPT No matching script. Please use EVAL.";
 inline constexpr char loading[] =
     "LOADING this node is still reading its data from the disk; the command was not executed";
@@ -41,12 +41,12 @@ inline capnp::Data::Reader as_data(std::string_view bytes) {
   return {reinterpret_cast<const capnp::byte*>(bytes.data()), bytes.size()};
 }
 
-/// Without regard to the case of ASCII letters; `upper` is upper case.
+/// Compares `word` with `upper`, ignoring the case of ASCII letters. `upper` must be in upper case.
 bool equals_ignore_case(std::string_view word, std::string_view upper);
 
-constexpr std::int64_t no_expiry = 0;  ///< an expiry that is none
+constexpr std::int64_t no_expiry = 0;  ///< The expiry time of a key that never expires.
 
-/// What a Value with so many bytes takes, about.
+/// Returns the approximate size in Cap'n Proto words of a Value that holds `bytes` bytes.
 constexpr std::size_t words_for(std::size_t bytes) {
   return bytes / sizeof(capnp::word) + 8;
 }
@@ -57,7 +57,7 @@ struct command_context {
   Reply::Builder reply;
   const command& spec;
   std::int64_t now_ms;
-  std::uint64_t random_seed;  ///< differs from call to call
+  std::uint64_t random_seed;  ///< A seed that differs for each command execution.
 
   unsigned argument_count() const { return arguments.size(); }
   std::string_view argument(unsigned i) const { return as_text(arguments[i]); }
@@ -65,9 +65,9 @@ struct command_context {
     return equals_ignore_case(argument(i), upper);
   }
 
-  /// The record at a key, null when absent or expired.
+  /// Returns the record for `key`, or null if the key is absent or expired.
   understudy::record<Value>* find(std::string_view key);
-  /// Replaces or creates the whole record.
+  /// Creates or replaces the record. `expires_at` is in Unix milliseconds, or `no_expiry`.
   void put(std::string_view key, std::string_view value, std::int64_t expires_at);
   void erase(std::string_view key) { records[key].erase(); }
 
@@ -78,9 +78,9 @@ struct command_context {
   void bulk(std::string_view bytes) { reply.setBulk(as_data(bytes)); }
   void error(const char* text) { reply.setError(text); }
   void error(const std::string& text) { reply.setError(text.c_str()); }
-  /// The i-th argument as an integer; nullopt: answered with an error.
+  /// Parses argument `i` as an integer. On failure, sets an error reply and returns nullopt.
   std::optional<std::int64_t> integer_argument(unsigned i);
-  /// The text for an expiry that is out of range.
+  /// Sets the error reply for an expiry time that is out of range.
   void invalid_expiry();
 };
 
@@ -91,7 +91,7 @@ inline std::int64_t expiry_of(understudy::record<Value>& record) {
   return record.read().getExpiresAtMillis();
 }
 
-/// `base` + `amount` in the unit given by `milliseconds_each`; nullopt: overflow.
+/// Returns `base + amount * unit_ms` in milliseconds, or nullopt on overflow.
 std::optional<std::int64_t> checked_add_time(std::int64_t base, std::int64_t amount,
                                              std::int64_t unit_ms);
 

@@ -1,17 +1,18 @@
 #pragma once
-/// The functions behind the table of commands.cpp; each named as its command.
+/// The functions that implement the Redis commands in the command table of commands.cpp. Each
+/// function has the name of the command that the function implements.
 
 #include "apps/kv/commands/command_context.hpp"
 
 namespace kv {
-/// None of these keys was changed since WATCH gave its mark.
+/// Returns true if every watched key still has the revision that WATCH returned.
 bool watched_keys_unchanged(understudy::records<Value>& records,
                             capnp::List<WatchedKey>::Reader watched);
 }  // namespace kv
 
 namespace kv::run {
 
-// strings: commands_strings.cpp, commands_set.cpp
+// String commands (commands_strings.cpp, commands_set.cpp)
 void get(command_context& c);
 void set(command_context& c);
 void setnx(command_context& c);
@@ -28,14 +29,14 @@ void strlen(command_context& c);
 void getrange(command_context& c);
 void setrange(command_context& c);
 
-// numbers: commands_numbers.cpp
+// Counter commands (commands_numbers.cpp)
 void incr(command_context& c);
 void decr(command_context& c);
 void incrby(command_context& c);
 void decrby(command_context& c);
 void incrbyfloat(command_context& c);
 
-// keys: commands_keys.cpp
+// Generic key commands (commands_keys.cpp)
 void del(command_context& c);
 void exists(command_context& c);
 void type(command_context& c);
@@ -43,7 +44,7 @@ void copy(command_context& c);
 void rename(command_context& c);
 void renamenx(command_context& c);
 
-// time to live: commands_expiry.cpp
+// Expiry commands (commands_expiry.cpp)
 void expire(command_context& c);
 void pexpire(command_context& c);
 void expireat(command_context& c);
@@ -54,14 +55,14 @@ void expiretime(command_context& c);
 void pexpiretime(command_context& c);
 void persist(command_context& c);
 
-// transactions: commands_transaction.cpp
+// Transaction commands (commands_transaction.cpp)
 void watch(command_context& c);
 
-// known scripts: commands_scripts.cpp
+// Script commands (commands_scripts.cpp)
 void eval(command_context& c);
 void evalsha(command_context& c);
 
-// all keys: commands_scan.cpp
+// Commands on the whole keyspace (commands_scan.cpp)
 void keys(command_context& c);
 void scan(command_context& c);
 void dbsize(command_context& c);

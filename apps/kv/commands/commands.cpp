@@ -23,22 +23,26 @@ constexpr unsigned write_fast = command::write | command::fast;
 constexpr unsigned write_denyoom = command::write | command::denyoom;
 constexpr unsigned write_denyoom_fast = write_denyoom | command::fast;
 
-// name, arity, function, flags, first and last key and step, since, summary
+// Columns: name, arity, function, flags, first key, last key, key step, since, summary.
 constexpr command command_table[] = {
     {"get", 2, run::get, read_fast, 1, 1, 1, "1.0.0", "Reads a value"},
     {"set", -3, run::set, write_denyoom, 1, 1, 1, "1.0.0", "Writes a value"},
-    {"setnx", 3, run::setnx, write_denyoom_fast, 1, 1, 1, "1.0.0", "Writes where no value is"},
-    {"setex", 4, run::setex, write_denyoom, 1, 1, 1, "2.0.0", "Writes for some seconds"},
-    {"psetex", 4, run::psetex, write_denyoom, 1, 1, 1, "2.6.0", "Writes for some milliseconds"},
+    {"setnx", 3, run::setnx, write_denyoom_fast, 1, 1, 1, "1.0.0",
+     "Writes a value if the key is absent"},
+    {"setex", 4, run::setex, write_denyoom, 1, 1, 1, "2.0.0",
+     "Writes a value with a TTL in seconds"},
+    {"psetex", 4, run::psetex, write_denyoom, 1, 1, 1, "2.6.0",
+     "Writes a value with a TTL in milliseconds"},
     {"getset", 3, run::getset, write_denyoom_fast, 1, 1, 1, "1.0.0",
      "Writes, returns the old value"},
     {"getdel", 2, run::getdel, write_fast, 1, 1, 1, "6.2.0", "Reads and deletes"},
     {"getex", -2, run::getex, write_fast, 1, 1, 1, "6.2.0", "Reads and changes the expiry"},
     {"mget", -2, run::mget, read_fast, 1, -1, 1, "1.0.0", "Reads several values"},
     {"mset", -3, run::mset, write_denyoom, 1, -1, 2, "1.0.1", "Writes several values"},
-    {"msetnx", -3, run::msetnx, write_denyoom, 1, -1, 2, "1.0.1", "Writes several or none"},
+    {"msetnx", -3, run::msetnx, write_denyoom, 1, -1, 2, "1.0.1",
+     "Writes several values if all keys are absent"},
     {"append", 3, run::append, write_denyoom_fast, 1, 1, 1, "2.0.0", "Adds to the end of a value"},
-    {"strlen", 2, run::strlen, read_fast, 1, 1, 1, "2.2.0", "Counts a value's bytes"},
+    {"strlen", 2, run::strlen, read_fast, 1, 1, 1, "2.2.0", "Returns the length of a value"},
     {"getrange", 4, run::getrange, command::readonly, 1, 1, 1, "2.4.0", "Reads part of a value"},
     {"substr", 4, run::getrange, command::readonly, 1, 1, 1, "1.0.0", "Reads part of a value"},
     {"setrange", 4, run::setrange, write_denyoom, 1, 1, 1, "2.2.0", "Writes part of a value"},
@@ -49,38 +53,43 @@ constexpr command command_table[] = {
     {"incrbyfloat", 3, run::incrbyfloat, write_denyoom_fast, 1, 1, 1, "2.6.0", "Adds a number"},
     {"del", -2, run::del, command::write, 1, -1, 1, "1.0.0", "Deletes keys"},
     {"unlink", -2, run::del, write_fast, 1, -1, 1, "4.0.0", "Deletes keys"},
-    {"exists", -2, run::exists, read_fast, 1, -1, 1, "1.0.0", "Counts which keys exist"},
-    {"touch", -2, run::exists, read_fast, 1, -1, 1, "3.2.1", "Counts which keys exist"},
-    {"type", 2, run::type, read_fast, 1, 1, 1, "1.0.0", "Names a value's type"},
+    {"exists", -2, run::exists, read_fast, 1, -1, 1, "1.0.0", "Counts the given keys that exist"},
+    {"touch", -2, run::exists, read_fast, 1, -1, 1, "3.2.1", "Counts the given keys that exist"},
+    {"type", 2, run::type, read_fast, 1, 1, 1, "1.0.0", "Returns the type of a value"},
     {"copy", -3, run::copy, write_denyoom, 1, 2, 1, "6.2.0", "Copies a value to another key"},
-    {"rename", 3, run::rename, command::write, 1, 2, 1, "1.0.0", "Moves a value to another key"},
-    {"renamenx", 3, run::renamenx, write_fast, 1, 2, 1, "1.0.0", "Moves to a key without value"},
-    {"expire", -3, run::expire, write_fast, 1, 1, 1, "1.0.0", "Sets the seconds left"},
-    {"pexpire", -3, run::pexpire, write_fast, 1, 1, 1, "2.6.0", "Sets the milliseconds left"},
-    {"expireat", -3, run::expireat, write_fast, 1, 1, 1, "1.2.0", "Sets the end, in seconds"},
-    {"pexpireat", -3, run::pexpireat, write_fast, 1, 1, 1, "2.6.0", "Sets the end, in ms"},
-    {"ttl", 2, run::ttl, read_fast, 1, 1, 1, "1.0.0", "Reads the seconds left"},
-    {"pttl", 2, run::pttl, read_fast, 1, 1, 1, "2.6.0", "Reads the milliseconds left"},
-    {"expiretime", 2, run::expiretime, read_fast, 1, 1, 1, "7.0.0", "Reads the end, in seconds"},
-    {"pexpiretime", 2, run::pexpiretime, read_fast, 1, 1, 1, "7.0.0", "Reads the end, in ms"},
+    {"rename", 3, run::rename, command::write, 1, 2, 1, "1.0.0", "Renames a key"},
+    {"renamenx", 3, run::renamenx, write_fast, 1, 2, 1, "1.0.0",
+     "Renames a key if the new key is absent"},
+    {"expire", -3, run::expire, write_fast, 1, 1, 1, "1.0.0", "Sets the TTL in seconds"},
+    {"pexpire", -3, run::pexpire, write_fast, 1, 1, 1, "2.6.0", "Sets the TTL in milliseconds"},
+    {"expireat", -3, run::expireat, write_fast, 1, 1, 1, "1.2.0",
+     "Sets the expiry time in Unix seconds"},
+    {"pexpireat", -3, run::pexpireat, write_fast, 1, 1, 1, "2.6.0",
+     "Sets the expiry time in Unix milliseconds"},
+    {"ttl", 2, run::ttl, read_fast, 1, 1, 1, "1.0.0", "Returns the TTL in seconds"},
+    {"pttl", 2, run::pttl, read_fast, 1, 1, 1, "2.6.0", "Returns the TTL in milliseconds"},
+    {"expiretime", 2, run::expiretime, read_fast, 1, 1, 1, "7.0.0",
+     "Returns the expiry time in Unix seconds"},
+    {"pexpiretime", 2, run::pexpiretime, read_fast, 1, 1, 1, "7.0.0",
+     "Returns the expiry time in Unix milliseconds"},
     {"persist", 2, run::persist, write_fast, 1, 1, 1, "2.2.0", "Removes the expiry"},
     {"watch", -2, run::watch, command::fast | command::not_queued, 1, -1, 1, "2.2.0",
-     "Makes EXEC depend on keys"},
+     "Aborts the next EXEC if a key changes"},
     {"eval", -3, run::eval, command::write | command::counted_keys, 3, 3, 1, "2.6.0",
-     "Runs a script that kv knows"},
+     "Runs a supported script"},
     {"evalsha", -3, run::evalsha, command::write | command::counted_keys, 3, 3, 1, "2.6.0",
      "Runs a script by its SHA-1"},
-    {"script", -2, nullptr, 0, 0, 0, 0, "2.6.0", "Tells which scripts are known"},
+    {"script", -2, nullptr, 0, 0, 0, 0, "2.6.0", "Loads or checks supported scripts"},
     {"keys", 2, run::keys, command::readonly | command::full_scan, 0, 0, 0, "1.0.0",
      "Finds keys by pattern"},
     {"scan", -2, run::scan, command::readonly | command::partial_scan, 0, 0, 0, "2.8.0",
-     "Walks over all keys"},
+     "Iterates over all keys"},
     {"dbsize", 1, run::dbsize, read_fast, 0, 0, 0, "1.0.0", "Counts the keys"},
     {"randomkey", 1, run::randomkey, command::readonly | command::full_scan, 0, 0, 0, "1.0.0",
-     "Picks a key"},
+     "Returns a random key"},
     {"flushdb", -1, run::flush, command::write, 0, 0, 0, "1.0.0", "Deletes all keys"},
     {"flushall", -1, run::flush, command::write, 0, 0, 0, "1.0.0", "Deletes all keys"},
-    {"ping", -1, nullptr, command::fast, 0, 0, 0, "1.0.0", "Answers"},
+    {"ping", -1, nullptr, command::fast, 0, 0, 0, "1.0.0", "Tests the connection"},
     {"echo", 2, nullptr, command::fast, 0, 0, 0, "1.0.0", "Returns its argument"},
     {"hello", -1, nullptr, command::fast, 0, 0, 0, "6.0.0", "Chooses the protocol version"},
     {"auth", -2, nullptr, command::fast, 0, 0, 0, "1.0.0", "Authenticates"},
@@ -93,8 +102,8 @@ constexpr command command_table[] = {
      "Begins a transaction"},
     {"exec", 1, nullptr, command::not_queued, 0, 0, 0, "1.2.0", "Executes a transaction"},
     {"discard", 1, nullptr, command::fast | command::not_queued, 0, 0, 0, "2.0.0",
-     "Gives up a transaction"},
-    {"unwatch", 1, nullptr, command::fast, 0, 0, 0, "2.2.0", "Forgets the watched keys"},
+     "Discards a transaction"},
+    {"unwatch", 1, nullptr, command::fast, 0, 0, 0, "2.2.0", "Stops watching all keys"},
     {"quit", -1, nullptr, command::fast | command::not_queued, 0, 0, 0, "1.0.0",
      "Closes the connection"},
     {"reset", 1, nullptr, command::fast | command::not_queued, 0, 0, 0, "6.2.0",
@@ -115,7 +124,8 @@ std::vector<std::string_view> argument_views(argument_list args) {
   return views;
 }
 
-// What is to run; null: nothing, and the answer says why.
+// Looks up the command and checks the argument count. On failure, sets an error reply and returns
+// null.
 const command* resolve_command(argument_list args, Reply::Builder reply) {
   if (args.size() == 0) {
     reply.setError("ERR empty command");
@@ -145,8 +155,8 @@ void execute_command(understudy::records<Value>& records, Command::Reader reques
   if (spec != nullptr) run_command(records, *spec, args, reply);
 }
 
-// A command that fails does not undo those before it, as with Redis; one that nobody understands
-// is found before any is executed.
+// Executes a transaction. As in Redis, a failed command does not roll back earlier commands. An
+// unknown command or a wrong argument count fails the transaction before any command runs.
 void execute_transaction(understudy::records<Value>& records, Transaction::Reader request,
                          Reply::Builder reply) {
   std::vector<const command*> specs;
@@ -246,7 +256,7 @@ understudy::service make_service() {
       touched_keys.merge(key_set_of(argument_views(each.getArguments())));
     return touched_keys;
   });
-  using expiry_by_partition = std::map<std::uint32_t, expiry_sweep>;  // by partition
+  using expiry_by_partition = std::map<std::uint32_t, expiry_sweep>;
   service.every(std::chrono::milliseconds{100}, [each = std::make_shared<expiry_by_partition>()](
                                                     understudy::records<Value>& records) {
     return (*each)[records.partition().index].run(records);

@@ -1,9 +1,10 @@
 #pragma once
-/// The commands of the kv service: which there are, how many arguments they take, and the service
-/// that executes those about keys. The rest (PING, HELLO, ...) are local commands.
+/// The table of supported Redis commands, and the kv service that executes the commands that access
+/// keys. The Redis frontend executes the remaining commands (PING, HELLO, ...), which are called
+/// local commands.
 ///
-/// Keys and values are bytes of any kind. A record whose time has come reads as absent at once;
-/// upkeep removes it. Replies and error texts are those of Redis 7.0.
+/// Keys and values are arbitrary bytes. An expired key immediately reads as absent, and a periodic
+/// task deletes the record later. Replies and error texts match Redis 7.0.
 
 #include <understudy/service.hpp>
 
@@ -16,19 +17,25 @@ namespace kv {
 
 struct command_context;
 
-/// Bounds that Redis has at 512 MB; here what fits a frame with room to spare.
+/// Size limits. Redis allows 512 MB, but kv's limits must fit into one frame between nodes.
 struct limits {
-  static constexpr std::size_t command_bytes = 32u << 20;  ///< one command, or a transaction
-  static constexpr std::size_t value_bytes = 16u << 20;    ///< one value, however it grew
-  static constexpr std::size_t reply_bytes = 32u << 20;    ///< all of one reply
+  /// The maximum size of a command or a transaction.
+  static constexpr std::size_t command_bytes = 32u << 20;
+  /// The maximum size of a value, also after APPEND and SETRANGE.
+  static constexpr std::size_t value_bytes = 16u << 20;
+  static constexpr std::size_t reply_bytes = 32u << 20;  ///< The maximum size of a reply.
 };
 
+/// Describes one Redis command.
 struct command {
-  /// `walk`: looks at all keys, as many as there are. The client's node makes it of many requests
-  /// (key_scan.hpp); in one request it is refused when there are too many.
-  /// `piece`: looks at some thousand keys. The frontend ends the batch after it.
-  /// `at_once`: also after MULTI, never part of a transaction.
-  /// `counted_keys`: the argument before the first key says how many there are.
+  /// The first four flags have the same meaning as in Redis. The other flags are specific to kv:
+  /// - `full_scan`: the command visits all keys. The client's node splits the command into many
+  ///   requests (key_scan.hpp). As a single request, the command fails if there are too many keys.
+  /// - `partial_scan`: the command visits a few thousand keys, so the frontend ends the batch after
+  ///   the command.
+  /// - `not_queued`: the command runs immediately even after MULTI, and is never part of a
+  ///   transaction.
+  /// - `counted_keys`: the argument before the first key is the number of keys.
   enum flag : unsigned {
     readonly = 1,
     write = 2,
@@ -40,31 +47,34 @@ struct command {
     counted_keys = 128,
   };
 
-  std::string_view name;          ///< lower case
-  int arity;                      ///< with the name; negative: at least that many
-  void (*run)(command_context&);  ///< null for a local command
+  std::string_view name;  ///< The command name, in lower case.
+  /// The number of arguments, including the name. A negative value -n means at least n.
+  int arity;
+  void (*run)(command_context&);  ///< Null for a local command, which the frontend executes.
   unsigned flags;
-  int first_key, last_key, key_step;  ///< as COMMAND INFO counts them
-  std::string_view since;             ///< the Redis version that brought it
+  int first_key, last_key, key_step;  ///< The positions of the keys, as COMMAND INFO reports them.
+  std::string_view since;             ///< The Redis version that introduced the command.
   std::string_view summary;
 
   bool accepts_argument_count(std::size_t arguments) const {
     const auto count = static_cast<std::int64_t>(arguments);
     return arity >= 0 ? count == arity : count >= -arity;
   }
-  /// Where its last key is among the arguments, as many as it takes; before the first: it has none.
+  /// Returns the index of the last key in `arguments`, whose count must be valid for the command. A
+  /// command without keys yields an index below `first_key`, or 0 if `first_key` is 0.
   int last_key_index(std::span<const std::string_view> arguments) const;
 };
 
 std::span<const command> commands();
 
-/// By name, in any case; null when there is none.
+/// Returns the command called `name`, ignoring case, or null if the command is unknown.
 const command* find_command(std::string_view name);
 
 std::string wrong_arity_text(std::string_view command_name);
 std::string unknown_command_text(std::span<const std::string_view> arguments);
 
-/// The service "kv": Command and Transaction -> Answer over records of Value.
+/// Returns the service "kv", which executes Command and Transaction requests on Value records and
+/// returns a Reply.
 understudy::service make_service();
 
 }  // namespace kv

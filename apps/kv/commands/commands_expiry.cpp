@@ -1,4 +1,4 @@
-// Commands about the time that a key has left.
+// The commands that read and change a key's time to live (TTL).
 #include "apps/kv/commands/command_functions.hpp"
 
 namespace kv::run {
@@ -6,10 +6,10 @@ namespace kv::run {
 namespace {
 
 struct expire_conditions {
-  bool only_without_expiry = false;  // NX: only without an expiry
-  bool only_with_expiry = false;     // XX: only with one
-  bool only_later = false;           // GT; a key without an expiry counts as never expiring
-  bool only_earlier = false;         // LT
+  bool only_without_expiry = false;  // NX
+  bool only_with_expiry = false;     // XX
+  bool only_later = false;    // GT. A key without an expiry counts as having an infinite TTL.
+  bool only_earlier = false;  // LT
 
   bool allows(std::int64_t current, std::int64_t requested) const {
     const bool has_expiry = current != no_expiry;
@@ -48,7 +48,7 @@ std::optional<expire_conditions> parse_conditions(command_context& c) {
   return result;
 }
 
-// The base is 0 for points in time, now for durations.
+// Implements the EXPIRE family. `base` is 0 for an absolute time and the current time for a TTL.
 void expire_at(command_context& c, std::int64_t base, std::int64_t unit_ms) {
   const auto allowed = parse_conditions(c);
   if (!allowed) return;
@@ -66,7 +66,8 @@ void expire_at(command_context& c, std::int64_t base, std::int64_t unit_ms) {
   c.integer(std::int64_t{1});
 }
 
-// -2: no such key, -1: no expiry; else milliseconds since `base`, rounded to the unit.
+// Implements the TTL family. Replies with the time from `base` to the key's expiry, rounded to
+// `unit_ms`. Replies with -2 if the key is absent, and with -1 if the key has no expiry.
 void reply_time_left(command_context& c, std::int64_t base, std::int64_t unit_ms) {
   auto* record = c.find(c.argument(1));
   if (record == nullptr) return c.integer(std::int64_t{-2});

@@ -1,4 +1,4 @@
-// Commands about named keys, whatever their values.
+// The generic key commands (DEL, EXISTS, TYPE, COPY, RENAME), which do not interpret values.
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/numbers.hpp"
 
@@ -8,12 +8,13 @@ namespace kv::run {
 
 namespace {
 
-// Copies a record with its expiry. Distinct keys.
+// Copies the value and the expiry of `from` to the key `to`, which must be a different key.
 void copy_record(command_context& c, understudy::record<Value>& from, std::string_view to) {
   c.put(to, value_of(from), expiry_of(from));
 }
 
-// RENAME and RENAMENX; true when the source exists and the destination may be written.
+// Implements RENAME and RENAMENX. Returns true on success. Otherwise sets the reply and returns
+// false.
 bool move_record(command_context& c, bool only_absent) {
   const auto from = c.argument(1);
   const auto to = c.argument(2);
@@ -32,7 +33,8 @@ bool move_record(command_context& c, bool only_absent) {
   return true;
 }
 
-// "DB 0" is the only database. False: answered with an error.
+// Returns true if argument `i` selects database 0, the only database. Otherwise sets an error
+// reply.
 bool check_database(command_context& c, unsigned i) {
   const auto number = c.integer_argument(i);
   if (!number) return false;

@@ -1,4 +1,4 @@
-// Commands that count. A number keeps its expiry.
+// The counter commands (INCR and variants). An increment preserves the key's expiry.
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/numbers.hpp"
 
@@ -9,8 +9,8 @@ namespace kv::run {
 
 namespace {
 
-/// Changes the value in place, where there is one: so a difference of numbers is an addition where
-/// several nodes write (messages/merge.capnp), and no replacement as SET's is.
+/// Edits the value of a record instead of replacing the record. With multi-writer replication, an
+/// edit merges as a counter increment (understudy/merge.capnp), whereas SET replaces the value.
 void update_in_place(understudy::record<Value>& record, std::string_view value) {
   auto editor = record.edit();
   if (editor.getData().size() == value.size())
@@ -27,7 +27,7 @@ void increment_by(command_context& c, std::int64_t amount) {
   if (__builtin_add_overflow(*before, amount, &after))
     return c.error("ERR increment or decrement would overflow");
   auto& record = c.records[c.argument(1)];
-  if (old == nullptr && record.exists())  // expired
+  if (old == nullptr && record.exists())  // The key has expired.
     c.put(c.argument(1), std::to_string(after), no_expiry);
   else
     update_in_place(record, std::to_string(after));

@@ -1,11 +1,14 @@
-// Commands about all keys of a partition. A walk goes by slots: a key never changes its slot, so
-// SCAN returns every key that is there from its first call to its last. Its cursor is the next
-// slot, after those of the partitions before. However many keys there are, one command looks at
-// some thousand at most, since the leader serves nobody else meanwhile.
+// The commands on all keys of a partition (KEYS, SCAN, DBSIZE, RANDOMKEY, FLUSHALL).
+//
+// A scan iterates over hash slots. A key never changes slots, so SCAN returns every key that exists
+// from the first call to the last call. The cursor is the next slot, numbered consecutively across
+// partitions. One request visits at most a few thousand keys, because the leader executes no other
+// request in the meantime.
+#include <understudy/record.hpp>
+
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/numbers.hpp"
 #include "apps/kv/scans/glob.hpp"
-#include "runtime/storage/state/state.hpp"
 
 #include <vector>
 
@@ -13,7 +16,7 @@ namespace kv::run {
 
 namespace {
 
-// Keys gathered on a walk, in one piece of memory.
+// The keys that a scan has found, stored in one contiguous buffer.
 class key_list {
  public:
   void add(std::string_view key) {
@@ -39,15 +42,16 @@ bool is_live(const command_context& c, Value::Reader value) {
   return value.getExpiresAtMillis() == no_expiry || value.getExpiresAtMillis() > c.now_ms;
 }
 
-/// Of KEYS and RANDOMKEY in one request, which clients of the Redis protocol never see: their edge
-/// makes many SCANs of them.
+/// The scan budget of KEYS and RANDOMKEY as a single request. Redis clients never reach this limit,
+/// because the frontend splits both commands into many SCAN requests.
 constexpr std::size_t full_scan_steps = 4 * understudy::scan_budget::default_steps;
-constexpr char too_many_keys[] = "ERR too many keys to look at in one request: use SCAN";
+constexpr char too_many_keys[] = "ERR too many keys to scan in one request: use SCAN";
 
 struct scan_options {
   std::string_view pattern = "*";
   std::int64_t count = 10;
-  bool type_matches = true;  // a TYPE other than string has no keys
+  // False if TYPE names a type other than string, so that no key matches.
+  bool type_matches = true;
 
   bool matches(std::string_view key) const {
     return type_matches && (pattern == "*" || glob_match(pattern, key));
@@ -103,10 +107,10 @@ void scan(command_context& c) {
   key_list found;
   std::int64_t visited = 0;
   const auto partition = c.records.partition();
-  const auto first_slot = std::uint64_t{partition.index} * understudy::state::slot_count;
+  const auto first_slot = std::uint64_t{partition.index} * understudy::slots_per_partition;
   const auto from = std::max(*cursor, first_slot) - first_slot;
-  const bool past_end =
-      from >= understudy::state::slot_count;  // all partitions: it has come to the first
+  // A cursor beyond the last partition wraps around and reaches an earlier partition.
+  const bool past_end = from >= understudy::slots_per_partition;
   std::uint32_t next = 0;
   understudy::scan_budget budget;
   if (!past_end && !c.records.empty())
@@ -119,7 +123,7 @@ void scan(command_context& c) {
                           });
   auto reply = c.reply.initArray(2);
   const bool last = partition.index + 1 == partition.count || past_end;
-  const auto end = last ? 0 : first_slot + understudy::state::slot_count;
+  const auto end = last ? 0 : first_slot + understudy::slots_per_partition;
   reply[0].setBulk(as_data(std::to_string(next == 0 ? end : first_slot + next)));
   found.write(reply[1].initArray(found.size()));
 }
@@ -138,7 +142,7 @@ void randomkey(command_context& c) {
     found.add(key);
     budget.exhaust();
   };
-  const auto begin = static_cast<std::uint32_t>(number % understudy::state::slot_count);
+  const auto begin = static_cast<std::uint32_t>(number % understudy::slots_per_partition);
   auto next = c.records.scan(begin, budget, visit);
   if (next == 0 && found.size() == 0) next = c.records.scan(0, budget, visit);
   if (found.size() > 0) return c.bulk(found[static_cast<unsigned>(mix(number) % found.size())]);

@@ -1,4 +1,4 @@
-// EVAL and EVALSHA, of the scripts that kv knows.
+// EVAL and EVALSHA, which run the native implementations of known Lua scripts.
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/scripts/known_scripts.hpp"
 
@@ -27,7 +27,7 @@ void eval(command_context& c) {
   run_script(c, find_script_by_text(c.argument(1)), text::no_lua);
 }
 
-// An edge has made the common digest of the one that its client sent.
+// The frontend has already replaced the client's digest with the script's canonical digest.
 void evalsha(command_context& c) {
   run_script(c, find_script_by_digest(c.argument(1)), text::no_script);
 }

@@ -1,4 +1,4 @@
-// SET and its older spellings, and GETEX: what they share is how an expiry is given.
+// SET, the older variants of SET, and GETEX. The commands share the parsing of expiry options.
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/numbers.hpp"
 
@@ -14,7 +14,8 @@ struct set_options {
   bool get_old = false;       // GET
   bool keep_expiry = false;   // KEEPTTL
   bool persist = false;       // PERSIST
-  std::string_view unit;      // EX, PX, EXAT or PXAT, the last one given
+  // The expiry option: EX, PX, EXAT or PXAT. Empty if the command has no expiry option.
+  std::string_view unit;
   std::string_view amount;
 };
 
@@ -56,7 +57,8 @@ std::optional<set_options> parse_options(command_context& c, unsigned from, Pars
   return options;
 }
 
-// When the value expires; nullopt: answered with an error.
+// Returns the expiry time in Unix milliseconds, or `no_expiry` if `unit` is empty. On failure, sets
+// an error reply and returns nullopt.
 std::optional<std::int64_t> parse_expiry(command_context& c, std::string_view unit,
                                          std::string_view amount) {
   if (unit.empty()) return no_expiry;
@@ -74,7 +76,7 @@ std::optional<std::int64_t> parse_expiry(command_context& c, std::string_view un
   return expires_at;
 }
 
-// SETEX and PSETEX: key, amount, value.
+// Implements SETEX and PSETEX, whose arguments are the key, the TTL and the value.
 void set_with_expiry(command_context& c, std::string_view unit) {
   const auto expires_at = parse_expiry(c, unit, c.argument(2));
   if (!expires_at) return;

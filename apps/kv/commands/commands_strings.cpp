@@ -1,4 +1,4 @@
-// Commands that read and write whole values or parts of them.
+// The string commands, which read and write whole values or byte ranges.
 #include "apps/kv/commands/command_functions.hpp"
 
 #include <algorithm>
@@ -7,7 +7,8 @@ namespace kv::run {
 
 namespace {
 
-// Builds a value from an old one's bytes changed in place by `change(bytes)`; keeps the expiry.
+// Replaces the value with a copy that is resized to `size` bytes and modified by `change(bytes)`.
+// Preserves the expiry, and replies with the new size.
 template <class Change>
 void rewrite_value(command_context& c, understudy::record<Value>* old, std::size_t size,
                    Change change) {
@@ -46,7 +47,7 @@ void mget(command_context& c) {
   std::size_t bytes = 0;
   for (unsigned i = 1; i < c.argument_count(); ++i) {
     auto* record = c.find(c.argument(i));
-    if (record == nullptr) continue;  // an answer is nil from the start
+    if (record == nullptr) continue;  // Array elements default to nil.
     bytes += value_of(*record).size();
     if (bytes > limits::reply_bytes) return c.error(text::reply_too_long);
     values[i - 1].setBulk(record->read().getData());

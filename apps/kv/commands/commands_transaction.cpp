@@ -1,11 +1,12 @@
-// Transactions: WATCH, and what EXEC has the service execute.
+// Optimistic locking for transactions: the WATCH command, and the check of watched keys for EXEC.
 #include "apps/kv/commands/command_functions.hpp"
 
 namespace kv {
 
 namespace {
 
-// Of what is at a key now: negative when nothing is, also when it has expired.
+// Returns the key's revision, negated if the key is absent or expired. Expiry therefore counts as a
+// change.
 std::int64_t revision_of(understudy::records<Value>& records, std::string_view key) {
   const auto revision = static_cast<std::int64_t>(records.revision(key));
   auto& record = records[key];

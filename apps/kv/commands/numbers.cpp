@@ -19,7 +19,7 @@ std::optional<std::int64_t> parse_integer(std::string_view text) {
 }
 
 std::optional<long double> parse_float(std::string_view text) {
-  constexpr std::size_t length_max = 5 * 1024 - 1;  // the largest in full has 4933 digits
+  constexpr std::size_t length_max = 5 * 1024 - 1;  // The largest long double has 4933 digits.
   if (text.empty() || text.size() > length_max || is_space(text.front())) return std::nullopt;
   const std::string terminated{text};
   char* end = nullptr;

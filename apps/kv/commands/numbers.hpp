@@ -1,5 +1,5 @@
 #pragma once
-/// Numbers as Redis reads and prints them. Pure.
+/// Parses and formats numbers in the same way as Redis.
 
 #include <cstdint>
 #include <optional>
@@ -8,23 +8,24 @@
 
 namespace kv {
 
-/// As C's isspace in the "C" locale.
+/// Returns the same result as C's isspace in the "C" locale.
 constexpr bool is_space(char c) {
   return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-/// The whole text is one decimal integer in its only spelling: no spaces, '+', "-0" or leading
-/// zeros.
+/// Parses a decimal integer in canonical form. Returns nullopt for any other text, including
+/// spaces, '+', "-0" and leading zeros.
 std::optional<std::int64_t> parse_integer(std::string_view text);
 
-/// The whole text is one number as C's strtold takes it, except NaN and what is out of range.
-/// Infinities are numbers.
+/// Parses the whole text like C's strtold. Accepts infinities. Returns nullopt for NaN, values out
+/// of range, leading spaces and malformed text.
 std::optional<long double> parse_float(std::string_view text);
 
-/// At most 17 digits after the point and no zeros at the end.
+/// Formats `value` with at most 17 decimal places and no trailing zeros.
 std::string format_float(long double value);
 
-/// A SCAN cursor: what C's strtoul takes without leading space. Nothing is 0.
+/// Parses a SCAN cursor like C's strtoull, but rejects leading spaces. An empty text yields 0.
+/// Returns nullopt for an invalid cursor.
 std::optional<std::uint64_t> parse_cursor(std::string_view text);
 
 }  // namespace kv

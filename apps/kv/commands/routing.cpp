@@ -1,10 +1,10 @@
 #include "apps/kv/commands/routing.hpp"
 
+#include <understudy/record.hpp>
 #include <understudy/service.hpp>
 
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/numbers.hpp"
-#include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -15,7 +15,8 @@ namespace {
 
 using reply_list = std::vector<Reply::Reader>;
 
-/// An error of one partition is the command's.
+/// Copies the first error among the partitions' replies to `out`. Returns false if no reply is an
+/// error.
 bool propagate_error(const reply_list& replies, Reply::Builder out) {
   const auto failed =
       std::ranges::find_if(replies, [](Reply::Reader reply) { return reply.isError(); });
@@ -72,11 +73,11 @@ std::string_view hash_tag(std::string_view key) {
 
 understudy::key_set key_set_of(std::span<const std::string_view> arguments) {
   const auto* spec = arguments.empty() ? nullptr : find_command(arguments[0]);
-  // What is wrong with it is said by whoever executes it: any partition.
+  // An invalid command can go to any partition, which then replies with the error.
   if (spec == nullptr || spec->run == nullptr || !spec->accepts_argument_count(arguments.size()))
     return {};
   if (spec->name == "scan")
-    return {.partition = parse_cursor(arguments[1]).value_or(0) / understudy::state::slot_count};
+    return {.partition = parse_cursor(arguments[1]).value_or(0) / understudy::slots_per_partition};
   if (spec->name == "dbsize") return understudy::all_partitions<Reply>(merge_sum);
   if (spec->name == "randomkey") return understudy::all_partitions<Reply>(merge_pick_one);
   if (spec->name == "keys") return understudy::all_partitions<Reply>(merge_concatenate);

@@ -1,13 +1,12 @@
 #pragma once
-/// Which records a command touches, and which partition executes it where the service has more than
-/// one. Pure.
+/// Determines the keys that a Redis command accesses, and the partition that executes the command.
 ///
-/// All keys of a command must be in one partition. Keys with the same text between their first '{'
-/// and the next '}' are in the same one, as with Redis Cluster. DBSIZE, KEYS, RANDOMKEY, FLUSHDB
-/// and FLUSHALL are executed by all partitions, side by side. A SCAN walks through one after
-/// another: its cursor is the partition times the slots of one, and the slot.
+/// All keys of a command must belong to one partition. As in Redis Cluster, keys with the same hash
+/// tag (the text between the first '{' and the next '}') belong to the same partition. DBSIZE,
+/// KEYS, RANDOMKEY, FLUSHDB and FLUSHALL run on all partitions in parallel. SCAN visits the
+/// partitions in order, with the cursor `partition * slot_count + slot`.
 
-#include "runtime/service/key_set.hpp"
+#include <understudy/service.hpp>
 
 #include <cstdint>
 #include <set>
@@ -17,19 +16,22 @@
 
 namespace kv {
 
-/// The part of a key that decides.
+/// Returns the key's hash tag, or the whole key if the key has no non-empty hash tag.
 std::string_view hash_tag(std::string_view key);
 
-/// `arguments`: with the command's name. Of a command that is wrong: nothing.
+/// Returns the keys or partitions that a command accesses. `arguments` includes the command name.
+/// Returns an empty set for an invalid command.
 understudy::key_set key_set_of(std::span<const std::string_view> arguments);
+/// Returns the route of a command in a service with `partitions` partitions.
 understudy::request_route route_of(std::span<const std::string_view> arguments,
                                    std::uint32_t partitions);
 
-/// Finds the commands of a pipeline whose records a later command writes.
+/// Finds the commands in a pipeline whose keys are written by a later command of the pipeline.
 class pipeline_write_tracker {
  public:
-  /// Takes the commands from the last to the first. True: one after it writes what it touches. A
-  /// command that names no keys, such as EXEC or DBSIZE, touches everything.
+  /// Adds a command. The caller adds the commands from last to first. Returns true if a later
+  /// command writes a key that this command accesses. A command without keys, such as EXEC or
+  /// DBSIZE, counts as accessing all keys.
   bool prepend(std::span<const std::string_view> arguments);
 
  private:

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t word = sizeof(capnp::word);
 
-// What a text takes in a message.
+// Returns the size of `text` in a Cap'n Proto message, including the pointer and the padding.
 std::size_t encoded_bytes(std::string_view text) {
   return word + (text.size() + word - 1) / word * word;
 }
@@ -20,7 +20,7 @@ std::size_t encoded_bytes(std::string_view text) {
 
 bool watched_keys::add(std::string_view key) {
   if (revisions_.contains(key)) return true;
-  bytes_ += encoded_bytes(key) + 8 * word;  // and about what it takes here
+  bytes_ += encoded_bytes(key) + 8 * word;  // Includes the approximate overhead of the map.
   if (bytes_ > bytes_max) {
     revisions_ = {{std::string{}, 0}};
     return false;

@@ -1,13 +1,15 @@
 #pragma once
-/// What a connection keeps for a transaction: the keys that it watches, and the commands since
-/// MULTI. Pure.
+/// The transaction state of a Redis connection: the watched keys, and the commands queued since
+/// MULTI.
 ///
-/// Commands about keys wait here for EXEC, which has the service execute them as one request. What
-/// the edge answers by itself is answered when it comes, and told in its place. Bounded: what waits
-/// is as much as one command may be.
+/// Commands that access keys are queued until EXEC, which sends the commands to the service as one
+/// request. The frontend executes local commands (such as PING) on arrival, and the transaction
+/// inserts the stored replies at the right positions of the EXEC reply. A transaction is limited to
+/// `limits::command_bytes`.
+
+#include <understudy/record.hpp>
 
 #include "apps/kv/resp/resp_writer.hpp"
-#include "runtime/service/partition.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -19,14 +21,16 @@
 
 namespace kv {
 
-/// Each with the mark that WATCH got for it; 0, which never holds, while it has got none.
+/// Maps each watched key to the revision that WATCH returned. The revision is 0 until the reply to
+/// WATCH arrives, and a revision of 0 always fails the transaction.
 class watched_keys {
  public:
   static constexpr std::size_t bytes_max = 1u << 20;
 
-  /// False: there is no room, and no transaction of these will be executed.
+  /// Adds `key`. Returns false if the keys exceed `bytes_max`, in which case the next EXEC fails.
   [[nodiscard]] bool add(std::string_view key);
-  /// Of a key that was added. Its first mark stays.
+  /// Sets the revision of a watched key. Has no effect if the key is not watched or already has a
+  /// revision.
   void set_revision(std::string_view key, std::int64_t revision);
 
   auto begin() const { return revisions_.begin(); }
@@ -39,38 +43,45 @@ class watched_keys {
   std::size_t bytes_ = 0;
 };
 
+/// The commands that a connection has queued between MULTI and EXEC.
 class transaction {
  public:
-  /// A command about keys. False: there is no room for it.
+  /// Queues a command for the service. Returns false if the transaction would exceed the size
+  /// limit.
   [[nodiscard]] bool add(std::span<const std::string_view> arguments);
-  /// A command that has its reply already.
+  /// Stores the RESP-encoded reply of a local command. Returns false if the transaction would
+  /// exceed the size limit.
   [[nodiscard]] bool add_reply(std::string_view reply);
-  /// A command was refused: nothing of this will be executed.
+  /// Marks the transaction as aborted after a rejected command, so that EXEC executes no command.
   void abort() { aborted_ = true; }
   bool is_aborted() const { return aborted_; }
 
-  // -- after EXEC
+  // -- Functions for use after EXEC
   void watch(watched_keys watched) { watched_ = std::move(watched); }
-  /// Of the message that fill() makes, about.
+  /// Returns the approximate size of the message that fill() builds.
   std::size_t bytes() const { return encoded_bytes_ + watched_.bytes(); }
-  /// Refused unless one partition has all its keys.
+  /// Returns the transaction's route, which is a rejection if the keys span several partitions.
   understudy::request_route route(std::uint32_t partitions) const;
   std::size_t size_in_words() const;
   void fill(Transaction::Builder out) const;
-  /// EXEC's reply, of the service's answer.
+  /// Writes the reply to EXEC, which merges the service's `result` with the replies of local
+  /// commands.
   void write_reply(Reply::Reader result, resp_writer& writer) const;
 
  private:
   bool append(std::span<const std::string_view> texts);
-  /// Calls command(arguments) or replied(text) for each command, in order.
+  /// Calls `on_command(arguments)` for each queued command and `on_reply(text)` for each stored
+  /// reply, in order.
   template <class OnCommand, class OnReply>
   void for_each(OnCommand on_command, OnReply on_reply) const;
 
   std::string bytes_;
   std::size_t encoded_bytes_ = 0;
-  std::vector<std::uint32_t> ends_;             ///< in bytes_, of each argument or reply
-  std::vector<std::uint32_t> argument_counts_;  ///< arguments of each command; 0: it has its reply
-  unsigned queued_ = 0;                         ///< commands without a reply
+  /// The end offset in `bytes_` of each argument or stored reply.
+  std::vector<std::uint32_t> ends_;
+  /// The argument count of each command. 0 marks a stored reply.
+  std::vector<std::uint32_t> argument_counts_;
+  unsigned queued_ = 0;  ///< The number of commands that the service must execute.
   bool aborted_ = false;
   watched_keys watched_;
 };

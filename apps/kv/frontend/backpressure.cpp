@@ -1,6 +1,6 @@
 #include "apps/kv/frontend/backpressure.hpp"
 
-#include "actors/client/replica_loading.hpp"
+#include <understudy/frontend.hpp>
 
 namespace kv {
 

@@ -1,10 +1,8 @@
 #pragma once
-/// The base class of the Redis broker. It gives the broker's components timers, deferred calls and
-/// CAF's socket functions, without access to the broker's own state.
+/// The base class of the Redis broker. The class provides timers, deferred calls and CAF's socket
+/// functions to the broker's components, without exposing the broker's own state.
 
-#include "runtime/caf/counted_broker.hpp"
-#include "runtime/caf/task.hpp"
-#include "runtime/node/context.hpp"
+#include <understudy/frontend.hpp>
 
 #include <cstdint>
 #include <utility>

@@ -8,7 +8,7 @@ constexpr std::chrono::milliseconds close_retry_delay{1};
 constexpr std::chrono::milliseconds write_retry_delay{2};
 constexpr std::chrono::milliseconds drain_linger_timeout{250};
 constexpr std::uint32_t stalled_seconds_max = 10;
-constexpr char slow_reader_reason[] = "it does not read its replies";
+constexpr char slow_reader_reason[] = "the client does not read its replies";
 
 bool is_lingering(const redis_client& client) {
   return client.socket.current_state() == client_socket::state::lingering;
@@ -31,8 +31,9 @@ client_io::client_io(broker_context& context, client_table& clients, backpressur
       server_(server),
       options_(options),
       clients_gauge_(node_.metrics->make_gauge("kv_clients", "Connected Redis clients")),
-      evictions_(node_.metrics->make_counter("kv_clients_cut_off_total",
-                                             "Clients that broke the protocol or did not read")) {}
+      evictions_(node_.metrics->make_counter(
+          "kv_clients_evicted_total",
+          "Clients disconnected for a protocol error or for not reading replies")) {}
 
 void client_io::start(understudy::owned_socket listener) {
   acceptor_ = context_.add_doorman(listener.release());
@@ -86,7 +87,7 @@ void client_io::flush() {
 void client_io::write(redis_client& client) {
   if (client.detached()) return write_detached(client);
   if (auto& output = client.protocol.replies().output(); !output.empty()) {
-    if (!client.socket.send(output)) return evict(client, "its connection is broken");
+    if (!client.socket.send(output)) return evict(client, "the connection is broken");
     if (client.socket.buffered_bytes() > 4 * options_.output_bytes_max)
       return evict(client, slow_reader_reason);
   }
@@ -152,8 +153,8 @@ void client_io::close_gracefully(redis_client& client) {
 
 /// Closes the connection and discards the unsent replies.
 void client_io::evict(redis_client& client, const char* reason) {
-  node_.ports.log->write(understudy::severity::warning, "redis_client_cut_off",
-                         {{"client", client.protocol.client_session().peer}, {"why", reason}});
+  node_.ports.log->write(understudy::severity::warning, "redis_client_evicted",
+                         {{"client", client.protocol.client_session().peer}, {"reason", reason}});
   evictions_.add();
   client.socket.discard_unsent();
   close(client);
@@ -218,12 +219,12 @@ void client_io::tick_attached(redis_client& client) {
     return;
   }
   if (timed_out && client.protocol.closing())
-    return evict(client, "it was to be closed and does not read its replies");
+    return evict(client, "the connection is closing, and the client does not read its replies");
   const auto unsent = client.socket.buffered_bytes() + (client.scan ? client.scan->bytes() : 0);
   if (stalled_seconds > 0 && unsent > options_.output_bytes_max)
     return evict(client, slow_reader_reason);
   if (timed_out && backpressure_.exceeds_input_budget(client))
-    return evict(client, "it sends more and more commands and does not read its replies");
+    return evict(client, "the client keeps sending commands and does not read its replies");
   if (client.socket.clear_activity() || client.protocol.busy() || client.ready) return;
   client.protocol.shrink();
   client.socket.shrink_read_buffer();
@@ -231,7 +232,7 @@ void client_io::tick_attached(redis_client& client) {
 
 void client_io::tick_detached(redis_client& client) {
   if (client.write_retry_scheduled && client.socket.count_stalled_second() > stalled_seconds_max)
-    evict(client, "it has ended and does not read its replies");
+    evict(client, "the client has half-closed the connection and does not read its replies");
 }
 
 }  // namespace kv

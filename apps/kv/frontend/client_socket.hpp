@@ -9,8 +9,9 @@
 /// leaves the socket open and unread forever. This class refuses such requests, and the caller
 /// retries later.
 
+#include <understudy/frontend.hpp>
+
 #include "apps/kv/frontend/broker_context.hpp"
-#include "runtime/net/socket.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -87,8 +88,9 @@ class client_socket {
   state state_ = state::open;
   understudy::owned_socket duplicate_;  ///< Valid in the state `detached`.
   std::size_t read_size_ = 0;
-  std::uint64_t reading_since_;             ///< A resume count.
-  std::optional<std::uint64_t> paused_at_;  ///< A resume count; set while reading is paused.
+  std::uint64_t reading_since_;  ///< The broker's resume count when reading started.
+  /// The broker's resume count when reading was paused. Set only while reading is paused.
+  std::optional<std::uint64_t> paused_at_;
   std::size_t buffered_bytes_ = 0;
   /// Set while CAF buffers replies. CAF drops its own references once the replies are written.
   caf::io::scribe_ptr flushing_scribe_;

@@ -41,7 +41,7 @@ struct redis_client {
   std::uint32_t scan_slot = 0;          ///< The reply slot of that command.
 
   bool detached() const { return socket.current_state() == client_socket::state::detached; }
-  /// Returns true if so many replies are unsent that no further command may be executed.
+  /// Returns true if the unsent replies exceed the limit at which the client's commands must wait.
   bool output_congested() const { return socket.buffered_bytes() > connection::output_pause_bytes; }
 };
 

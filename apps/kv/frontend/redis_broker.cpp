@@ -9,8 +9,8 @@ namespace kv {
 namespace {
 
 constexpr char cross_partition_error[] =
-    "CROSSSLOT Keys in request don't hash to the same slot: they are in different partitions; with "
-    "the same {...} in them they are not";
+    "CROSSSLOT Keys in request don't hash to the same slot: the keys are in different partitions; "
+    "use a common {hash tag}";
 constexpr char draining_error[] = "TRYAGAIN this node is stopping; the command was not executed";
 
 /// Writes the reply for `outcome` into a slot of `protocol`.
@@ -171,7 +171,7 @@ const char* redis_broker::submit_command(redis_client& client, std::uint32_t slo
 
 void redis_broker::on_frame(const understudy::frame& received) {
   if (frame_handlers_.dispatch(received) != understudy::dispatch_result::handled)
-    understudy::report_dropped(*local_node(), received, "not_for_an_edge");
+    understudy::report_dropped(*local_node(), received, "unknown_type");
   io_.flush();
 }
 

@@ -41,7 +41,7 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
         {{"clients_max", options.clients_max}, {"reason", "the limit of open files (ulimit -n)"}});
   auto bound = address;
   bound.port = understudy::bound_port(*listener);
-  node->ports.log->write(understudy::severity::info, "redis_listens",
+  node->ports.log->write(understudy::severity::info, "redis_listening",
                          {{"at", understudy::to_string(bound)}});
   caf::actor_config config{&system.middleman().backend()};
   return system.spawn_class<redis_broker, caf::no_spawn_options>(

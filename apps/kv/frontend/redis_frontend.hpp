@@ -1,7 +1,7 @@
 #pragma once
-/// The Redis frontend of the kv service. The frontend speaks RESP2 and RESP3.
+/// The Redis frontend of the kv service. The frontend supports RESP2 and RESP3.
 
-#include <understudy/app.hpp>
+#include <understudy/frontend.hpp>
 
 #include "apps/kv/frontend/redis_options.hpp"
 

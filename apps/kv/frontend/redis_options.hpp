@@ -17,7 +17,8 @@ struct redis_options {
   std::size_t input_bytes_max = 256u << 20;
   /// The frontend stops reading above this number of requests in flight, and resumes at half.
   std::size_t in_flight_max = 50'000;
-  /// The read policy of new connections. The frontend copies it from the service's configuration.
+  /// The read policy of new connections. The frontend copies the policy from the service's
+  /// configuration.
   understudy::read_policy reads = {};
 };
 

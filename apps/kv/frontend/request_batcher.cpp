@@ -1,12 +1,11 @@
 #include "apps/kv/frontend/request_batcher.hpp"
 
+#include <understudy/record.hpp>
+
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/routing.hpp"
-#include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
-
-#include "messages/request.capnp.h"
 
 namespace kv {
 
@@ -31,7 +30,7 @@ understudy::submit_options submit_options_for(const session& client,
   return options;
 }
 
-/// Ignores `reads.after`, because a batch uses the maximum over its commands.
+/// Ignores `reads.min_index`, because a batch uses the maximum over its commands.
 bool can_share_batch(const understudy::submit_options& x, const understudy::submit_options& y) {
   return x.acknowledge == y.acknowledge && x.reads.mode == y.reads.mode &&
          x.reads.staleness == y.reads.staleness && x.reads.min_vector == y.reads.min_vector;
@@ -50,8 +49,8 @@ std::string error_reply_for(const understudy::outcome& outcome, bool read_only) 
   switch (outcome.reason) {
     case Reason::OVERLOADED: return "BUSY " + outcome.text + "; the command was not executed";
     case Reason::DISK_FULL:
-      return "MISCONF no space left on disk: writes are refused until there is (" + outcome.text +
-             ")";
+      return "MISCONF no space left on disk: writes are rejected until space is freed (" +
+             outcome.text + ")";
     case Reason::FAILED:
     case Reason::MALFORMED:
     case Reason::UNKNOWN_TYPE: return "ERR " + outcome.text;

@@ -21,8 +21,8 @@ namespace kv {
 /// Identifies the command to which a request belongs.
 struct request_origin {
   client_id client;
-  std::uint32_t slot;    ///< In the client's reply queue.
-  bool is_scan = false;  ///< The request is one of many for a command that scans all keys.
+  std::uint32_t slot;    ///< The command's slot in the client's reply queue.
+  bool is_scan = false;  ///< True for one of the SCAN requests that implement KEYS or RANDOMKEY.
 };
 
 /// Returns the Redis error for an outcome that is rejected or unknown. A read-only command is
@@ -69,10 +69,11 @@ class request_batcher {
  private:
   struct open_batch {
     std::vector<request_origin> origins;
-    std::vector<std::string_view> arguments;        ///< Of all commands, concatenated.
-    std::vector<std::size_t> argument_ends;         ///< One offset into `arguments` per command.
+    std::vector<std::string_view> arguments;  ///< The arguments of all commands, concatenated.
+    std::vector<std::size_t> argument_ends;   ///< One offset into `arguments` per command.
     std::vector<understudy::request_route> routes;  ///< Empty if there is only one partition.
-    std::unordered_map<std::size_t, const transaction*> transactions;  ///< By position.
+    /// The transaction of each EXEC command, by position in the batch.
+    std::unordered_map<std::size_t, const transaction*> transactions;
     std::size_t words = 0;  ///< An estimate of the encoded size.
     bool has_reads = false;
     /// The length of the prefix that ends with the last write that follows a read.

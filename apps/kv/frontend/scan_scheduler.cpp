@@ -17,7 +17,7 @@ void record_scan_outcome(redis_client& client, const understudy::outcome& outcom
     capnp::FlatArrayMessageReader reader{words, understudy::reader_options(words.size())};
     client.scan->handle_reply(reader.getRoot<Reply>());
   } catch (const kj::Exception&) {
-    client.scan->fail("ERR the keys that were found cannot be read");
+    client.scan->fail("ERR cannot decode the reply to a SCAN request");
   }
 }
 

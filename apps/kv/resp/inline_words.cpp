@@ -35,7 +35,7 @@ bool inline_reader::read() {
   word_end = position;
   while (has_more()) {
     const char c = line[position];
-    // \v and \f part words only where one begins, as in Redis
+    // As in Redis, \v and \f are skipped before a word but do not end a word.
     if (c == ' ' || c == '\n' || c == '\r' || c == '\t') break;
     if (c == '"' || c == '\'') return read_quoted(c);
     put(c);
@@ -44,7 +44,8 @@ bool inline_reader::read() {
   return true;
 }
 
-// From the opening quote to behind the closing one, which ends the word.
+// Reads from the opening quote through the closing quote, which ends the word. Returns false if the
+// closing quote is missing or is not followed by whitespace.
 bool inline_reader::read_quoted(char quote) {
   ++position;
   while (has_more() && line[position] != quote) {

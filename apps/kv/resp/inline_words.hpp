@@ -1,22 +1,25 @@
 #pragma once
-/// The words of an inline command's line, unquoted in place. Double quotes know \n \r \t \b \a,
-/// \xHH and \ before any other character; single quotes know \' only. A closing quote must be
-/// followed by a space or the end. A zero byte ends the line. Pure.
+/// Splits the line of a Redis inline command into words, and unquotes the words in place.
+///
+/// Double quotes support the escapes \n, \r, \t, \b, \a and \xHH, and a backslash before any other
+/// character yields that character. Single quotes support only \'. A closing quote must be followed
+/// by whitespace or the end of the line. A zero byte ends the line.
 
 #include <cstddef>
 #include <span>
 
 namespace kv {
 
-/// One word being unquoted: reads from `at`, writes to `word_end` <= `at`.
+/// Unquotes one word at a time. Reads at `position` and writes at `word_end`, which never exceeds
+/// `position`.
 struct inline_reader {
   std::span<char> line;
   std::size_t position = 0;
   std::size_t word_end = 0;
 
-  /// Moves to the next word; false at the end of the line.
+  /// Advances to the start of the next word. Returns false at the end of the line.
   bool skip_whitespace();
-  /// Reads one word; false: its quotes are not balanced.
+  /// Reads one word. Returns false if the word has unbalanced quotes.
   bool read();
 
  private:
@@ -26,7 +29,7 @@ struct inline_reader {
   void read_escape();
 };
 
-/// Calls each(word) for every word. False: unbalanced quotes.
+/// Calls `on_word(word)` for each word of `line`. Returns false if the line has unbalanced quotes.
 template <class OnWord>
 bool split_inline(std::span<char> line, OnWord&& on_word) {
   inline_reader reader{line};

@@ -21,7 +21,7 @@ resp_parser::result resp_parser::next(std::span<char> input) {
     }
     if (skipped) continue;
     if (status == result::incomplete && state_ == state::start) {
-      // Empty commands are gone; a started line begins the next input.
+      // Consume the skipped empty commands. An incomplete line remains at the front of the input.
       consumed_ = position_;
       scanned_ -= std::min(scanned_, position_);
       position_ = 0;
@@ -39,7 +39,7 @@ std::size_t resp_parser::expected_size() const {
   return std::min(known + remaining, start_ + bytes_max_ + line_bytes_max);
 }
 
-// Starts on a command: offsets of its arguments count from the front of the input.
+// Starts a new command. Argument offsets are relative to the front of the input.
 void resp_parser::begin_command() {
   arguments_.clear();
   scanned_ = position_;
@@ -109,7 +109,7 @@ resp_parser::result resp_parser::parse_arguments(std::span<const char> input) {
   return finish_command();
 }
 
-// "$<length>"; `command`: read.
+// Parses the header "$<length>" of a bulk string. Returns `result::command` on success.
 resp_parser::result resp_parser::parse_header(std::span<const char> input) {
   const auto start = position_;
   std::string_view line;
@@ -119,7 +119,7 @@ resp_parser::result resp_parser::parse_header(std::span<const char> input) {
   }
   if (line.empty() || line.front() != '$') {
     std::string text = "expected '$', got '";
-    // As Redis prints it: a zero byte ends the text, line ends become spaces.
+    // Match the output of Redis: a zero byte ends the text, and CR and LF become spaces.
     const char first = input[start];
     if (first != '\0') text += std::string{first == '\r' || first == '\n' ? ' ' : first} + "'";
     return fail(std::move(text));
@@ -128,11 +128,12 @@ resp_parser::result resp_parser::parse_header(std::span<const char> input) {
   constexpr std::int64_t redis_max = 512 << 20;
   if (!size || *size < 0 || *size > redis_max) return fail("invalid bulk length");
   if (static_cast<std::uint64_t>(*size) > limits::value_bytes)
-    return fail("invalid bulk length: a string may have " + std::to_string(limits::value_bytes) +
-                " bytes");
+    return fail("invalid bulk length: a string is limited to " +
+                std::to_string(limits::value_bytes) + " bytes");
   bulk_bytes_ = static_cast<std::size_t>(*size);
-  if (position_ - start_ + bulk_bytes_ > bytes_max_ + line_bytes_max)  // room for keys and lengths
-    return fail("a command may have " + std::to_string(bytes_max_) + " bytes");
+  // `line_bytes_max` leaves room for the RESP headers.
+  if (position_ - start_ + bulk_bytes_ > bytes_max_ + line_bytes_max)
+    return fail("a command is limited to " + std::to_string(bytes_max_) + " bytes");
   state_ = state::bulk;
   return result::command;
 }

@@ -1,11 +1,13 @@
 #pragma once
-/// Splits a client's bytes into commands: RESP arrays of bulk strings, and inline commands (a line
-/// of words, quoted as Redis has it). Pure and incremental: what came in pieces is not read twice.
+/// An incremental parser for Redis commands. The parser accepts RESP arrays of bulk strings and
+/// inline commands (a line of words with Redis quoting), and does not rescan input that arrives in
+/// several reads.
 ///
-/// Owns no bytes. Arguments are places in the caller's input; an inline command's quotes are
-/// taken off in place.
-/// Errors: a text as Redis 7.0 gives it; nothing after it can be parsed. Every bound is checked on
-/// the length that a client announces, before a byte of it is kept.
+/// The parser owns no input. Arguments are views into the caller's buffer, and inline commands are
+/// unquoted in place.
+///
+/// Error texts match Redis 7.0, and the parser accepts no input after an error. Size limits are
+/// checked against the length that the client announces, before the bytes arrive.
 
 #include "apps/kv/commands/commands.hpp"
 
@@ -27,25 +29,27 @@ class resp_parser {
   explicit resp_parser(std::size_t command_bytes_max = limits::command_bytes)
       : bytes_max_(command_bytes_max) {}
 
-  /// Parses up to the end of the next command. `input` is all that was received and is not yet
-  /// consumed. After every call the caller takes consumed() bytes off the front of it.
+  /// Parses up to the end of the next command. `input` must hold all received bytes that have not
+  /// been consumed. After each call, the caller must remove consumed() bytes from the front of the
+  /// input.
   result next(std::span<char> input);
   std::size_t consumed() const { return consumed_; }
 
-  /// After incomplete: how long the input will be with the whole command, if the arguments to come
-  /// are little longer than those so far.
+  /// Estimates the input size that the whole command needs, after next() has returned `incomplete`.
+  /// Assumes that the remaining arguments are slightly larger than the average so far.
   std::size_t expected_size() const;
 
-  /// The command's arguments, at least one. Places in the `input` of the last call.
+  /// Returns the number of arguments of the parsed command, which is at least 1. argument()
+  /// requires the same `input` as the last call of next().
   std::size_t argument_count() const { return arguments_.size(); }
   std::string_view argument(std::span<const char> input, std::size_t i) const {
     return {input.data() + arguments_[i].offset, arguments_[i].size};
   }
 
-  /// After failed.
+  /// Returns the error text after next() has returned `failed`.
   const std::string& error() const { return error_; }
 
-  /// Gives back memory that a large command took. Between commands only.
+  /// Frees the memory that a large command has used. Has no effect in the middle of a command.
   void shrink() {
     if (state_ != state::start) return;
     arguments_.clear();
@@ -66,16 +70,18 @@ class resp_parser {
   result parse_header(std::span<const char> input);
   result finish_command();
   result fail(std::string text);
-  /// The line at at_, without its end. False: not whole yet.
+  /// Reads the line at `position_`, without the terminator. Returns false if the line is
+  /// incomplete.
   bool read_line(std::span<const char> input, std::string_view& line);
 
   std::size_t bytes_max_;
   std::size_t consumed_ = 0;
-  std::size_t start_ = 0;     ///< of the command being parsed
-  std::size_t position_ = 0;  ///< parsed up to here
-  std::size_t scanned_ = 0;   ///< no line end before this
+  std::size_t start_ = 0;     ///< The offset at which the current command starts.
+  std::size_t position_ = 0;  ///< The offset of the first unparsed byte.
+  /// The offset up to which the parser has searched for a line terminator.
+  std::size_t scanned_ = 0;
   std::size_t bulk_bytes_ = 0;
-  std::int64_t remaining_arguments_ = 0;  ///< arguments still to come
+  std::int64_t remaining_arguments_ = 0;
   state state_ = state::start;
   std::vector<slice> arguments_;
   std::string error_;

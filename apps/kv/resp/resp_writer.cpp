@@ -74,7 +74,7 @@ void resp_writer::write_reply(Reply::Reader reply) {
     case Reply::DOUBLE: return number_double(reply.getDouble());
     case Reply::NIL_ARRAY: return nil_array();
   }
-  error("ERR the reply has a type that this node does not know: update it");
+  error("ERR unknown reply type: upgrade this node");
 }
 
 }  // namespace kv

@@ -1,6 +1,7 @@
 #pragma once
-/// Writes replies in RESP2 or RESP3. Pure. What RESP2 has no type for takes the form that Redis
-/// gives it there: maps and sets are arrays, doubles and verbatim texts are bulks.
+/// Encodes Redis replies in RESP2 or RESP3 and appends the bytes to a string. Types that exist only
+/// in RESP3 have the same RESP2 form as in Redis: maps and sets become arrays, and doubles and
+/// verbatim strings become bulk strings.
 
 #include <cstdint>
 #include <string>
@@ -15,7 +16,7 @@ class resp_writer {
   resp_writer(std::string& out, bool resp3) : out_(out), resp3_(resp3) {}
 
   void ok() { out_.append("+OK\r\n"); }
-  /// Line ends within simple texts and errors become spaces.
+  /// Writes a simple string. simple() and error() replace CR and LF with spaces.
   void simple(std::string_view text) { line('+', text); }
   void error(std::string_view text) { line('-', text); }
   void integer(std::int64_t value) { number(':', value); }
@@ -23,13 +24,14 @@ class resp_writer {
   void nil() { out_.append(resp3_ ? "_\r\n" : "$-1\r\n"); }
   void nil_array() { out_.append(resp3_ ? "_\r\n" : "*-1\r\n"); }
   void number_double(double value);
-  /// A text for people, not to be parsed as data.
+  /// Writes a verbatim string, which clients display without escaping.
   void verbatim(std::string_view text);
-  /// Headers: that many elements (of a map: pairs) follow.
+  /// Writes the header of an array. As with map() and set(), the caller then writes the elements.
   void array(std::size_t elements) { number('*', static_cast<std::int64_t>(elements)); }
   void map(std::size_t pairs);
   void set(std::size_t elements);
-  /// Throws kj::Exception when the message is malformed; what it wrote is then incomplete.
+  /// Writes a reply of the kv service. Throws kj::Exception if the message is malformed, in which
+  /// case the output is incomplete.
   void write_reply(Reply::Reader reply);
 
   bool resp3() const { return resp3_; }

@@ -10,10 +10,11 @@ namespace kv {
 
 namespace {
 
-// Each record that is removed is a change that every replica applies.
+// Limits the deletions per step, because every replica must apply each deletion.
 constexpr std::size_t removed_max = 256;
 constexpr std::size_t idle_steps = understudy::scan_budget::default_steps / 16;
-constexpr std::size_t expired_ratio_divisor = 10;  // one in so many has expired
+// The sweep continues immediately if more than one in this many visited keys has expired.
+constexpr std::size_t expired_ratio_divisor = 10;
 
 }  // namespace
 

@@ -1,7 +1,8 @@
 #pragma once
-/// Removes records whose time has come: a walk over all of them, a piece at a time.
-/// Reads see nothing of it (an expired record reads as absent at once): it only gives memory back,
-/// so it hurries where much has expired, and saves work when no record will expire at all.
+/// Active expiry for the kv service: an incremental scan that deletes expired records.
+///
+/// An expired key already reads as absent, so the sweep only reclaims memory. The sweep speeds up
+/// while many keys are expired, and slows down if no key has an expiry.
 
 #include <understudy/record.hpp>
 
@@ -13,13 +14,14 @@ namespace kv {
 
 class expiry_sweep {
  public:
-  /// One piece. True: much has expired around here, go on at once.
+  /// Scans the next range of records and deletes the expired records. Returns true if more than a
+  /// tenth of the range was expired, in which case the caller should call run() again immediately.
   bool run(understudy::records<Value>& records);
 
  private:
   std::uint32_t cursor_ = 0;
-  bool saw_expiring_key_ = true;  ///< on this way through all records
-  bool idle_ = false;             ///< met none on the way before
+  bool saw_expiring_key_ = true;  ///< True if the current pass has found a key with an expiry.
+  bool idle_ = false;             ///< True if the previous pass found no key with an expiry.
 };
 
 }  // namespace kv

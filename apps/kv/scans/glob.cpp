@@ -8,11 +8,11 @@ namespace {
 
 struct element {
   bool matches;
-  std::size_t next;  ///< where the pattern goes on
+  std::size_t next;  ///< The index of the next pattern element.
 };
 
-// A class "[...]"; `at` is behind its '['. One that is never closed ends with the pattern. Ranges
-// compare as signed bytes, in either order.
+// Matches `c` against a character class. `index` points behind the '['. An unclosed class extends
+// to the end of the pattern. Ranges compare signed bytes, and the bounds may be in either order.
 element match_class(std::string_view pattern, std::size_t index, char c) {
   const bool negated = index < pattern.size() && pattern[index] == '^';
   if (negated) ++index;
@@ -36,7 +36,7 @@ element match_class(std::string_view pattern, std::size_t index, char c) {
   return {found != negated, std::min(index + 1, pattern.size())};
 }
 
-// One element that is not '*' against one character.
+// Matches `c` against the pattern element at `index`, which must not be '*'.
 element match_one(std::string_view pattern, std::size_t index, char c) {
   switch (pattern[index]) {
     case '?': return {true, index + 1};
@@ -51,11 +51,11 @@ element match_one(std::string_view pattern, std::size_t index, char c) {
 }  // namespace
 
 bool glob_match(std::string_view pattern, std::string_view text) {
-  if (text.empty()) return pattern.empty();  // Redis: not even "*" matches nothing at all
+  if (text.empty()) return pattern.empty();  // As in Redis, "*" does not match an empty text.
   constexpr auto none = std::string_view::npos;
   std::size_t index = 0;
   std::size_t position = 0;
-  std::size_t after_star = none;  // only the last '*' may have to take more
+  std::size_t after_star = none;  // Only the most recent '*' needs backtracking.
   std::size_t star_position = 0;
   while (position < text.size()) {
     if (index < pattern.size() && pattern[index] == '*') {

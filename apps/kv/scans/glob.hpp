@@ -1,11 +1,13 @@
 #pragma once
-/// Glob patterns as Redis matches keys: * ? [a-z] [^a] and \ before a character taken as it is.
-/// Bytes, not characters of an encoding. Time at most pattern times text. Pure.
+/// Glob matching with the syntax of Redis: *, ?, [a-z], [^a], and a backslash that escapes the next
+/// character.
 
 #include <string_view>
 
 namespace kv {
 
+/// Returns true if `pattern` matches all of `text`. Compares bytes, not encoded characters. Takes
+/// O(pattern size * text size) time.
 bool glob_match(std::string_view pattern, std::string_view text);
 
 }  // namespace kv

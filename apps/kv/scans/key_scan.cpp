@@ -1,8 +1,9 @@
 #include "apps/kv/scans/key_scan.hpp"
 
+#include <understudy/record.hpp>
+
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/numbers.hpp"
-#include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -12,11 +13,13 @@ namespace kv {
 
 namespace {
 
-constexpr std::uint32_t parallel_partitions = 4;  // partitions; one node may lead them all
+// The number of partitions that KEYS scans in parallel. The number is small, because one node may
+// lead all partitions.
+constexpr std::uint32_t parallel_partitions = 4;
 constexpr std::size_t chunk_bytes = 256u << 10;
 // Equals the number of keys that a leader examines in one step of a scan.
 constexpr std::string_view keys_per_scan = "4096";
-constexpr char unreadable[] = "ERR the keys that were found cannot be read";
+constexpr char unreadable[] = "ERR cannot decode the reply to a SCAN request";
 
 class key_scan_paginator final : public understudy::paginator {
  public:
@@ -49,15 +52,15 @@ class key_scan_paginator final : public understudy::paginator {
 key_scan::key_scan(std::span<const std::string_view> arguments, options settings)
     : options_(settings), is_random_key_(equals_ignore_case(arguments[0], "RANDOMKEY")) {
   if (is_random_key_) {
-    start_cursor_ =
-        options_.random_seed % (std::uint64_t{options_.partitions} * understudy::state::slot_count);
+    start_cursor_ = options_.random_seed %
+                    (std::uint64_t{options_.partitions} * understudy::slots_per_partition);
     pending_cursors_.push_back(start_cursor_);
     return;
   }
   pattern_ = arguments[1];
   while (partitions_started_ < std::min(parallel_partitions, options_.partitions))
     pending_cursors_.push_back(std::uint64_t{partitions_started_++} *
-                               understudy::state::slot_count);
+                               understudy::slots_per_partition);
 }
 
 std::optional<std::span<const std::string_view>> key_scan::next() {
@@ -99,7 +102,7 @@ void key_scan::append_keys(capnp::List<Reply>::Reader keys) {
   if (chunks_.empty() || chunks_.back().size() >= chunk_bytes) chunks_.emplace_back();
   auto& chunk = chunks_.back();
   const auto before = chunk.size();
-  resp_writer writer{chunk, false};  // the same in both versions
+  resp_writer writer{chunk, false};  // Bulk strings are identical in RESP2 and RESP3.
   if (is_random_key_) {
     writer.bulk(
         as_text(keys[static_cast<unsigned>((options_.random_seed >> 32) % keys.size())].getBulk()));
@@ -114,16 +117,17 @@ void key_scan::append_keys(capnp::List<Reply>::Reader keys) {
   finish();
 }
 
-/// A cursor at a partition's end is the next one's beginning, which is walked through by itself.
+/// Schedules the next SCAN request of KEYS. A cursor at a partition boundary ends that partition's
+/// scan, and the first unscanned partition starts instead.
 void key_scan::advance(std::uint64_t cursor) {
-  if (cursor % understudy::state::slot_count != 0)
+  if (cursor % understudy::slots_per_partition != 0)
     pending_cursors_.push_back(cursor);
   else if (partitions_started_ < options_.partitions)
     pending_cursors_.push_back(std::uint64_t{partitions_started_++} *
-                               understudy::state::slot_count);
+                               understudy::slots_per_partition);
 }
 
-/// Once around, from where it began.
+/// Schedules the next SCAN request of RANDOMKEY, which wraps around and stops at the start cursor.
 void key_scan::advance_random(std::uint64_t cursor) {
   const bool at_end = cursor == 0;
   const bool came_full_circle = wrapped_ && (at_end || cursor >= start_cursor_);
@@ -162,7 +166,7 @@ void key_scan::write(Reply::Builder to) const {
                              : to.initArray(static_cast<unsigned>(key_count_));
   unsigned index = 0;
   for (std::string_view chunk : chunks_)
-    while (!chunk.empty()) {  // as resp_writer::bulk() wrote it
+    while (!chunk.empty()) {  // Parse the encoding of resp_writer::bulk().
       std::size_t length = 0;
       const auto* begin =
           std::from_chars(chunk.data() + 1, chunk.data() + chunk.size(), length).ptr + 2;

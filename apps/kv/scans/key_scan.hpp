@@ -1,10 +1,10 @@
 #pragma once
-/// KEYS and RANDOMKEY as a client's node executes them: by one SCAN after another, so that no
-/// leader is kept from its other work for longer than a SCAN takes, however many keys there are.
-/// Pure.
+/// Implements KEYS and RANDOMKEY on the client's node as a series of SCAN requests, so that a large
+/// keyspace never blocks a leader for longer than one SCAN. The class does no I/O: the caller sends
+/// the requests.
 ///
-/// A key that is there throughout is listed exactly once. Of several partitions a few are walked
-/// through side by side. The reply is gathered here, and given out in parts.
+/// KEYS lists each key that exists during the whole scan exactly once, and scans a few partitions
+/// in parallel. The class accumulates the reply and writes the reply in chunks.
 
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/resp/resp_writer.hpp"
@@ -27,27 +27,30 @@ class key_scan {
  public:
   struct options {
     std::uint32_t partitions = 1;
-    std::uint64_t random_seed = 0;  ///< decides which key is the random one
+    std::uint64_t random_seed = 0;  ///< Selects the key that RANDOMKEY returns.
     std::size_t reply_bytes_max = 256u << 20;
   };
 
-  /// `arguments`: of a command with the flag `walk`, as many as it takes.
+  /// `arguments` must be a command with the flag `command::full_scan` and a valid argument count.
   key_scan(std::span<const std::string_view> arguments, options settings);
 
-  /// The SCAN to be sent next, valid until the next call; nullopt: none before an answer comes.
+  /// Returns the arguments of the next SCAN request, which are valid until the next call. Returns
+  /// nullopt if the scan must wait for a reply or is done.
   std::optional<std::span<const std::string_view>> next();
-  /// The answer to any that was sent, each once. One that throws kj::Exception counts as none yet.
+  /// Handles the reply to one SCAN request, in any order. If the function throws kj::Exception, the
+  /// request is still in flight, and the caller must call fail().
   void handle_reply(Reply::Reader reply);
-  /// One has no answer: this error is the reply.
+  /// Records that one SCAN request has failed. `error` becomes the reply, unless the scan has
+  /// already finished.
   void fail(std::string error);
 
-  /// All that was sent has its answer, and the reply is there.
+  /// Returns true if no SCAN request is pending or in flight, so that the reply is complete.
   bool is_done() const { return in_flight_ == 0 && pending_cursors_.empty(); }
-  /// Once over: writes the next part of the reply. False: that was the last.
+  /// Writes the next chunk of the reply. Returns false after the last chunk. Requires is_done().
   bool write_chunk(resp_writer& to);
-  /// The same, as a whole.
+  /// Writes the whole reply as a Cap'n Proto message. Requires is_done().
   void write(Reply::Builder to) const;
-  /// Of the reply, not given out yet.
+  /// Returns the number of reply bytes that have not been written yet.
   std::size_t bytes() const { return bytes_; }
 
  private:
@@ -60,24 +63,26 @@ class key_scan {
   options options_;
   bool is_random_key_;
   std::string pattern_;
-  std::deque<std::uint64_t> pending_cursors_;  ///< cursors of the SCANs to be sent
+  /// The cursors of the SCAN requests that have not been sent yet.
+  std::deque<std::uint64_t> pending_cursors_;
   std::uint32_t in_flight_ = 0;
   std::uint32_t partitions_started_ = 0;
-  std::uint64_t start_cursor_ = 0;  ///< for a random key
-  bool wrapped_ = false;            ///< and has been at the end since
-  bool finished_ = false;           ///< wants nothing more
+  std::uint64_t start_cursor_ = 0;  ///< The cursor at which RANDOMKEY started.
+  bool wrapped_ = false;            ///< True once RANDOMKEY has passed the end of the keyspace.
+  bool finished_ = false;           ///< True once the scan needs no more requests.
 
-  std::string cursor_;  ///< as it is sent
+  std::string cursor_;  ///< The cursor argument of the last SCAN request.
   std::vector<std::string_view> scan_arguments_;
 
   std::string error_;
   std::uint64_t key_count_ = 0;
-  std::deque<std::string> chunks_;  ///< the keys as RESP
+  std::deque<std::string> chunks_;  ///< The keys found so far, encoded as RESP bulk strings.
   std::size_t bytes_ = 0;
   bool header_written_ = false;
 };
 
-/// For the clients of HTTP. Null: this command is none that looks at all keys.
+/// Returns a paginator that runs KEYS or RANDOMKEY for an HTTP client. Returns null for any other
+/// command, and for a wrong argument count.
 std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command,
                                                           std::uint32_t partitions,
                                                           std::uint64_t random_seed);

@@ -20,7 +20,8 @@ bool holds_lock(const script_call& s, std::string_view key) {
   return record != nullptr && value_of(*record) == s.value(0);
 }
 
-/// Milliseconds from now; nullopt: answered with an error.
+/// Returns the time that lies `value(i) + extra_ms` milliseconds in the future. On failure, sets an
+/// error reply and returns nullopt.
 std::optional<std::int64_t> expiry_after(const script_call& s, unsigned i,
                                          std::int64_t extra_ms = 0) {
   const auto requested_ms = parse_integer(s.value(i));
@@ -56,7 +57,7 @@ void renew(const script_call& s) {
   s.context.integer(std::int64_t{1});
 }
 
-/// By so much more than is left. A lock without an end has none to move.
+/// Adds `value(1)` milliseconds to the lock's remaining TTL. Fails for a lock without an expiry.
 void extend(const script_call& s) {
   if (!holds_lock(s, s.key(0))) return s.context.integer(std::int64_t{0});
   const auto current_expiry = expiry_of(*s.context.find(s.key(0)));
@@ -67,7 +68,7 @@ void extend(const script_call& s) {
   s.context.integer(std::int64_t{1});
 }
 
-/// The third value says whether what is left counts.
+/// Extends the lock's TTL if `value(2)` is "0", and otherwise replaces the TTL.
 void extend_or_renew(const script_call& s) {
   if (s.value(2) == "0") return extend(s);
   const bool is_persistent =
@@ -76,7 +77,7 @@ void extend_or_renew(const script_call& s) {
   renew(s);
 }
 
-/// Sets all keys to the value, for as long as the second value says.
+/// Sets all keys to `value(0)`, with a TTL of `value(1)` milliseconds.
 void lock_all(const script_call& s) {
   const auto expires_at = expiry_after(s, 1);
   if (!expires_at) return;
@@ -109,20 +110,21 @@ void release_all(const script_call& s) {
 }
 
 constexpr known_script scripts[] = {
-    // redis-py, Lock: release, extend (before 3.5, and since), reacquire
+    // The Lock class of redis-py: release, extend (before 3.5), extend (since 3.5), reacquire.
     {"7207705fe594df3ae9284ac1bb02cb839e6bb6d6", 1, 1, release},
     {"9c88fe13df0b37e65edadc538dd26de4f193ce68", 1, 2, extend},
     {"f450802dd75d333e0f6e746befbe093331bc1869", 1, 3, extend_or_renew},
     {"7e5b8b1c8492617cc2e01b1f67de23df28f74ccb", 1, 2, renew},
-    // As Redis' documentation has it, and many libraries after it: "if GET is the value then return
-    // DEL else return 0 end"; "... then return DEL end return 0"; "... then DEL return 1 else ...";
-    // the first two with PEXPIRE
+    // The script from the Redis documentation, as many libraries have copied it. The first three
+    // entries are "if GET equals the value then return DEL else return 0 end", "... then return DEL
+    // end return 0" and "... then DEL return 1 else ...". The last two entries are the first two
+    // with PEXPIRE instead of DEL.
     {"c0c707c4bec016dafd187acc09028350cd8b3f6d", 1, 1, release},
     {"8345b63e9cdf43d4b40c02277dd8095639769f07", 1, 1, release},
     {"1b7bbeed855bad517a37bc1b67b2f261a3a22aa1", 1, 1, release},
     {"d4477b9f7579af482457f0c2f363525cff4ea1d4", 1, 2, renew},
     {"ca8fd44eecd1b55d4365b50c0c5f5afc9de90717", 1, 2, renew},
-    // Redlock of node.js, 4 and 5: acquire, extend, release
+    // Redlock for Node.js, versions 4 and 5: acquire, extend, release.
     {"d4e6fca49c680bb234bf373ae1a42e30a8ff8a08", any_keys, 2, lock_all_if_free},
     {"04401a2dcbdc523ea08ed84c75cca97e9929a74a", any_keys, 2, lock_all_if_held},
     {"12c93ff475b2fa8badc1bcee7255b6a36daa3582", any_keys, 1, release_all},
@@ -136,7 +138,8 @@ bool is_word(char c) {
   return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
 }
 
-/// Blanks stay, as one, only where two words would grow together.
+/// Returns the canonical form of a script. Keeps a single space only between two words that would
+/// otherwise merge.
 std::string normalize_script(std::string_view text) {
   std::string normalized;
   bool needs_separator = false;

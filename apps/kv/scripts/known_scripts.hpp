@@ -1,11 +1,11 @@
 #pragma once
-/// The Lua scripts that kv knows. Pure.
+/// Native implementations of the Lua scripts that Redis client libraries use for locks.
 ///
-/// Client libraries release and extend their locks by a handful of scripts, which compare a value
-/// before they delete or renew it. kv runs no Lua: each of these scripts is a function here,
-/// executed as one command. It is known by its digest: the SHA-1 of its bare text, without comments
-/// and blanks, in lower case, with double quotes. So it does not matter how somebody has laid it
-/// out.
+/// Client libraries release and extend locks with a few scripts that compare a key's value before
+/// deleting or renewing the key. kv has no Lua interpreter, so each of these scripts is a C++
+/// function that runs as one command. A script is identified by a canonical digest: the SHA-1 of
+/// the text in lower case, with double quotes and without comments or redundant whitespace. The
+/// formatting of a script therefore does not matter.
 
 #include <cstddef>
 #include <functional>
@@ -17,7 +17,8 @@ namespace kv {
 
 struct command_context;
 
-/// What a script is given: the call's arguments from the first key on.
+/// The arguments of one script invocation. key(i) corresponds to KEYS[i + 1] in Lua, and value(i)
+/// corresponds to ARGV[i + 1].
 struct script_call {
   command_context& context;
   unsigned key_count;
@@ -28,21 +29,24 @@ struct script_call {
 struct known_script {
   std::string_view digest;
   unsigned keys_max;
-  unsigned values_min;  ///< at least
+  unsigned values_min;  ///< The minimum number of arguments after the keys.
   void (*run)(const script_call&);
 };
 
-/// null: kv does not know it.
+/// Returns the script with the given source text, or null if the script is not supported.
 const known_script* find_script_by_text(std::string_view text);
+/// Returns the script with the given canonical digest, or null if the script is not supported.
 const known_script* find_script_by_digest(std::string_view digest);
 
-/// By which SHA-1 the clients of a node call scripts: those of the texts that they have sent, as
-/// with Redis. Bounded: beyond it a client has to send its text each time.
+/// The script cache of one node. As in Redis, the cache maps the SHA-1 of each script text that a
+/// client has sent to the script. Once the cache holds `texts_max` texts, clients must send any
+/// other script in full each time.
 class script_cache {
  public:
-  /// Notes a text; null: kv does not know that script.
+  /// Caches `text` and returns the script. Returns null if the script is not supported.
   const known_script* add(std::string_view text);
-  /// `sha1`: of a whole text, in any case. null: nobody has sent it.
+  /// Returns the script whose exact text has the digest `sha1`, ignoring case. Returns null if the
+  /// cache has no such text.
   const known_script* find(std::string_view sha1) const;
   void clear() { by_sha1_.clear(); }
 

@@ -8,7 +8,7 @@ namespace kv {
 
 namespace {
 
-/// FIPS 180-4, 6.1.2: one block of 64 bytes.
+/// Adds one 64-byte block to `hash` (FIPS 180-4, section 6.1.2).
 void add_block(std::array<std::uint32_t, 5>& hash, const unsigned char* block) {
   std::array<std::uint32_t, 80> w{};
   for (std::size_t t = 0; t < 16; ++t)

@@ -1,12 +1,12 @@
 #pragma once
-/// SHA-1 (FIPS 180-4), by which Redis names scripts. For nothing that must withstand an attack.
+/// SHA-1 (FIPS 180-4), which Redis uses to identify scripts. Do not use SHA-1 for security.
 
 #include <string>
 #include <string_view>
 
 namespace kv {
 
-/// 40 hexadecimal digits, lower case.
+/// Returns the digest of `bytes` as 40 lower-case hexadecimal digits.
 std::string sha1(std::string_view bytes);
 
 }  // namespace kv

@@ -1,7 +1,9 @@
-# For users: a service of their own under every way to keep it available.
+# The library behind `lab compare`. Applications link the library to compare failover and
+# replication patterns with their own service.
 understudy_schemas(TARGET us_compare_schemas FILES clients/tracked.capnp real/baselines/etcd.capnp)
 
-# Fault plans and the parts of the page are files of their own, and lie within the library: programs need no folder beside them.
+# Embed the built-in fault plans and the HTML report's assets in the library, so that programs need
+# no data directory at run time.
 file(GLOB data_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS faults/*.toml report/*.html report/*.css report/*.js)
 set(cases)
 foreach(name IN LISTS data_files)
@@ -18,7 +20,7 @@ file(GENERATE OUTPUT ${data_source} CONTENT "#include \"apps/lab/compare/data_fi
 namespace understudy::compare {
 
 std::string_view data_file(std::string_view name) {
-${cases}  throw std::out_of_range{\"no file is named \" + std::string{name}};
+${cases}  throw std::out_of_range{\"no embedded file is named \" + std::string{name}};
 }
 
 }  // namespace understudy::compare

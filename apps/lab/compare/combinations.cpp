@@ -7,7 +7,7 @@ namespace understudy::compare {
 
 namespace {
 
-/// A way to keep records: with when a write is answered.
+/// A replication pattern together with an acknowledgement mode.
 struct replication_option {
   const char* name;
   const char* description;
@@ -17,23 +17,23 @@ struct replication_option {
 };
 
 constexpr std::array<replication_option, 8> replication_options{{
-    {"stateless", "nothing is kept", replication_pattern::none, acknowledgement::quorum},
-    {"leader-follower async", "a write is answered once the leader's own disk has it",
+    {"stateless", "the service stores no records", replication_pattern::none,
+     acknowledgement::quorum},
+    {"leader-follower async", "a write is acknowledged once the leader has stored it",
      replication_pattern::leader_follower, acknowledgement::async},
-    {"leader-follower quorum", "a write is answered once a majority's disks have it",
+    {"leader-follower quorum", "a write is acknowledged once a majority has stored it",
      replication_pattern::leader_follower, acknowledgement::quorum},
-    {"leader-follower all", "a write is answered once the disks of all replicas in sync have it",
+    {"leader-follower all", "a write is acknowledged once all in-sync replicas have stored it",
      replication_pattern::leader_follower, acknowledgement::all},
-    {"leader-leader", "every node answers writes once its own disk has them, and tells the others",
+    {"leader-leader", "every node acknowledges writes locally and replicates them asynchronously",
      replication_pattern::leader_leader, acknowledgement::async},
     {"leaderless async",
-     "any owner executes with what a majority has; its own disk has to have a write",
+     "quorum reads, W=1: a write is acknowledged once one replica has stored it",
      replication_pattern::leaderless, acknowledgement::async},
     {"leaderless quorum",
-     "any owner executes with what a majority has, whose disks have to have a write",
+     "quorum reads and writes: a write is acknowledged once a majority has stored it",
      replication_pattern::leaderless, acknowledgement::quorum},
-    {"leaderless by clients",
-     "the same, but the client library sends a write to all owners itself and counts their disks",
+    {"leaderless by clients", "quorum reads and writes, coordinated by the client library",
      replication_pattern::leaderless, acknowledgement::quorum, true},
 }};
 
@@ -43,14 +43,15 @@ struct failover_option {
   failover_pattern failover;
 };
 
-constexpr failover_option active_active_option{"active-active", "clients ask any node",
+constexpr failover_option active_active_option{"active-active", "clients connect to any node",
                                                failover_pattern::active_active};
 constexpr failover_option active_passive_option{
-    "active-passive", "clients ask one address, which moves when its node fails",
+    "active-passive", "clients connect to a virtual IP address, which moves when its node fails",
     failover_pattern::active_passive};
 
-/// As the configuration has it. Who asks one address reaches the owner that executes: its client
-/// library is there already.
+/// Returns true if the configuration accepts this pair of patterns. Client coordination with
+/// active-passive failover is also excluded: all requests arrive at the replica that holds the
+/// virtual IP address, and the client library already runs on that node.
 bool is_supported(const replication_option& replication, const failover_option& failover) {
   const auto& unsupported = traits_of(replication.replication).rejected_keys;
   return !(replication.clients_coordinate &&

@@ -1,6 +1,6 @@
 #pragma once
-/// The combinations of failover and replication that are compared. A new pattern is one entry in
-/// combinations.cpp.
+/// The combinations of failover and replication patterns that `lab compare` evaluates. Each
+/// combination is one row of the result table. To add a pattern, add an entry in combinations.cpp.
 
 #include <understudy/config.hpp>
 
@@ -9,26 +9,36 @@
 
 namespace understudy::compare {
 
-/// One of the two things to choose, and what it means to people who do not know the word.
+/// A failover or replication setting as the reports display the setting.
 struct labeled_choice {
+  /// The short name, such as "active-passive".
   std::string name;
+  /// A one-line explanation for readers who do not know the name.
   std::string description;
 };
 
+/// One service configuration under comparison: a failover pattern with a replication pattern.
 struct combination {
-  labeled_choice replication_label;  ///< "leader-follower quorum"
-  labeled_choice failover_label;     ///< "active-passive"
+  /// The label of the replication settings, such as "leader-follower quorum".
+  labeled_choice replication_label;
+  labeled_choice failover_label;  ///< The label of the failover pattern, such as "active-passive".
+  /// The value of the configuration key `failover`.
   failover_pattern failover;
+  /// The value of the configuration key `replication`.
   replication_pattern replication;
+  /// The value of the configuration key `acknowledge`.
   acknowledgement acknowledge;
-  bool clients_coordinate = false;  ///< coordinator = "client"
+  bool clients_coordinate = false;  ///< True if the configuration has `coordinator = "client"`.
 
+  /// Returns the name of the table row, such as "leader-follower quorum, active-passive".
   std::string name() const { return replication_label.name + ", " + failover_label.name; }
+  /// Returns true if the service stores records.
   bool is_stateful() const { return replication != replication_pattern::none; }
-  /// Clients reach only the node that holds the service's address.
+  /// Returns true if clients reach the service only through a virtual IP address (VIP).
   bool uses_vip() const { return failover == failover_pattern::active_passive; }
 };
 
+/// Returns all combinations that the configuration supports, in the order of the table rows.
 const std::vector<combination>& combinations();
 
 }  // namespace understudy::compare

@@ -1,6 +1,7 @@
 #include "apps/lab/compare/command.hpp"
 
-#include "apps/lab/compare/experiment_file.hpp"
+#include <understudy/lab.hpp>
+
 #include "apps/lab/compare/real/run.hpp"
 #include "apps/lab/compare/report/agreement.hpp"
 #include "apps/lab/compare/report/html_report.hpp"
@@ -28,14 +29,14 @@ constexpr int exit_failed = 1;
 constexpr int exit_usage = 2;
 
 constexpr const char* simulated_setup_text =
-    "Simulated, in virtual time: between nodes a message takes 0.1 to 0.4 ms, between a client and "
-    "a node 0.1 ms, and disks take what the simulation assumes. Compare the rows with each other, "
-    "not with a machine. ";
+    "Simulated in virtual time. A message takes 0.1 to 0.4 ms between nodes and 0.1 ms between a "
+    "client and a node. Disk latencies come from a model. Compare the rows with each other, not "
+    "with real hardware. ";
 const std::string real_setup_text =
-    "Real processes on one machine, which share its processors and its disk. Where a node loses "
-    "power, its cable is pulled and its processes are killed: what they had written and not synced "
-    "stays, which it would not. Each request has a connection of its own: over HTTP to this "
-    "framework and to etcd (its JSON gateway), over its own protocol to Redis.\n";
+    "Real processes on one machine, sharing its CPUs and its disk. Power loss is emulated by "
+    "disconnecting a node and killing its processes, so unsynced writes survive, unlike in a real "
+    "power loss. Each request uses a new connection: HTTP for Understudy and for etcd (JSON "
+    "gateway), RESP for Redis.\n";
 
 struct command_options {
   std::string config;
@@ -53,24 +54,25 @@ struct command_options {
   bool real = false;
 };
 
-/// What the clients of a comparison do, on its page.
+/// Returns a sentence about the clients' request interval and timeouts, for the HTML report.
 std::string describe_clients(const client_options& options) {
-  return "Clients ask every " + format_duration(options.interval) +
-         ", leave a node that has been silent for " + format_duration(options.switch_after) +
-         ", and give a request up after " + format_duration(options.timeout) + ".\n";
+  return "Clients send a request every " + format_duration(options.interval) +
+         ", switch nodes when a node has not replied for " + format_duration(options.switch_after) +
+         ", and time out after " + format_duration(options.timeout) + ".\n";
 }
 
-/// Leaves out the plans that `why_not` gives a reason against, and tells it.
+/// Removes each plan for which `skip_reason` returns a non-empty reason, and prints the reason.
 void skip_plans(std::vector<named_plan>& plans,
                 const std::function<std::string(const fault_plan&)>& skip_reason) {
   std::erase_if(plans, [&](const named_plan& each) {
     const auto reason = skip_reason(each.plan);
-    if (!reason.empty()) std::cerr << each.name << " is left out: " << reason << "\n";
+    if (!reason.empty()) std::cerr << each.name << " is skipped: " << reason << "\n";
     return !reason.empty();
   });
 }
 
-/// What the command line and its files say; throws std::invalid_argument with one line for people.
+/// Applies the command-line options, and the files that the options name, to `spec`. Throws
+/// std::invalid_argument with a one-line message if a file is invalid.
 experiment resolve_experiment(const command_options& args, experiment spec) {
   if (!args.config.empty()) {
     auto loaded = load_experiment(args.config, spec);
@@ -97,14 +99,16 @@ experiment resolve_experiment(const command_options& args, experiment spec) {
   if (args.timeout_ms) spec.clients.timeout = std::chrono::milliseconds{*args.timeout_ms};
   if (args.switch_after_ms)
     spec.clients.switch_after = std::chrono::milliseconds{*args.switch_after_ms};
-  // The plans that come with the lab are for three nodes; a single plan is meant as it is.
+  // The built-in plans assume three nodes, so skip the plans that do not fit the node count. A
+  // single plan was chosen explicitly and is never skipped.
   if (spec.fault_plans.size() > 1)
     skip_plans(spec.fault_plans,
                [&](const fault_plan& plan) { return validate_plan(plan, spec.nodes); });
   return spec;
 }
 
-/// On a terminal one line that is written over; else one a tenth of the way.
+/// Prints the progress to standard error. On a terminal, overwrites a single line. Otherwise prints
+/// a new line after each tenth of the runs.
 void print_progress(std::size_t done, std::size_t total) {
   const bool terminal = isatty(STDERR_FILENO) == 1;
   if (!terminal && done * 10 / total == (done - 1) * 10 / total) return;
@@ -112,20 +116,23 @@ void print_progress(std::size_t done, std::size_t total) {
                terminal && done < total ? "" : "\n");
 }
 
-/// The same with processes, as far as that is possible.
+/// Repeats the comparison with real processes. Skips the plans and combinations that this machine
+/// cannot run.
 comparison run_real_comparison(experiment spec) {
   skip_plans(spec.fault_plans, [](const fault_plan& plan) { return real_skip_reason(plan); });
   for (const auto& each : real_combinations())
     if (const auto reason = real_skip_reason(each); !reason.empty())
-      std::cerr << each.name() << " is left out: " << reason << "\n";
-  if (spec.fault_plans.empty()) throw std::invalid_argument{"no plan is left for --real"};
+      std::cerr << each.name() << " is skipped: " << reason << "\n";
+  if (spec.fault_plans.empty())
+    throw std::invalid_argument{"none of the fault plans can run with --real"};
   spec.real_processes = true;
   return run(spec);
 }
 
 void run_and_report(const command_options& args, const experiment& defaults) {
   auto spec = resolve_experiment(args, defaults);
-  // An older page stays until there is a new one.
+  // Check early that the report file is writable. Append mode preserves an existing report until
+  // the new report is ready.
   if (!args.html.empty() && !std::ofstream{args.html, std::ios::app})
     throw std::invalid_argument{args.html + ": cannot be written"};
   if (!spec.progress) spec.progress = print_progress;
@@ -148,7 +155,7 @@ void run_and_report(const command_options& args, const experiment& defaults) {
   if (!page) throw std::invalid_argument{args.html + ": cannot be written"};
 }
 
-/// The exit code; what went wrong is told.
+/// Runs `work` and returns the exit code. Prints the message of any exception to standard error.
 int exit_code_of(const std::function<void()>& work) {
   int code = exit_failed;
   try {
@@ -171,53 +178,55 @@ std::vector<std::string> plan_names() {
 
 std::string footer() {
   auto text =
-      "Runs the same service in this process, under virtual time, while its clients ask and faults "
-      "strike.\nOne row for each way to keep it available.\n\n" +
+      "Runs the same service with the same clients and faults in a simulated cluster, in virtual "
+      "time.\nEach row of the table is one combination of failover and replication.\n\n" +
       column_help() +
-      "\nLinks take 0.1 to 0.4 ms here, and a sync of a disk as long as the simulation assumes: "
-      "compare the rows\nwith each other, not with a machine. The same seed gives the same table."
+      "\nNetwork latency is 0.1 to 0.4 ms, and disk latencies come from a model. Compare the rows "
+      "with each\nother, not with real hardware. The same seed gives the same table."
       "\n\nFault plans, each on a new cluster, ten seconds long:\n";
   for (const auto& each : named_plans())
     text += "  " + each.name + std::string(17 - each.name.size(), ' ') + each.description + "\n";
   return text +
-         "\nExit: 0 compared, 1 a replica broke an invariant, 2 the command line or a file cannot "
-         "be used.";
+         "\nExit codes: 0 success, 1 a replica violated an invariant, 2 invalid command line or "
+         "file.";
 }
 
 }  // namespace
 
 void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
   const auto args = std::make_shared<command_options>();
-  command.add_option("--config", args->config, "Nodes, clients and faults, as TOML (docs/lab.md)");
+  command.add_option("--config", args->config,
+                     "TOML file with nodes, clients and faults (docs/lab.md)");
   auto* plan = command.add_option("--plan", args->plan,
-                                  "Only a fault plan of your own, as TOML (docs/faults.md)");
-  command.add_option("--faults", args->faults, "Some of the plans below, by name; else all")
+                                  "Run only the fault plan in this TOML file (docs/faults.md)");
+  command.add_option("--faults", args->faults, "Built-in fault plans to run (default: all)")
       ->delimiter(',')
       ->check(CLI::IsMember(plan_names()))
       ->excludes(plan);
-  command.add_option("--only", args->only, "Some of the rows, each by a part of its name");
-  command.add_option("--nodes", args->nodes, "How many, named a, b, ... (3)")
+  command.add_option("--only", args->only,
+                     "Run only the rows whose names contain one of these strings");
+  command.add_option("--nodes", args->nodes, "Number of nodes, named a, b, ... (3)")
       ->check(CLI::Range(1, 26));
-  command.add_option("--seed", args->seed, "Of the first run of each (1)");
-  command.add_option("--seeds", args->seeds, "Runs of each (1)")->check(CLI::Range(1, 10'000));
-  command.add_option("--within", args->within_ms, "An answer in time takes no longer, in ms (100)")
+  command.add_option("--seed", args->seed, "First seed (1)");
+  command.add_option("--seeds", args->seeds, "Number of seeds per row and plan (1)")
+      ->check(CLI::Range(1, 10'000));
+  command.add_option("--within", args->within_ms, "Latency target, in ms (100)")
       ->check(CLI::Range(1, 60'000));
-  command
-      .add_option("--patience", args->timeout_ms,
-                  "How long a client waits before it gives a request up, in ms (1000)")
+  command.add_option("--timeout", args->timeout_ms, "Request timeout of the clients, in ms (1000)")
       ->check(CLI::Range(1, 60'000));
   command
       .add_option("--silence", args->switch_after_ms,
-                  "How long a client hears nothing from a node before it asks the next one, in ms "
+                  "Time without a reply after which a client switches to the next node, in ms "
                   "(250)")
       ->check(CLI::Range(1, 60'000));
-  command.add_option("--jobs", args->jobs, "Runs at a time; else as many as there are processors")
+  command.add_option("--jobs", args->jobs, "Number of parallel runs (default: number of CPUs)")
       ->check(CLI::Range(1u, 4096u));
   command.add_flag("--real", args->real,
-                   "Then the same with a process for each node on this machine: 20 s for each row "
-                   "and plan. Cutting cables and moving an address need root");
-  command.add_option("--html", args->html,
-                     "Write a page, too: timelines with the faults, and what was lost");
+                   "Also run with real processes on this machine, which takes 20 s per row "
+                   "and plan. Network partitions and virtual IP addresses need root");
+  command.add_option(
+      "--html", args->html,
+      "Also write an HTML report with timelines, faults and lost writes to this file");
   command.footer(footer());
   command.callback(
       [args, &exit_code, spec] { exit_code = exit_code_of([&] { run_and_report(*args, spec); }); });
@@ -225,7 +234,7 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
 
 int main(int argc, char** argv, const experiment& spec) {
   if (const auto code = run_as_node(argc, argv, spec)) return *code;
-  CLI::App app{"What does each way to keep this service available give under faults, and cost?"};
+  CLI::App app{"Compare failover and replication patterns for this service under faults"};
   int exit_code = exit_ok;
   add_options(app, exit_code, spec);
   try {

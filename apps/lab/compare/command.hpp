@@ -1,5 +1,5 @@
 #pragma once
-/// The command line of a comparison, for programs that have other commands, too.
+/// The command-line interface of `lab compare`, for programs that also have other subcommands.
 
 #include <understudy/lab.hpp>
 
@@ -7,8 +7,9 @@
 
 namespace understudy::compare {
 
-/// Adds its options to a command; when that is chosen it sets the exit code: 0 compared, 1 a
-/// replica broke an invariant, 2 the command line or a file cannot be used.
+/// Adds the comparison options to `command`. If the user selects the command, parsing runs the
+/// comparison and sets `exit_code`: 0 on success, 1 if a replica violated an invariant, 2 if the
+/// command line or a file is invalid.
 void add_options(CLI::App& command, int& exit_code, const experiment& spec);
 
 }  // namespace understudy::compare

@@ -18,7 +18,8 @@ namespace understudy::compare {
 
 namespace {
 
-/// The combinations that are asked for and that there is a service for.
+/// Returns the combinations that match the name filters, have a service in `spec`, and can run on
+/// this machine. Throws std::invalid_argument if no combination remains.
 std::vector<combination> select_combinations(const experiment& spec) {
   std::vector<combination> found;
   for (const auto& each : spec.real_processes ? real_combinations() : combinations()) {
@@ -32,12 +33,13 @@ std::vector<combination> select_combinations(const experiment& spec) {
   }
   if (found.empty())
     throw std::invalid_argument{
-        "nothing is left to compare: name a combination that this service and this machine can "
-        "have, not only other systems"};
+        "nothing to compare: select a combination that this service and this machine support, not "
+        "only baseline systems"};
   return found;
 }
 
-/// A slip in one of several parts of names would silently leave rows out.
+/// Throws std::invalid_argument if a name filter matches no combination. Without this check, a typo
+/// in one of several filters would silently drop rows.
 void validate_filters(const std::vector<std::string>& filters) {
   for (const auto& filter : filters) {
     std::string names;
@@ -48,11 +50,11 @@ void validate_filters(const std::vector<std::string>& filters) {
     }
     if (!known)
       throw std::invalid_argument{"no combination has \"" + filter +
-                                  "\" in its name; there are:" + names};
+                                  "\" in its name; the combinations are:" + names};
   }
 }
 
-/// Makes all runs, several at a time: each has a cluster of its own.
+/// Executes all runs of an experiment on a thread pool. Each run has its own cluster.
 class runner {
  public:
   explicit runner(const experiment& spec) : spec_(spec), combinations_(select_combinations(spec)) {
@@ -73,7 +75,8 @@ class runner {
   comparison run() {
     const auto processors = std::max(1u, std::jthread::hardware_concurrency());
     std::vector<std::jthread> workers;
-    // Real nodes would take each other's time, and signals come to this thread.
+    // Real runs execute one at a time on the calling thread, because parallel clusters would
+    // compete for the CPUs and because signals are delivered to the calling thread.
     if (spec_.real_processes) run_worker();
     for (unsigned i = 0; i < (spec_.jobs == 0 ? processors : spec_.jobs); ++i)
       workers.emplace_back([this] { run_worker(); });
@@ -100,22 +103,25 @@ class runner {
       }
   }
 
-  /// The first exception, once all workers have seen it.
+  /// Stores the current exception, unless an earlier exception is stored, and cancels the remaining
+  /// runs. run() rethrows the exception after all workers have stopped.
   void abort_all() {
     const std::lock_guard lock{mutex_};
     if (!first_error_) first_error_ = std::current_exception();
     next_run_ = run_count_;
   }
 
-  /// Another system may fail alone. Within a handler of the exception.
+  /// Drops an unavailable baseline system (etcd, Redis) from the comparison. An unavailable
+  /// Understudy cluster aborts the whole comparison instead. Must be called from a catch block.
   void skip_combination(std::size_t combo_index, const std::string& reason) {
     if (find_baseline(combinations_[combo_index]) == nullptr) return abort_all();
     failed_.insert(combo_index);
     result_.skipped.push_back(combinations_[combo_index].name() +
-                              " is left out: " + reason.substr(0, reason.find('\n')));
+                              " is skipped: " + reason.substr(0, reason.find('\n')));
   }
 
-  /// The first run of a combination measures its costs; then come plans and seeds.
+  /// Executes the run with the given number. The first run of each combination measures resource
+  /// usage. The later runs cover each pair of fault plan and seed.
   void execute_run(std::size_t number) {
     const auto combo_index = number % combinations_.size();
     const auto run_index = number / combinations_.size();
@@ -130,7 +136,8 @@ class runner {
     const auto seed = (run_index - 1) / spec_.fault_plans.size();
     auto record = run_one(combo_index, plan, spec_.seed + seed);
     const auto summary = summarize(record, spec_.latency_target);
-    for (auto& each : record.requests) each.observed_writes = {};  // large, and not needed any more
+    // The observed write IDs take much memory and are not needed after summarize().
+    for (auto& each : record.requests) each.observed_writes = {};
     update_row(
         [&](comparison_row& row) {
           row.by_plan[plan] += summary;
@@ -167,13 +174,16 @@ class runner {
   comparison result_;
   std::size_t completed_runs_ = 0;
   std::exception_ptr first_error_;
-  std::set<std::size_t> failed_;  ///< ways of other systems; real runs are made one by one
+  /// Indexes of the baseline systems that were unavailable. Needs no lock, because real runs
+  /// execute one at a time.
+  std::set<std::size_t> failed_;
 };
 
 void validate_experiment(const experiment& spec) {
   validate_filters(spec.name_filters);
   if (spec.fault_plans.empty())
-    throw std::invalid_argument{"there is no fault plan; \"nothing\" is one without faults"};
+    throw std::invalid_argument{
+        "the experiment has no fault plan; use the plan \"nothing\" to run without faults"};
   for (const auto& each : spec.fault_plans)
     if (const auto reason = validate_plan(each.plan, spec.nodes); !reason.empty())
       throw std::invalid_argument{each.name + ": " + reason};
@@ -184,13 +194,13 @@ void validate_experiment(const experiment& spec) {
   if (!has_requests(spec.service, spec.load) ||
       !has_requests(spec.stateless_service, spec.stateless_load))
     throw std::invalid_argument{
-        "clients have nothing to ask: give the workload reads() or writes(), or the file an "
-        "[[ask]]"};
+        "the workload has no requests: call reads() or writes() on the workload, or add an [[ask]] "
+        "table to the file"};
   const auto& clients = spec.clients;
   if (clients.count == 0 ||
       std::min({clients.interval, clients.timeout, clients.switch_after}) <= duration{0})
     throw std::invalid_argument{
-        "there is no load without clients, an interval, patience and a time of silence"};
+        "the client settings clients, interval, timeout and silence must be greater than zero"};
 }
 
 }  // namespace
@@ -216,7 +226,8 @@ workload workload::writes_only() const {
 
 const results& comparison::operator[](std::string_view name) const {
   const auto it = std::ranges::find(rows, name, &comparison_row::name);
-  if (it == rows.end()) throw std::out_of_range{"nothing is named " + std::string{name}};
+  if (it == rows.end())
+    throw std::out_of_range{"the comparison has no row named " + std::string{name}};
   return it->total;
 }
 

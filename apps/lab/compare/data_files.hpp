@@ -1,12 +1,13 @@
 #pragma once
-/// Files of this folder that are data: fault plans, and what the page is made of. CMakeLists.txt
-/// puts them into the library.
+/// Access to the data files that CMakeLists.txt embeds in the compare library: the built-in fault
+/// plans and the assets of the HTML report.
 
 #include <string_view>
 
 namespace understudy::compare {
 
-/// The text of "split.toml", say. Throws std::out_of_range when there is no such file.
+/// Returns the contents of an embedded file, such as "faults/split.toml". Throws std::out_of_range
+/// if no file has that name.
 std::string_view data_file(std::string_view name);
 
 }  // namespace understudy::compare

@@ -1,4 +1,4 @@
-#include "apps/lab/compare/experiment_file.hpp"
+#include <understudy/lab.hpp>
 
 #include "apps/lab/compare/workload_file.hpp"
 #include "runtime/config/toml_file.hpp"
@@ -22,14 +22,14 @@ duration duration_or(const toml_reader& reader, const char* key, duration fallba
 
 void read_clients(const toml_reader& reader, experiment& spec) {
   reader.allow_only(
-      {"nodes", "clients", "interval", "within", "patience", "silence", "only", "seeds"});
+      {"nodes", "clients", "interval", "within", "timeout", "silence", "only", "seeds"});
   spec.nodes = static_cast<std::size_t>(
       reader.integer_or("nodes", 1, 26, static_cast<std::int64_t>(spec.nodes)));
   auto& clients = spec.clients;
   clients.count =
       static_cast<std::uint32_t>(reader.integer_or("clients", 1, 10'000, clients.count));
   clients.interval = duration_or(reader, "interval", clients.interval);
-  clients.timeout = duration_or(reader, "patience", clients.timeout);
+  clients.timeout = duration_or(reader, "timeout", clients.timeout);
   clients.switch_after = duration_or(reader, "silence", clients.switch_after);
   spec.latency_target = duration_or(reader, "within", spec.latency_target);
   spec.name_filters = reader.strings_or("only", spec.name_filters);
@@ -37,13 +37,13 @@ void read_clients(const toml_reader& reader, experiment& spec) {
       reader.integer_or("seeds", 1, 10'000, static_cast<std::int64_t>(spec.seeds)));
 }
 
-/// The plan with the nodes of the racks that its faults name.
+/// Reads the fault plan and replaces each rack name in a fault with the nodes of that rack.
 fault_plan read_faults(const toml_reader& reader) {
   std::map<std::string, std::vector<std::string>> racks;
   if (const auto table = reader.table("racks"))
     for (const auto& name : table->keys()) {
       racks[name] = table->strings(name);
-      if (racks[name].empty()) table->fail(name, "names no node");
+      if (racks[name].empty()) table->fail(name, "must list at least one node");
     }
   auto plan = read_plan(reader);
   for (auto& fault : plan.faults) {

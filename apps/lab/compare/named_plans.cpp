@@ -62,11 +62,11 @@ result<named_plan> load_named_plan(const std::string& file) {
 
 std::string validate_plan(const fault_plan& plan, std::size_t nodes) {
   const auto length = std::max(plan.length, plan.generate ? plan.generate->length : duration{0});
-  if (length <= duration{0}) return "the plan takes no time: give it a `length`";
+  if (length <= duration{0}) return "the plan has zero length: set `length`";
   for (const auto& each : plan.faults) {
     if (each.at >= length)
-      return "the plan is over after " + format_duration(length) +
-             ", before this fault begins: " + to_string(each) + "; give it a longer `length`";
+      return "the plan ends after " + format_duration(length) +
+             ", before this fault begins: " + to_string(each) + "; increase `length`";
     for (const auto& name : each.nodes)
       if (name != current_leader && !is_node(name, nodes))
         return "there is no node " + name + "; choose from a" +

@@ -1,5 +1,6 @@
 #pragma once
-/// Fault plans with a name: those of the folder faults/, for nodes a, b and c, and a user's own.
+/// Named fault plans for `lab compare`: the built-in plans in faults/, which assume the nodes a, b
+/// and c, and plans from a user's files.
 
 #include <understudy/error.hpp>
 
@@ -11,17 +12,22 @@
 
 namespace understudy::compare {
 
+/// A fault plan with the labels that reports show.
 struct named_plan {
-  std::string name;         ///< "leader-dies"
-  std::string description;  ///< for people: the comment that the file begins with
+  std::string name;         ///< The name of a built-in plan, such as "leader-dies", or a file name.
+  std::string description;  ///< The comment on the first line of the plan's file.
+  /// The faults and their times.
   fault_plan plan;
 };
 
+/// Returns the built-in plans.
 const std::vector<named_plan>& named_plans();
-/// A file as docs/faults.md has it.
+/// Loads a plan from a TOML file in the format of docs/faults.md.
 result<named_plan> load_named_plan(const std::string& file);
 
-/// Why so many nodes, "a", "b", ..., cannot play it as it is meant: one line; empty: they can.
+/// Checks that every fault starts before the plan ends and names only nodes of a cluster with
+/// `nodes` nodes ("a", "b", ...). Returns a one-line error message, or an empty string if the plan
+/// is valid.
 std::string validate_plan(const fault_plan& plan, std::size_t nodes);
 
 }  // namespace understudy::compare

@@ -1,6 +1,6 @@
 #pragma once
-/// What is noted of a cluster beside what its clients see: the nodes' roles over time, and the
-/// writes that their loss journals name.
+/// Server-side observations of a comparison run: the role of each node over time, the injected
+/// faults, and the writes that the nodes' loss journals recorded.
 
 #include "apps/lab/compare/clients/load_generator.hpp"
 #include "runtime/ports/disk.hpp"
@@ -11,15 +11,18 @@
 
 namespace understudy::compare {
 
-/// Of a process that was killed, while the kernel has not ended it.
+/// The role of a node whose process has received SIGKILL but has not exited yet.
 inline constexpr const char* dying_role = "killed";
 
+/// Converts periodic samples of each node's role into time spans.
 class role_log {
  public:
   explicit role_log(std::size_t nodes) : current_(nodes) {}
 
-  /// Times never go back.
+  /// Records that `node` has the role `role_name` at `time`. `time` must not decrease between
+  /// calls.
   void record(std::size_t node, const std::string& role_name, duration time);
+  /// Ends the current span of each node at `time` and returns all spans.
   std::vector<node_span> finish(duration time);
 
  private:
@@ -34,9 +37,11 @@ class role_log {
   std::vector<node_span> spans_;
 };
 
+/// Returns the description and the time span of each fault in `plan`.
 std::vector<fault_span> fault_spans(const fault_plan& plan);
 
-/// Adds the writes that the loss journals on this disk name. Errors: what the disk reports.
+/// Adds to `out` each tracked write that a loss journal of `service` on `node_disk` records.
+/// Returns an error if a journal cannot be read.
 status collect_journaled_writes(disk& node_disk, const std::string& service,
                                 load_generator& generator, std::set<write_ref>& out);
 

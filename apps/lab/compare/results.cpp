@@ -9,8 +9,9 @@ namespace {
 
 using kind = request_record::kind;
 
-/// Between two answers, and from the first request to the first answer; until the last request at
-/// the end.
+/// Returns the longest gap between two consecutive replies to the same client. The gaps from a
+/// client's first request to the first reply, and from the last reply to the last request, also
+/// count.
 duration find_longest_outage(const std::vector<request_record>& requests) {
   struct client_activity {
     std::vector<duration> reply_times;
@@ -37,7 +38,7 @@ duration find_longest_outage(const std::vector<request_record>& requests) {
   return longest;
 }
 
-/// The time in which there were faults.
+/// Returns the start of the first fault and the end of the last fault.
 std::pair<duration, duration> fault_window(const std::vector<fault_span>& faults) {
   auto from = duration::max();
   duration to{0};
@@ -66,7 +67,8 @@ void merge_sorted(std::vector<duration>& into, const std::vector<duration>& sort
   std::inplace_merge(into.begin(), into.begin() + middle, into.end());
 }
 
-/// A write that is lost counts there, not against every read after it.
+/// Counts the answered reads and the stale reads. Only writes that survived to the end can make a
+/// read stale, so that a lost write is not counted again for every later read.
 void count_reads(const run_record& run, results& summary) {
   std::map<std::uint32_t, std::vector<const request_record*>> surviving;
   for (const auto& each : run.requests)
@@ -136,7 +138,7 @@ results summarize(const run_record& run, duration latency_target) {
     ++summary.lost;
     summary.journaled += run.journaled.count({run.requests[i].key, run.requests[i].write_id});
   }
-  for (const auto& [key, marks] : run.final_writes) summary.duplicated += marks.duplicate_count();
+  for (const auto& [key, ids] : run.final_writes) summary.duplicated += ids.duplicate_count();
   summary.conflicts = count_conflicts(run.requests);
   return summary;
 }

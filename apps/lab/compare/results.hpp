@@ -1,7 +1,9 @@
 #pragma once
-/// What a way to keep a service available gives and costs, counted from what clients saw. Pure.
+/// The raw record of one `lab compare` run, and the availability, latency and consistency metrics
+/// that are computed from the record. The functions do no I/O.
 ///
-/// Times are since the load and the plan of faults began.
+/// All times are relative to the start of the load and the fault plan. A request is "answered" if
+/// the client received the service's reply before the timeout.
 
 #include "apps/lab/compare/clients/write_tracking.hpp"
 #include "runtime/ports/clock.hpp"
@@ -17,111 +19,165 @@
 
 namespace understudy::compare {
 
-/// How a request ended for its client.
+/// The outcome of a request from the client's point of view.
 enum class request_outcome : std::uint8_t {
-  unknown,   ///< it may have been executed, or may be yet
-  rejected,  ///< certainly not executed
-  done,      ///< answered in time
+  unknown,   ///< The request may have been executed, or may still be executed.
+  rejected,  ///< The request was definitely not executed.
+  done,      ///< The client received the reply before the timeout.
 };
 
-/// One request of a client, as the client saw it.
+/// One request, as recorded by the client that sent the request.
 struct request_record {
-  enum class kind : std::uint8_t { other, write, read };
+  /// The effect of a request on the service's records.
+  enum class kind : std::uint8_t {
+    other,  ///< A request to a stateless service, or a write that changed no record.
+    write,  ///< A request that changes a record.
+    read,   ///< A request that only reads.
+  };
 
+  /// The index of the client, starting at 0.
   std::uint32_t client = 0;
+  /// Whether the request is a read or a write.
   kind operation = kind::other;
-  std::uint32_t key = 0;       ///< of the record that it is about, as a number
-  std::uint64_t write_id = 0;  ///< that a write leaves
+  std::uint32_t key = 0;  ///< The key of the accessed record, as an index into `run_record::keys`.
+  /// The ID that a write stores next to the record (see write_tracking.hpp). 0 for a read.
+  std::uint64_t write_id = 0;
+  /// The time at which the client issued the request.
   duration started_at{0};
+  /// The time at which the request completed or timed out.
   duration completed_at{0};
+  /// The outcome that the client observed.
   request_outcome outcome = request_outcome::unknown;
-  std::size_t node = 0;               ///< that was asked last, and answered if any did
-  write_id_set observed_writes = {};  ///< that the record had when the request was executed
+  std::size_t node = 0;  ///< The index of the last node to which the client sent the request.
+  /// The IDs of the writes that the record contained when the request was executed.
+  write_id_set observed_writes = {};
 
+  /// Returns true if the client received the reply before the timeout.
   bool is_answered() const { return outcome == request_outcome::done; }
 };
 
-/// What a node was from one time to another: "leader", "follower", "down", ...
+/// A time span during which a node had one role.
 struct node_span {
+  /// The node, as an index into `run_record::node_names`.
   std::size_t node;
+  /// The role, such as "leader", "follower" or "down".
   std::string role;
+  /// The start of the span.
   duration from;
+  /// The end of the span.
   duration to;
 };
 
-/// A fault as it was played.
+/// A time span during which a fault was active.
 struct fault_span {
-  std::string description;  ///< "partition a"
+  std::string description;  ///< The fault kind and the target nodes, such as "partition a".
+  /// The time at which the fault was injected.
   duration from;
+  /// The time at which the fault ended.
   duration to;
 };
 
-/// What a combination takes, on all nodes together.
+/// The resources that one combination uses, summed over all nodes. The per-write values are
+/// measured without faults and exclude the usage of an idle cluster.
 struct resource_usage {
+  /// The number of nodes.
   std::size_t nodes = 0;
+  /// The disk space in use.
   std::uint64_t disk_bytes = 0;
-  /// Simulated: of the records; for real: of the processes.
+  /// The memory of the records in a simulated run, or the resident memory of the processes in a
+  /// real run.
   std::uint64_t memory_bytes = 0;
-  // Without faults, beyond what is sent, synced and worked when nobody asks. nullopt: not measured.
+  /// The bytes that nodes send to other nodes per write.
   double bytes_sent_per_write = 0;
+  /// The disk syncs per write, or nullopt if the system does not count syncs.
   std::optional<double> syncs_per_write = {};
+  /// The CPU time per write in microseconds, or nullopt in a simulated run.
   std::optional<double> cpu_us_per_write = {};
 
-  /// The most of each.
+  /// Sets each field to the maximum of the field's values in this object and in `other`.
   void merge_max(const resource_usage& other);
 };
 
-/// A write by its key and mark.
+/// Identifies a write by the index of the record's key and by the write ID.
 using write_ref = std::pair<std::uint32_t, std::uint64_t>;
 
-/// Everything about one run that figures and drawings are made of.
+/// The raw data of one run, from which the metrics and the timelines are computed.
 struct run_record {
+  /// All requests, in the order in which the clients issued the requests.
   std::vector<request_record> requests;
-  std::map<std::uint32_t, write_id_set> final_writes;  ///< by key, once everything was healed
-  std::set<write_ref> journaled;                       ///< writes that loss journals name
+  /// The write IDs that each record contained after all faults were healed, by key index.
+  std::map<std::uint32_t, write_id_set> final_writes;
+  std::set<write_ref> journaled;  ///< The writes that a loss journal on any node recorded as lost.
+  /// The faults of the plan.
   std::vector<fault_span> faults;
+  /// The roles of all nodes over time.
   std::vector<node_span> role_spans;
+  /// The node names, by node index.
   std::vector<std::string> node_names;
-  std::vector<std::string> keys;  ///< by number
+  std::vector<std::string> keys;  ///< The record keys, by key index.
+  /// The length of the fault plan.
   duration length{0};
+  /// The resource usage. The fields keep their defaults unless the run measured usage.
   resource_usage usage;
 };
 
-/// Answered writes without effect at the end, by their place in the requests.
+/// Returns the indexes into `run.requests` of the acknowledged writes that are missing from the
+/// final state.
 std::vector<std::size_t> lost_writes(const run_record& run);
 
-/// When a request was under way: before the first fault, after the last, or at any time between.
-enum class phase : std::uint8_t { before, during, after };
+/// The time at which a request was in flight, relative to the faults of the run.
+enum class phase : std::uint8_t {
+  before,  ///< The request completed before the first fault started.
+  during,  ///< The request overlaps the time from the first fault to the end of the last fault.
+  after,   ///< The request started after the last fault ended.
+};
+/// The number of values of `phase`.
 inline constexpr std::size_t phase_count = 3;
 
+/// The metrics of one or more runs of one combination.
 struct results {
+  /// The number of requests that the clients issued.
   std::uint64_t requests = 0;
+  /// The number of requests that received a reply before the timeout.
   std::uint64_t answered = 0;
-  std::uint64_t within_target = 0;  ///< of these: within the bound that the user sets
-  /// The longest time without an answer that any client saw; each asks all the time.
+  /// The number of requests that received a reply within the latency target.
+  std::uint64_t within_target = 0;
+  /// The longest time for which any one client received no reply. Clients send requests
+  /// continuously.
   duration longest_outage{0};
-  std::array<std::vector<duration>, phase_count> latencies;  ///< of answered requests, sorted
-  std::uint64_t reads = 0;                                   ///< answered
-  std::uint64_t stale_reads =
-      0;  ///< of these: without a write that had been answered before they began
-  duration staleness_max{0};     ///< the longest time since such a write was answered
-  std::uint64_t writes = 0;      ///< answered
-  std::uint64_t lost = 0;        ///< of these: without effect at the end
-  std::uint64_t journaled = 0;   ///< of the lost: in a loss journal
-  std::uint64_t duplicated = 0;  ///< writes that were executed more than once
-  /// Answered writes that a later answered one to the same record had not seen: two nodes took
-  /// writes at once, or the first one was lost.
+  /// The sorted latencies of the answered requests, indexed by `phase`.
+  std::array<std::vector<duration>, phase_count> latencies;
+  std::uint64_t reads = 0;  ///< The number of answered reads.
+  /// The number of answered reads that missed a write that was acknowledged before the read
+  /// started. Lost writes do not make a read stale.
+  std::uint64_t stale_reads = 0;
+  /// The longest time from the acknowledgement of a write to the start of a read that missed the
+  /// write.
+  duration staleness_max{0};
+  std::uint64_t writes = 0;  ///< The number of acknowledged writes.
+  /// The number of acknowledged writes that are missing from the final state.
+  std::uint64_t lost = 0;
+  std::uint64_t journaled = 0;  ///< The number of lost writes that a loss journal recorded.
+  /// The number of times that a write was applied again after the first execution.
+  std::uint64_t duplicated = 0;
+  /// The number of acknowledged writes that a later acknowledged write to the same record did not
+  /// observe. Either two nodes accepted writes concurrently, or the earlier write was lost.
   std::uint64_t conflicts = 0;
+  /// The resource usage of the combination.
   resource_usage usage;
 
-  /// Of another run of the same combination.
+  /// Merges the results of another run of the same combination. Adds the counts, merges the
+  /// latencies, and takes the maximum of all other fields.
   results& operator+=(const results& other);
-  /// `share` between 0 and 1; 0 when nothing was answered.
+  /// Returns the latency of answered requests at `quantile`, which is between 0 and 1. Returns 0 if
+  /// no request was answered.
   duration percentile(double quantile) const;
+  /// Like percentile(quantile), but considers only the requests of `fault_phase`.
   duration percentile(double quantile, phase fault_phase) const;
 };
 
-/// `bound`: for an answer that comes in time.
+/// Computes the metrics of one run. A reply counts towards `results::within_target` if the latency
+/// is at most `latency_target`.
 results summarize(const run_record& run, duration latency_target);
 
 }  // namespace understudy::compare

@@ -14,7 +14,8 @@ namespace understudy::compare {
 
 namespace {
 
-/// Text with ranges in it, cut at them.
+/// A JSON request body with placeholders such as {1..200}. render() replaces each placeholder with
+/// a random number from the range.
 class body_template {
  public:
   explicit body_template(std::string_view text) {
@@ -44,7 +45,8 @@ class body_template {
     std::uint64_t min = 0, max = 0;
   };
 
-  /// "{1..200}" at the text's front: its length; 0: it is something else.
+  /// Parses a placeholder such as "{1..200}" at the start of `text` into `out`. Returns the length
+  /// of the placeholder, or 0 if `text` does not start with a placeholder.
   static std::size_t read_range(std::string_view text, range& out) {
     const auto* end = text.data() + text.size();
     const auto low = std::from_chars(text.data() + 1, end, out.min);
@@ -71,8 +73,8 @@ workload::request_spec read_request_spec(const toml_reader& reader, const servic
   const auto name = reader.string("request");
   const auto* type = target.find(std::string_view{name});
   if (type == nullptr)
-    reader.fail("request",
-                target.name() + " has no request " + name + "; it has " + request_names(target));
+    reader.fail("request", target.name() + " has no request " + name + "; its requests are " +
+                               request_names(target));
   const body_template body{reader.string("body")};
   const auto fill = [body, schema = type->request](capnp::AnyPointer::Builder out,
                                                    random_source& random) {
@@ -87,7 +89,8 @@ workload::request_spec read_request_spec(const toml_reader& reader, const servic
       reader.boolean_or("reads", false) ? request_record::kind::read : request_record::kind::write,
       static_cast<unsigned>(reader.integer_or("share", 1, 1'000'000, 1)),
       [fill](capnp::AnyPointer::Builder out, random_source& random) {
-        (void)fill(out, random);  // as above: only numbers differ
+        // The trial above validated the body. Later bodies differ only in the random numbers.
+        (void)fill(out, random);
       }};
 }
 

@@ -1,13 +1,11 @@
 #pragma once
-/// A workload as data, for any service:
+/// Reads the client workload of a `lab compare` experiment from TOML. Works for any service.
 ///
 ///   [[ask]]
-///   request = "Note"                # of the service, by its name in the schema
-///   body = '{"name":"note-{1..9}"}' # {1..9}: by chance one of these
-///   reads = false                   # true: it changes nothing
-///   share = 3                       # how often, against the others (1)
-///
-/// Errors: config_error, naming file, line and key.
+///   request = "PutNote"             # name of the request type in the service's schema
+///   body = '{"name":"note-{1..9}"}' # JSON; {1..9} becomes a random number from 1 to 9
+///   reads = false                   # true if the request is read-only
+///   share = 3                       # relative frequency of this request (default: 1)
 
 #include <understudy/lab.hpp>
 
@@ -15,7 +13,8 @@
 
 namespace understudy::compare {
 
-/// The requests of the table's `ask`.
+/// Returns the workload that the `[[ask]]` tables of `reader` describe for the service `target`.
+/// Throws config_error with the file, the line number and the key if a table is invalid.
 workload read_workload(const toml_reader& reader, const service& target);
 
 }  // namespace understudy::compare

@@ -137,8 +137,8 @@ void client_reads(local_call& c) {
   const auto policy = understudy::parse_read_policy(policy_name);
   if (!policy)
     return c.writer.error(
-        "ERR CLIENT READS takes LINEARIZABLE, QUORUM, ALL, LOCAL, or how old an answer "
-        "may be, as 50ms or 2s");
+        "ERR CLIENT READS takes LINEARIZABLE, QUORUM, ALL, LOCAL, or a maximum staleness "
+        "such as 50ms or 2s");
   c.client.reads = *policy;
   c.client.record_change(session_settings::read_mode, true);
   c.writer.ok();
@@ -168,27 +168,29 @@ void client_no_evict(local_call& c) {
 constexpr std::string_view client_help_lines[] = {
     "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "ACKNOWLEDGE [SERVICE|ASYNC|QUORUM|ALL]",
-    "    When commands of this connection are answered, from the next one on: as the service is",
-    "    configured, from the disk of the node that executes them, a majority's disks, or all.",
+    "    Sets how many replicas must store a write of this connection before the reply: the "
+    "service's",
+    "    default, the executing replica only, a majority, or all replicas.",
     "GETNAME",
-    "    The name of this connection.",
+    "    Returns the name of this connection.",
     "ID",
-    "    The number of this connection.",
+    "    Returns the id of this connection.",
     "INFO",
-    "    A line about this connection.",
+    "    Returns information about this connection.",
     "LIST",
-    "    A line about each connection of this node.",
+    "    Returns information about each connection to this node.",
     "READS [LINEARIZABLE|QUORUM|ALL|LOCAL|<age>]",
-    "    Who answers commands of this connection that only read: whoever executes all others, this",
-    "    node however old its data are, or this node if they are not older than that (50ms, 2s).",
+    "    Sets the read consistency of this connection. LOCAL reads from this node at any "
+    "staleness.",
+    "    <age> (50ms, 2s) reads from this node if its data is no staler than that.",
     "REPLY (ON|OFF|SKIP)",
-    "    Whether commands are answered: all from now on, none, or not the next one.",
+    "    Turns replies on or off, or skips the reply to the next command.",
     "NO-EVICT (ON|OFF)",
-    "    Accepted: no connection is evicted.",
+    "    Accepted for compatibility. Has no effect.",
     "SETINFO (LIB-NAME|LIB-VER) <value>",
-    "    Names the client library.",
+    "    Sets the name or version of the client library.",
     "SETNAME <name>",
-    "    Names this connection.",
+    "    Sets the name of this connection.",
     "HELP",
     "    Prints this help.",
 };

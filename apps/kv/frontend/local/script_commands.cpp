@@ -32,11 +32,11 @@ void script_flush(local_call& c) {
 constexpr std::string_view script_help_lines[] = {
     "SCRIPT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "EXISTS <sha1> [<sha1> ...]",
-    "    Whether EVALSHA takes these digests at this node.",
+    "    Reports whether each digest is in this node's script cache.",
     "FLUSH [ASYNC|SYNC]",
-    "    Forgets them.",
+    "    Clears this node's script cache.",
     "LOAD <script>",
-    "    The digest of a script that kv knows; others are refused.",
+    "    Caches a supported script and returns its digest. Other scripts are rejected.",
     "HELP",
     "    Prints this help.",
 };

@@ -109,11 +109,11 @@ void config_set(local_call& c) {
 constexpr std::string_view config_help_lines[] = {
     "CONFIG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GET <pattern>",
-    "    Parameters that match a glob-like pattern, and their values.",
+    "    Returns the parameters that match a glob-like pattern, and their values.",
     "SET <directive> <value>",
-    "    Refused: the configuration file is the only way.",
+    "    Not supported. Edit the configuration file instead.",
     "RESETSTAT",
-    "    Accepted.",
+    "    Accepted for compatibility. Has no effect.",
     "HELP",
     "    Prints this help.",
 };

@@ -1,8 +1,9 @@
 #pragma once
 /// Buffers the bytes of one client and splits them into commands, without copying the arguments.
 
+#include <understudy/frontend.hpp>
+
 #include "apps/kv/resp/resp_parser.hpp"
-#include "messages/memory.hpp"
 
 #include <span>
 #include <string_view>

@@ -22,7 +22,7 @@ std::string rejected_setting_error(unsigned rejected) {
                      : (rejected & session_settings::acknowledge_mode) != 0 ? "CLIENT ACKNOWLEDGE"
                                                                             : "CLIENT READS";
   return "ERR not executed: " + std::string{name} +
-         " was refused before it. Send one that is taken, or RESET";
+         " was rejected earlier. Repeat that command with a valid argument, or send RESET";
 }
 
 bool may_have_large_reply(const command& spec) {
@@ -213,7 +213,8 @@ void connection::add_to_transaction(const command& spec, const server_info& serv
     added = session_.open_transaction->add_reply(reply);
   }
   if (!added)
-    return reject("ERR a transaction may have " + std::to_string(limits::command_bytes) + " bytes");
+    return reject("ERR a transaction is limited to " + std::to_string(limits::command_bytes) +
+                  " bytes");
   if (!replies_suppressed())
     resp_writer{replies_.buffer_for_immediate_reply(), session_.resp3}.simple("QUEUED");
 }

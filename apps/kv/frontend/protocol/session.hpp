@@ -51,8 +51,8 @@ struct session : session_settings {
   std::unique_ptr<transaction> open_transaction;  ///< Set between MULTI and EXEC.
   watched_keys watched;
   understudy::log_index seen_index;  ///< The highest log index that a reply has reflected.
-  std::string
-      seen_versions;  ///< The equivalent for multi-writer patterns: see understudy::outcome::seen.
+  /// The equivalent of `seen_index` for multi-writer patterns. See outcome::session_token.
+  std::string seen_versions;
 
   /// Advances the session's position to include `reply` (read-your-writes and monotonic reads).
   void observe(const understudy::outcome& reply) {

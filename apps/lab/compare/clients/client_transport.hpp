@@ -1,8 +1,10 @@
 #pragma once
-/// How the clients of a comparison reach the nodes: over a simulated cluster, or over sockets.
-/// Clients are the same for both, so that their figures can be compared.
+/// The interface through which the clients of `lab compare` reach the nodes, either in a simulated
+/// cluster or over real sockets. Both modes use the same client code, so the results are
+/// comparable.
 ///
-/// Used by one thread. What is handed over is called by run_until(), never from within a call.
+/// A transport is not thread-safe. Callbacks run only inside run_until(), never inside the call
+/// that registers the callback.
 
 #include "apps/lab/compare/clients/write_tracking.hpp"
 #include "runtime/ports/clock.hpp"
@@ -15,17 +17,18 @@
 
 namespace understudy::compare {
 
-/// What came back from a node.
+/// A node's reply to one request.
 struct node_reply {
   enum class kind : std::uint8_t {
     done,
-    handler_failed,  ///< the service itself said no
-    rejected,        ///< certainly not executed
-    unknown,         ///< it may have been executed, or may be yet
+    handler_failed,  ///< The service's request handler returned an error.
+    rejected,        ///< The request was definitely not executed.
+    unknown,         ///< The request may have been executed, or may still be executed.
   };
   kind code = kind::unknown;
-  write_id_set write_ids = {};  ///< that the record had when the request was executed
-  bool changed = false;         ///< the request changed something
+  /// The IDs of the writes that the record contained when the request was executed.
+  write_id_set write_ids = {};
+  bool changed = false;  ///< True if the request changed a record.
 };
 
 class client_transport {
@@ -34,14 +37,16 @@ class client_transport {
 
   virtual duration now() const = 0;
   virtual void after(duration delay, std::function<void()> f) = 0;
-  /// Until `done()`, which is asked now and then. False: the limit passed.
+  /// Processes events until `done()` returns true. Returns false if `limit` elapses first.
   [[nodiscard]] virtual bool run_until(const std::function<bool()>& done, duration limit) = 0;
 
   virtual std::size_t node_count() const = 0;
-  /// Where the service's one address is, as that client's side of the network sees it; nullopt:
-  /// nowhere. Only with one address.
+  /// Returns the node that holds the service's virtual IP address on `client`'s side of the
+  /// network, or nullopt if no reachable node holds the address. Only meaningful with
+  /// active-passive failover.
   virtual std::optional<std::size_t> vip_holder(std::uint32_t client) const = 0;
-  /// `then` is called at most once; never when no answer comes.
+  /// Sends `request` from `client` to `node`. Calls `callback` at most once. If no reply arrives,
+  /// the callback may never be called.
   virtual void send(std::uint32_t client, std::size_t node,
                     std::shared_ptr<const tracked_request> request,
                     std::function<void(const node_reply&)> callback) = 0;

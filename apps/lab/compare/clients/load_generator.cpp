@@ -32,7 +32,8 @@ void load_generator::start() {
     schedule_next(i, started_at_ + options_.interval * i / options_.count);
 }
 
-/// What was due while this thread was busy is asked late, and not left out.
+/// Schedules the client's next request for `due`. A request that became due while the thread was
+/// busy is sent late rather than skipped, which avoids coordinated omission.
 void load_generator::schedule_next(std::uint32_t client, duration due) {
   transport_.after(std::max(due - transport_.now(), duration{0}), [this, client, due] {
     if (stopped_) return;
@@ -102,7 +103,7 @@ void load_generator::send(std::size_t request_index) {
   auto& pending = pending_.at(request_index);
   if (combo_.uses_vip()) {
     const auto holder = transport_.vip_holder(request.client);
-    if (!holder) return;  // nobody takes it, and the client waits until its patience ends
+    if (!holder) return;  // No node holds the virtual IP address, so the request will time out.
     current_node_[request.client] = *holder;
   }
   pending.sent_to = request.node = current_node_[request.client];
@@ -125,7 +126,7 @@ void load_generator::on_reply(std::size_t request_index, const node_reply& reply
     if (pending->second.sent_to == current_node_[request.client])
       last_reply_at_[request.client] = transport_.now();
     request.observed_writes = reply.write_ids;
-    // A write that found nothing to change leaves no mark, and has nothing to lose.
+    // A write that changed no record stores no write ID and must not be counted as lost.
     if (request.operation == request_record::kind::write && !reply.changed)
       request.operation = request_record::kind::other;
     return complete(request_index, request_outcome::done);
@@ -134,7 +135,7 @@ void load_generator::on_reply(std::size_t request_index, const node_reply& reply
     return complete(request_index, request_outcome::unknown);
   pending->second.maybe_executed = reply.code == kind::unknown;
   switch_node(request.client, pending->second.sent_to);
-  // All nodes were asked: they need time.
+  // Back off once every node has been tried, because the cluster needs time to recover.
   transport_.after(pending->second.attempts < transport_.node_count() ? 1ms : 20ms,
                    [this, request_index] {
                      if (pending_.contains(request_index)) send(request_index);
@@ -160,13 +161,15 @@ void load_generator::switch_if_unresponsive(std::size_t request) {
   if (found == pending_.end()) return;
   const auto& pending = found->second;
   const auto client = requests_[request].client;
-  // It may have been sent again since, to a node that has its own time.
+  // Check `sent_at`, because the request may have been resent to another node since this timer was
+  // set.
   if (transport_.now() - pending.sent_at >= options_.switch_after &&
       last_reply_at_[client] < pending.sent_at)
     switch_node(client, pending.sent_to);
 }
 
-/// Once, whatever else of the client waits there.
+/// Moves `client` from `node` to the next node. Does nothing if the client has already left `node`,
+/// so that several requests that fail on one node cause only one switch.
 void load_generator::switch_node(std::uint32_t client, std::size_t node) {
   if (current_node_[client] == node) current_node_[client] = (node + 1) % transport_.node_count();
 }
@@ -181,7 +184,8 @@ std::optional<std::map<std::uint32_t, write_id_set>> load_generator::read_all(du
     std::map<std::uint32_t, write_id_set> write_ids;
     std::size_t in_flight = 0;
   };
-  const auto progress = std::make_shared<read_progress>();  // an answer may come after the limit
+  // Shared with the callbacks, because a reply may arrive after this function has returned.
+  const auto progress = std::make_shared<read_progress>();
   const auto deadline = transport_.now() + limit;
   for (std::size_t node = 0; progress->write_ids.size() < keys_.size();
        node = (node + 1) % transport_.node_count()) {

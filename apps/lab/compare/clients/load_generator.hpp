@@ -1,11 +1,14 @@
 #pragma once
-/// The clients of a comparison: each asks every few milliseconds, whether or not it was answered.
+/// The open-loop load generator of `lab compare`. Each client sends a request at a fixed interval,
+/// whether or not earlier requests have completed.
 ///
-/// A request that was certainly not executed goes to the next node soon, for as long as its client
-/// has patience; then the client gives it up, whatever becomes of it, and leaves the node that kept
-/// it waiting. It leaves a silent node sooner: one that has answered none of its requests for a
-/// while. What waits there is not sent again. Under a combination with one address the client asks
-/// the node that holds the address, and nobody while none does.
+/// A client retries a rejected request on the next node until the request times out. After a
+/// timeout, the client ignores any late reply and switches to the next node. A client also switches
+/// if the current node has sent no reply for `client_options::switch_after`, but does not resend
+/// the requests that are pending on that node.
+///
+/// With active-passive failover, a client sends only to the node that holds the virtual IP address.
+/// While no node holds the address, requests are not sent and time out.
 
 #include <understudy/lab.hpp>
 
@@ -22,33 +25,37 @@ namespace understudy::compare {
 
 class load_generator {
  public:
-  /// All of them outlive this. `service`: as its nodes run it, for the keys of requests.
+  /// All reference arguments must outlive this object. `service` is the service that the nodes run,
+  /// and is used to extract the key of each request.
   load_generator(client_transport& transport, const combination& combo,
                  const understudy::service& service, const workload& load, client_options options,
                  random_source& random);
 
-  /// Whether every node answers a request of the workload within the limit: a cluster that works.
+  /// Sends workload requests until every node has executed a request. Returns false if `limit`
+  /// elapses first.
   [[nodiscard]] bool wait_until_serving(duration limit);
-  /// From now on times are counted.
+  /// Starts the load. Request times are recorded relative to this call.
   void start();
   void stop() { stopped_ = true; }
-  /// Asks for the marks of every record that was asked about until each was answered, which needs a
-  /// healed cluster. Nullopt: that takes longer than `limit`.
+  /// Reads the write IDs of every record that the load accessed, and retries until all reads
+  /// succeed. Call this function after all faults are healed. Returns the write IDs by key index,
+  /// or nullopt if `limit` elapses first.
   std::optional<std::map<std::uint32_t, write_id_set>> read_all(duration limit);
 
   std::vector<request_record> take_requests() { return std::move(requests_); }
   const std::vector<std::string>& keys() const { return keys_; }
-  /// The write that such a request was, as a loss journal has it.
+  /// Returns the key index and the write ID of a request that was read from a loss journal.
   write_ref identify_write(message::TrackedRequest::Reader request);
 
  private:
-  /// While its client waits.
+  /// A request that has neither completed nor timed out.
   struct pending_request {
     std::shared_ptr<const tracked_request> payload;
     std::size_t sent_to = 0;
     duration sent_at{0};
     unsigned attempts = 0;
-    bool maybe_executed = false;  ///< an attempt may still be executed, or was
+    /// True if the latest attempt was not rejected and may have been executed.
+    bool maybe_executed = false;
   };
 
   std::shared_ptr<tracked_request> make_request(const workload::request_spec& spec);
@@ -70,12 +77,15 @@ class load_generator {
   random_source& random_;
   duration started_at_{0};
   std::vector<request_record> requests_;
-  std::map<std::size_t, pending_request> pending_;  ///< by request
-  std::vector<std::size_t> current_node_;           ///< by client: the node it asks
-  std::vector<duration> last_reply_at_;             ///< by client: when that answered it last
+  std::map<std::size_t, pending_request> pending_;  ///< Keyed by the index into `requests_`.
+  /// The node to which each client currently sends requests.
+  std::vector<std::size_t> current_node_;
+  /// The time of each client's last reply from the client's current node.
+  std::vector<duration> last_reply_at_;
   std::vector<std::string> keys_;
-  std::map<std::string, std::uint32_t> key_ids_;     ///< of keys
-  std::map<write_ref, std::uint64_t> write_counts_;  ///< by key and client: its last mark
+  std::map<std::string, std::uint32_t> key_ids_;  ///< Maps a key to the key's index in `keys_`.
+  /// The number of writes per key index and client. Used to assign consecutive write IDs.
+  std::map<write_ref, std::uint64_t> write_counts_;
   bool stopped_ = false;
 };
 

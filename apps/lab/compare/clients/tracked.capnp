@@ -1,33 +1,34 @@
 @0xe3b7c1d95a024f68;
-# What clients ask a service while ways to keep it available are compared: its own requests, with a mark that shows later
-# whether one had an effect, and had it once.
+# The envelope in which `lab compare` sends a service's requests. Each write carries a unique write
+# ID, which later reveals whether the write was lost or applied twice. See write_tracking.hpp.
 
 using Cxx = import "/capnp/c++.capnp";
-using Merge = import "/messages/merge.capnp";
+using Merge = import "/understudy/merge.capnp";
 $Cxx.namespace("understudy::compare::message");
 
 struct TrackedRequest {
-  key @0 :Data;            # of the record that it is about; empty: it names none
-  writeId @1 :UInt64;         # left beside the record when the request changes anything; 0: none
-  type @2 :UInt64;         # of the body; 0: only the marks are asked for
-  body @3 :Data;           # the service's own request: a message
+  key @0 :Data;            # The key of the accessed record. Empty if the request has no single key.
+  writeId @1 :UInt64;  # Stored next to the record if the request changes any record. 0 means no ID.
+  type @2 :UInt64;  # The type ID of `body`. 0 means that the request only reads the write IDs.
+  body @3 :Data;           # The service's own request, as a serialized message.
 }
 
 struct TrackedReply {
-  body @0 :Data;           # the service's own reply: a message
-  writeIds @1 :List(WriteIdRange); # that the record had when the request came
-  changed @2 :Bool;        # the request changed something
+  body @0 :Data;           # The service's own reply, as a serialized message.
+  writeIds @1 :List(WriteIdRange); # The write IDs of the record before the request was executed.
+  changed @2 :Bool;        # True if the request changed a record.
 }
 
-struct WriteIds {             # a record
+struct WriteIds {             # The record that stores the write IDs of one key.
   writeIds @0 :List(WriteIdRange);
 }
 
-struct MergedWriteIds {       # the same beside records that merge when several nodes change them at once
+struct MergedWriteIds {
+  # Replaces WriteIds for services whose records merge concurrent writes (CRDTs).
   writeIds @0 :List(WriteIdRange) $Merge.map("first");
 }
 
-struct WriteIdRange {           # so many marks in a row
+struct WriteIdRange {           # An inclusive range of consecutive write IDs.
   first @0 :UInt64;
   last @1 :UInt64;
 }

@@ -15,14 +15,14 @@ namespace understudy::compare {
 
 namespace {
 
-/// Marks are records of a kind of their own: see record_kinds.hpp.
+/// The record kind under which write IDs are stored. See record_kinds.hpp.
 constexpr const char* kind_name = "compare";
 
 std::string write_ids_key(capnp::Data::Reader key) {
   return std::string{'\0'} + kind_name + '\0' + std::string{bytes_of(key)};
 }
 
-/// Notices whether a request changes anything.
+/// A record_view decorator that detects whether a request changes any record.
 class change_detecting_view final : public record_view {
  public:
   explicit change_detecting_view(record_view& records) : inner_(records) {}
@@ -62,7 +62,8 @@ class change_detecting_view final : public record_view {
   bool changed_ = false;
 };
 
-/// `Marks`: the struct that they are kept in.
+/// Executes the wrapped request and, if the request changed a record, stores the write ID. `Record`
+/// is the Cap'n Proto struct that holds the write IDs.
 template <class Record>
 void execute_tracked(const understudy::service& inner, record_view& records,
                      message::TrackedRequest::Reader request,
@@ -86,7 +87,8 @@ void execute_tracked(const understudy::service& inner, record_view& records,
   stored.flush();
 }
 
-/// Whether of two writes that had not seen each other both have an effect.
+/// Returns true if any record kind of the service merges concurrent writes, so that both of two
+/// concurrent writes can take effect.
 bool has_mergeable_records(const understudy::service& inner) {
   return std::ranges::any_of(inner.kinds().all(), [](const record_kinds::kind& each) {
     const auto plan = crdt::merge_plan::from_schema(each.type);
@@ -96,7 +98,7 @@ bool has_mergeable_records(const understudy::service& inner) {
 
 template <class Record>
 understudy::service wrap_service(const understudy::service& inner) {
-  auto outer = inner;  // with its kinds of records, and how they merge
+  auto outer = inner;  // The copy keeps the service's record kinds and merge functions.
   outer.kind<Record>(kind_name);
   outer.on_raw<message::TrackedRequest, message::TrackedReply>(
       [inner](record_view& records, message::TrackedRequest::Reader request,
@@ -129,7 +131,7 @@ std::uint64_t write_id_set::duplicate_count() const {
   auto ranges = ranges_;
   std::ranges::sort(ranges, {}, &id_range::first);
   std::uint64_t count = 0;
-  std::uint64_t next = 0;  // no smaller one comes for the first time
+  std::uint64_t next = 0;  // One past the highest ID in the ranges visited so far.
   for (const auto& each : ranges) {
     if (each.first < next) count += std::min(each.last + 1, next) - each.first;
     next = std::max(next, each.last + 1);

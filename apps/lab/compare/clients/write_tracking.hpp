@@ -1,10 +1,10 @@
 #pragma once
-/// Marks that requests leave, and a service that leaves them.
+/// Detects lost and duplicated writes in any service by storing a unique ID with each write.
 ///
-/// Each write of a client has a mark of its own. It is stored in the same change as the write's
-/// effect, so it is there, lost or there twice exactly as that. So whatever the service does, a
-/// lost write and one that was executed twice show. Marks of a client grow by one from write to
-/// write about a key, so that runs of them stay short.
+/// with_write_tracking() wraps a service so that the write ID is stored in the same atomic change
+/// as the write's effect. The ID is therefore present, lost or duplicated exactly when the effect
+/// is. Each client assigns consecutive IDs to the client's writes to one key, so the IDs compress
+/// into a few ranges.
 
 #include <understudy/service.hpp>
 
@@ -19,6 +19,7 @@
 
 namespace understudy::compare {
 
+/// A multiset of write IDs, stored as ranges of consecutive IDs.
 class write_id_set {
  public:
   write_id_set() = default;
@@ -26,9 +27,10 @@ class write_id_set {
 
   void add(std::uint64_t id);
   bool contains(std::uint64_t id) const;
-  /// How often marks are there beyond once.
+  /// Returns the number of repeated entries. An ID that was added n times contributes n - 1.
   std::uint64_t duplicate_count() const;
   bool empty() const { return ranges_.empty(); }
+  /// Serializes the ranges into `to`, which must have range_count() elements.
   void write(capnp::List<message::WriteIdRange>::Builder to) const;
   unsigned range_count() const { return static_cast<unsigned>(ranges_.size()); }
 
@@ -43,7 +45,7 @@ inline std::string_view bytes_of(capnp::Data::Reader data) {
   return {reinterpret_cast<const char*>(data.begin()), data.size()};
 }
 
-/// A service's own request, as message::Marked has it.
+/// The in-memory form of message::TrackedRequest: a service's request with a key and a write ID.
 struct tracked_request {
   std::uint64_t type = 0;
   kj::Array<capnp::word> body = {};
@@ -52,8 +54,8 @@ struct tracked_request {
 };
 void write(const tracked_request& from, message::TrackedRequest::Builder to);
 
-/// The same service for requests of type Marked. Throws std::invalid_argument for one that cannot
-/// work: see service::mistake().
+/// Returns a copy of `inner` that also accepts message::TrackedRequest. Throws
+/// std::invalid_argument if `inner` fails service::validate().
 understudy::service with_write_tracking(const understudy::service& inner);
 
 }  // namespace understudy::compare

@@ -1,5 +1,5 @@
 #pragma once
-/// Who leads, as the nodes of a system under test say. Pure.
+/// Determines the current leader of a system under test from the status reports of the nodes.
 
 #include "apps/lab/compare/real/system_under_test.hpp"
 
@@ -14,21 +14,23 @@ class leader_tracker {
   explicit leader_tracker(std::size_t nodes) : reports_(nodes) {}
 
   void update(std::size_t node, const role_report& report) { reports_[node] = report; }
-  /// It is down or hangs: nobody asks it any more.
+  /// Discards the last report of a node that is down or paused.
   void mark_unreachable(std::size_t node) { reports_[node] = {}; }
 
-  /// By the newest epoch that any node knows; node 0 before anybody knows one.
+  /// Returns the leader with the highest epoch in any report, or node 0 if no report names a
+  /// leader.
   std::size_t latest_leader() const {
     const role_report* found = nullptr;
     for (const auto& each : reports_)
       if (each.leader && (found == nullptr || found->epoch < each.epoch)) found = &each;
     return found == nullptr ? 0 : *found->leader;
   }
-  /// What clients beside that node go by: what it says itself; if it says nothing, newest().
+  /// Returns the leader that `node` reported, or latest_leader() if `node` reported no leader.
+  /// Clients in the same rack as `node` send their requests to the returned node.
   std::size_t leader_known_to(std::size_t node) const {
     return reports_[node].leader.value_or(latest_leader());
   }
-  /// Whether every node says something.
+  /// Returns true if every node has reported a role.
   bool all_reported() const {
     return std::ranges::none_of(reports_, [](const auto& each) { return each.role.empty(); });
   }

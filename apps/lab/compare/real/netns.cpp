@@ -17,7 +17,8 @@ namespace understudy::compare {
 
 namespace {
 
-/// Runs a command of words without spaces, silently. False: it failed.
+/// Runs `command` and discards the output. The command is split at whitespace, without quoting.
+/// Returns true if the command exits with code 0.
 bool run_silently(const std::string& command) {
   std::istringstream text{command};
   std::vector<std::string> words;
@@ -45,7 +46,7 @@ int open_current_namespace() {
   return number;
 }
 
-/// As `ip` takes it.
+/// Returns a path for the namespace that `ip ... netns` accepts.
 std::string path_of(int namespace_fd) {
   return "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(namespace_fd);
 }
@@ -62,9 +63,10 @@ bool netns_topology::is_supported() {
 
 int netns_topology::create_namespace() const {
   if (::unshare(CLONE_NEWNET) != 0)
-    throw std::runtime_error{std::string{"cannot make a network namespace: "} +
+    throw std::runtime_error{std::string{"cannot create a network namespace: "} +
                              std::strerror(errno)};
-  const scope guard{-1, original_namespace_};  // goes home at its end
+  // The guard's destructor returns the thread to the original namespace.
+  const scope guard{-1, original_namespace_};
   return open_current_namespace();
 }
 
@@ -89,7 +91,7 @@ netns_topology::~netns_topology() {
 
 void netns_topology::run_in(int namespace_fd, const std::string& command) const {
   const scope guard{namespace_fd, original_namespace_};
-  if (!run_silently(command)) throw std::runtime_error{"this did not work: " + command};
+  if (!run_silently(command)) throw std::runtime_error{"network setup command failed: " + command};
 }
 
 void netns_topology::connect_host(int namespace_fd, const std::string& port,
@@ -143,7 +145,7 @@ netns_topology::scope::scope(const netns_topology& topology, std::size_t rack, h
                                     : topology.racks_.at(rack).clients,
             topology.original_namespace_) {}
 
-/// -1: where this thread is already.
+/// Enters the namespace `namespace_fd`. If `namespace_fd` is -1, stays in the current namespace.
 netns_topology::scope::scope(int namespace_fd, int original) : original_namespace_(original) {
   if (namespace_fd >= 0 && ::setns(namespace_fd, CLONE_NEWNET) != 0)
     throw std::runtime_error{std::string{"cannot enter a network namespace: "} +
@@ -152,7 +154,7 @@ netns_topology::scope::scope(int namespace_fd, int original) : original_namespac
 
 netns_topology::scope::~scope() {
   if (::setns(original_namespace_, CLONE_NEWNET) != 0)
-    std::terminate();  // all else would run on that host
+    std::terminate();  // Continuing would run all later code in the wrong namespace.
 }
 
 }  // namespace understudy::compare

@@ -1,10 +1,13 @@
 #pragma once
-/// Racks on this machine: in each a host for a node and one for clients, joined by a switch, whose
-/// cable to the other racks can be cut. Root only.
+/// Emulates a network of racks on one machine with Linux network namespaces, so that real runs can
+/// inject network partitions. Requires root.
 ///
-/// Hosts are network namespaces without a name: the kernel removes them when this process and those
-/// that it started there have ended, however they do.
-/// Errors: std::runtime_error, one line for a person.
+/// Each rack has one host for a node and one host for clients, connected by a bridge. The uplink
+/// from the bridge to the other racks can be disconnected. Each host is an anonymous namespace,
+/// which the kernel removes when this process and all child processes have exited, even after a
+/// crash.
+///
+/// Failures throw std::runtime_error with a one-line message.
 
 #include <cstddef>
 #include <string>
@@ -19,20 +22,24 @@ class netns_topology {
   netns_topology(const netns_topology&) = delete;
   netns_topology& operator=(const netns_topology&) = delete;
 
+  /// Returns true if the process runs as root and the `ip` and `nft` tools are installed.
   static bool is_supported();
 
-  /// Of a rack's node.
+  /// Returns the IP address of the node in `rack`.
   static std::string address(std::size_t rack) { return "10.79.0." + std::to_string(rack + 1); }
+  /// Disconnects `rack` from all other racks, in both directions.
   void partition(std::size_t rack) const;
-  /// What the rack sends to others is lost, and it hears them.
+  /// Drops all packets from `rack` to other racks. Packets to `rack` are still delivered.
   void drop_outgoing(std::size_t rack) const;
-  /// The rack's node is gone for everybody, its own clients included: as without power.
+  /// Disconnects the node in `rack` from all hosts, including the rack's clients, as in a power
+  /// loss.
   void unplug(std::size_t rack) const;
-  /// Undoes all of this, and silence() for every rack.
+  /// Undoes partition() and unplug() for `rack`, and undoes drop_outgoing() for all racks.
   void heal(std::size_t rack) const;
 
   enum class host { node, clients };
-  /// While it lives, this thread makes its sockets and processes on that host.
+  /// RAII guard that moves the calling thread into the namespace of one host. Sockets and processes
+  /// that the thread creates during the guard's lifetime belong to that host.
   class scope {
    public:
     scope(const netns_topology& topology, std::size_t rack, host host_kind);
@@ -58,7 +65,8 @@ class netns_topology {
   void add_rack(std::size_t number);
 
   int original_namespace_;
-  int switch_namespace_;  ///< where the racks' switches are, and the one between them
+  /// The namespace that contains the rack bridges and the bridge that connects the racks.
+  int switch_namespace_;
   std::vector<rack> racks_;
 };
 

@@ -21,7 +21,8 @@ namespace {
 constexpr std::uint16_t links_port = 7101, clients_port = 8101;
 constexpr std::size_t output_tail_bytes_max = 4096;
 
-/// Ports that were free a moment ago; all are held until the last is chosen, so that they differ.
+/// Returns `count` distinct ports that were free during the call. Keeps each port bound until all
+/// ports are chosen, so that the kernel cannot return a port twice.
 std::vector<std::uint16_t> free_ports(std::size_t count) {
   std::vector<owned_socket> held;
   std::vector<std::uint16_t> ports;
@@ -36,7 +37,8 @@ std::vector<std::uint16_t> free_ports(std::size_t count) {
 
 std::string make_temp_directory() {
   std::string name = (std::filesystem::temp_directory_path() / "compare-XXXXXX").string();
-  if (::mkdtemp(name.data()) == nullptr) throw std::runtime_error{"no temporary directory"};
+  if (::mkdtemp(name.data()) == nullptr)
+    throw std::runtime_error{"cannot create a temporary directory"};
   return name;
 }
 
@@ -139,7 +141,7 @@ void node_processes::heal(std::size_t node) {
 
 std::uint64_t node_processes::disk_bytes() const {
   std::uint64_t sum = 0;
-  std::error_code error;  // a file may go while it is looked at
+  std::error_code error;  // A running node may delete a file during the scan.
   for (std::filesystem::recursive_directory_iterator it{directory_, error}, end; it != end;
        it.increment(error))
     if (it->is_regular_file(error))
@@ -166,7 +168,8 @@ duration node_processes::cpu_time() const {
       std::string text{std::istreambuf_iterator<char>{file}, {}};
       std::istringstream fields{text.substr(std::min(text.rfind(')') + 1, text.size()))};
       std::string skipped;
-      for (int i = 3; i < 14; ++i) fields >> skipped;  // proc(5): utime is the 14th, stime the 15th
+      // Skip to utime and stime, which are fields 14 and 15 in proc(5).
+      for (int i = 3; i < 14; ++i) fields >> skipped;
       std::uint64_t user = 0, system = 0;
       fields >> user >> system;
       ticks += user + system;

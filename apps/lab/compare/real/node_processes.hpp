@@ -1,9 +1,10 @@
 #pragma once
-/// The nodes of a system under test as processes on this machine, each node with one or more.
+/// Runs the nodes of a system under test as child processes on this machine. A node may consist of
+/// several processes.
 ///
-/// With `cables` each node is on a host of its own; without them all are on loopback, and there is
-/// no address that moves. The destructor ends them and removes their data. Errors:
-/// std::runtime_error.
+/// With a netns_topology, each node runs in a separate network namespace. Without a topology, all
+/// nodes use the loopback interface, and virtual IP addresses are unavailable. The destructor kills
+/// all processes and deletes the data directories. Failures throw std::runtime_error.
 
 #include "apps/cli/launcher/child_process.hpp"
 #include "apps/lab/compare/real/netns.hpp"
@@ -18,7 +19,7 @@ namespace understudy::compare {
 
 class node_processes {
  public:
-  /// `what` outlives this.
+  /// `system` must outlive this object. `network` may be null.
   node_processes(std::size_t nodes, system_under_test& system,
                  std::unique_ptr<netns_topology> network);
   ~node_processes();
@@ -29,27 +30,30 @@ class node_processes {
   const node_layout& layout(std::size_t node) const { return nodes_[node].layout; }
   const netns_topology* topology() const { return topology_.get(); }
 
-  /// What does not run. False: processes that were asked to end have not yet, and none is started;
-  /// they are killed, which may take the kernel seconds.
+  /// Starts each process of `node` that is not running. Returns false if a process that was
+  /// signaled to stop has not exited yet. In that case the function sends SIGKILL and starts no
+  /// process, and the caller should retry. The kernel may need seconds to end a process.
   [[nodiscard]] bool start(std::size_t node);
   void signal(std::size_t node, int signal_number);
-  /// Whether all its processes are there, and none was killed; takes what they wrote and their
-  /// ends.
+  /// Returns true if all processes of `node` are alive and were not sent SIGKILL. Also collects the
+  /// processes' output and reaps exited processes.
   bool running(std::size_t node);
-  /// Killed, and not ended yet: the kernel may take a while, in which the ports stay open.
+  /// Returns true if `node` was sent SIGKILL but a process has not exited yet. The node's ports
+  /// stay open until the process exits.
   bool dying(std::size_t node);
   bool paused(std::size_t node) const { return nodes_[node].paused; }
   bool is_partitioned(std::size_t node) const { return nodes_[node].partitioned; }
   void partition(std::size_t node, bool one_way);
-  /// The machine is gone before its processes are: nobody hears that they end.
+  /// Emulates a power loss. Disconnects `node` before killing the processes, so that peers receive
+  /// no TCP reset.
   void power_off(std::size_t node);
   void heal(std::size_t node);
 
   std::uint64_t disk_bytes() const;
   std::uint64_t memory_bytes() const;
-  /// User and system, of the processes as they run now.
+  /// Returns the total user and system CPU time of the currently running processes.
   duration cpu_time() const;
-  /// What the nodes wrote last, for people when a run fails.
+  /// Returns the last output of each process, for error messages.
   std::string recent_output() const;
 
  private:
@@ -61,7 +65,7 @@ class node_processes {
     node_layout layout;
     std::vector<process> processes = {};
     bool paused = false;
-    int stop_signal = 0;  ///< the signal that asked it to end, or killed it
+    int stop_signal = 0;  ///< SIGTERM or SIGKILL if the node was signaled to stop, otherwise 0.
     bool partitioned = false;
   };
 

@@ -37,7 +37,7 @@ void role_poller::poll_nodes() {
 }
 
 void role_poller::on_status(std::size_t node, const tcp_client::tcp_response& response) {
-  // It may have died since it was asked.
+  // The node may have been killed or paused after the status request was sent.
   if (!response || !nodes_.running(node) || nodes_.paused(node)) return;
   const auto report = system_.decode_status(node, *response);
   if (!report) return;
@@ -46,7 +46,7 @@ void role_poller::on_status(std::size_t node, const tcp_client::tcp_response& re
 }
 
 void role_poller::record_role(std::size_t node, std::string role) {
-  if (nodes_.is_partitioned(node) && role != "down") role += ", cut off";
+  if (nodes_.is_partitioned(node) && role != "down") role += ", partitioned";
   roles_.record(node, role, transport_.now() - started_at_);
 }
 

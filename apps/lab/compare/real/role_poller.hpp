@@ -1,6 +1,7 @@
 #pragma once
-/// Asks each node again and again what it is and who leads: for the drawing of a run, for clients
-/// that ask only the leader, and for faults that strike it.
+/// Polls each node of a real run for the node's role and the current leader, every 50 ms. The
+/// results feed the report's timeline, route the clients that send only to the leader, and select
+/// the target of faults aimed at the leader.
 
 #include "apps/lab/compare/observations.hpp"
 #include "apps/lab/compare/real/socket_transport.hpp"
@@ -11,10 +12,11 @@ namespace understudy::compare {
 
 class role_poller {
  public:
-  /// All of them outlive this, and no timer of `through` fires after this has gone.
+  /// All arguments must outlive this object. `transport` must not run any timer after this object
+  /// is destroyed.
   role_poller(node_processes& nodes, socket_transport& transport, const system_under_test& system);
 
-  /// Times are counted from now on.
+  /// Discards the roles recorded so far. Later times are relative to this call.
   void start();
   std::vector<node_span> finish() { return roles_.finish(transport_.now() - started_at_); }
 

@@ -33,10 +33,10 @@ const std::vector<combination>& real_combinations() {
 std::string real_skip_reason(const combination& combo) {
   if (const auto* product = find_baseline(combo))
     return find_program(product->program).empty()
-               ? product->program + " is not installed (Debian has it in " + product->package + ")"
+               ? product->program + " is not installed (Debian package " + product->package + ")"
                : "";
   return combo.uses_vip() && !netns_topology::is_supported()
-             ? "an address that moves needs network namespaces: root, ip and nft"
+             ? "a virtual IP address needs network namespaces, which require root, ip and nft"
              : "";
 }
 
@@ -49,7 +49,7 @@ std::string real_skip_reason(const fault_plan& plan) {
       case fault_kind::partition:
       case fault_kind::partition_one_way:
         if (netns_topology::is_supported()) break;
-        return to_string(each.kind) + " needs network namespaces: root, ip and nft";
+        return to_string(each.kind) + " needs network namespaces, which require root, ip and nft";
       default: return to_string(each.kind) + " can only be simulated";
     }
   return "";
@@ -74,7 +74,7 @@ run_record run_real(const experiment& spec, const combination& combo, const faul
   testbed.advance(spec.clients.timeout + 5s);
   auto final_writes = testbed.clients().read_all(60s);
   if (!final_writes)
-    throw system_unavailable{"healed, and yet some records cannot be read:\n" +
+    throw system_unavailable{"some records are unreadable after all faults were healed:\n" +
                              testbed.nodes().recent_output()};
   record.final_writes = std::move(*final_writes);
   record.journaled = testbed.journaled_writes();

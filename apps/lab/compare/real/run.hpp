@@ -1,5 +1,5 @@
 #pragma once
-/// One combination under one fault plan, with a process for each node on this machine.
+/// Runs one combination under one fault plan with real processes on this machine (`--real`).
 
 #include <understudy/lab.hpp>
 
@@ -10,17 +10,19 @@
 
 namespace understudy::compare {
 
-/// Those of this framework, and the other systems of peers/ among them: each beside those that
-/// clients reach the same way.
+/// Returns Understudy's combinations and the baseline systems from baselines/. Each baseline
+/// follows the combinations that have the same failover pattern.
 const std::vector<combination>& real_combinations();
-/// Why a combination, or a plan, cannot be had with processes here; empty: it can.
+/// Returns the reason why this machine cannot run the combination or the plan with real processes,
+/// or an empty string if the run is possible.
 std::string real_skip_reason(const combination& combo);
 std::string real_skip_reason(const fault_plan& plan);
 
-/// As simulate(), in real time. Throws does_not_work when the cluster does not answer before the
-/// faults, or once they are over.
+/// Like run_simulated(), but with real processes in real time. Throws system_unavailable if the
+/// cluster does not serve requests before the faults start or after the faults are healed.
 run_record run_real(const experiment& spec, const combination& combo, const fault_plan& plan,
                     std::uint64_t seed);
+/// Measures the resource usage of `combo` under a write-only load without faults.
 resource_usage measure_real_usage(const experiment& spec, const combination& combo,
                                   std::uint64_t seed);
 

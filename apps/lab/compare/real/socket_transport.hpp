@@ -1,10 +1,9 @@
 #pragma once
-/// How clients reach the nodes of a system under test: over the network, a connection for each
-/// request.
+/// The client_transport for real runs. Opens a new TCP connection for each request.
 ///
-/// With cables each client is in the rack of one of the nodes, in turn: it is cut off together with
-/// that. Where clients ask only the node that leads, they ask the one of which the node beside them
-/// says so.
+/// With network namespaces, clients are assigned to the nodes' racks round-robin, so a partition
+/// isolates a node together with the node's clients. With active-passive failover, a client sends
+/// to the leader that the node in the client's rack reports.
 
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/real/leader_tracker.hpp"
@@ -16,7 +15,7 @@ namespace understudy::compare {
 
 class socket_transport final : public client_transport {
  public:
-  /// All of them outlive this. `patience`: after which a client has given up.
+  /// `nodes` and `system` must outlive this object. `timeout` is the clients' request timeout.
   socket_transport(node_processes& nodes, const system_under_test& system, bool uses_vip,
                    duration timeout)
       : nodes_(nodes),
@@ -37,7 +36,8 @@ class socket_transport final : public client_transport {
   void send(std::uint32_t client, std::size_t node, std::shared_ptr<const tracked_request> request,
             std::function<void(const node_reply&)> callback) override;
 
-  /// Asks a node from its own host.
+  /// Sends a monitoring request to `node` from the node's own host, so that the request also
+  /// succeeds during a partition.
   void query_node(std::size_t node, const tcp_request& request,
                   std::function<void(const tcp_client::tcp_response&)> callback);
   leader_tracker& leaders() { return leaders_; }

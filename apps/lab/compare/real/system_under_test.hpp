@@ -1,7 +1,9 @@
 #pragma once
-/// What runs on the nodes of a real comparison: this program under a combination, or another
-/// system (peers/). It says which processes a node has and how one asks it. Starting, killing,
-/// cutting and counting are the same for all.
+/// The interface to the software that a real comparison run tests: Understudy with one combination
+/// of patterns, or a baseline system such as etcd (see baselines/).
+///
+/// An implementation defines the processes of a node and the wire format of requests. Process
+/// control, fault injection and metrics are shared by all systems.
 
 #include <understudy/config.hpp>
 
@@ -17,54 +19,57 @@
 
 namespace understudy::compare {
 
-/// It does not begin to work, or does not go on once everything is healed.
+/// Thrown if a system does not serve requests after startup or after all faults are healed.
 struct system_unavailable : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+/// The name, addresses and data directory of one node.
 struct node_layout {
-  std::string name;       ///< "a"
-  endpoint peer_address;  ///< for the other nodes
+  std::string name;       ///< The node name, such as "a".
+  endpoint peer_address;  ///< The address for traffic from other nodes.
   endpoint client_address;
-  std::string data_directory;  ///< a directory of its own, which is not there yet
+  std::string data_directory;  ///< The node's private directory, which does not exist yet.
 };
 
-/// What a node says of itself and of who leads.
+/// A node's role and the current leader, as reported by the node.
 struct role_report {
   std::string role;
-  std::optional<std::size_t> leader;  ///< nullopt: it knows none
-  std::uint64_t epoch = 0;            ///< of that leader: a higher one is newer
+  /// The index of the leader, or nullopt if the node knows no leader.
+  std::optional<std::size_t> leader;
+  std::uint64_t epoch = 0;  ///< The epoch (Raft term) of `leader`. A higher epoch is newer.
 };
 
 class system_under_test {
  public:
   struct program {
     std::string path;
-    std::vector<std::string> args;  ///< its arguments, its own name first
+    std::vector<std::string> args;  ///< The argument vector, including the program name.
   };
-  /// Names of counters that a node tells: the sum of the numbers at the ends of all lines that
-  /// begin with one of them.
+  /// The names of counters in the response to counters_request(). The value of a counter is the sum
+  /// of the trailing numbers of all lines that start with one of the names.
   struct counter_names {
-    std::vector<std::string> bytes_sent;  ///< bytes to other nodes
-    std::vector<std::string> syncs;       ///< of its disk; none: it does not count them
+    std::vector<std::string> bytes_sent;  ///< Counters of the bytes sent to other nodes.
+    /// Counters of disk syncs. Empty if the system has no such counter.
+    std::vector<std::string> syncs;
   };
 
   virtual ~system_under_test() = default;
 
-  // -- its nodes
-  /// Writes the files that the programs read. Called once, before anything is started. `directory`
-  /// is there, and for this system alone.
+  // Writes the system's configuration files. Called once, before any process starts. `directory`
+  // exists and is reserved for this system.
   virtual void configure(const std::string& directory, const std::vector<node_layout>& nodes) = 0;
-  /// The processes of a node, for its first start and for every later one.
+  /// Returns the programs that make up `node`. Used for the first start and for every restart.
   virtual std::vector<program> programs(std::size_t node) const = 0;
 
-  // -- its clients
+  // -- client requests
   virtual tcp_request encode_request(std::size_t node, const tracked_request& request) const = 0;
   virtual node_reply decode_reply(const tcp_client::tcp_response& response) const = 0;
 
-  // -- what its nodes tell
+  // -- monitoring
   virtual tcp_request status_request(std::size_t node) const = 0;
-  /// nullopt: it is no answer, or the node is not ready yet.
+  /// Parses the response to status_request(). Returns nullopt if the response is invalid or the
+  /// node is not ready yet.
   virtual std::optional<role_report> decode_status(std::size_t node,
                                                    const std::string& response) const = 0;
   virtual tcp_request counters_request(std::size_t node) const = 0;

@@ -68,7 +68,7 @@ bool tcp_client::run_until(const std::function<bool()>& done, duration limit) {
     fire_timers();
     if (const auto pending_signal = signals_.next();
         pending_signal && pending_signal->requests_shutdown)
-      throw std::runtime_error{"ended by " + signal_text(pending_signal->number)};
+      throw std::runtime_error{"interrupted by " + signal_text(pending_signal->number)};
   }
   return true;
 }
@@ -98,8 +98,8 @@ void tcp_client::poll_once(duration deadline) {
       on_ready(connections[i]);
     else if (connections[i]->deadline <= due)
       complete(connections[i], connections[i]->connected
-                                   ? tcp_response{failure{errc::io_failed, "no answer in time"}}
-                                   : tcp_response{unreachable("no connection in time")});
+                                   ? tcp_response{failure{errc::io_failed, "request timed out"}}
+                                   : tcp_response{unreachable("connect timed out")});
 }
 
 void tcp_client::complete(std::list<connection>::iterator conn, const tcp_response& response) {
@@ -123,7 +123,8 @@ void tcp_client::on_ready(std::list<connection>::iterator conn) {
 void tcp_client::send(std::list<connection>::iterator conn) {
   auto& out = conn->send_buffer;
   const auto count = ::send(conn->socket.get(), out.data(), out.size(), MSG_NOSIGNAL);
-  if (count < 0 && !would_block()) return complete(conn, failure{errc::io_failed, "cut off"});
+  if (count < 0 && !would_block())
+    return complete(conn, failure{errc::io_failed, "connection lost while sending"});
   out.erase(0, static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
   if (out.empty() && conn->half_close) ::shutdown(conn->socket.get(), SHUT_WR);
 }

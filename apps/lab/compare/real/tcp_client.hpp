@@ -1,9 +1,11 @@
 #pragma once
-/// Many exchanges with servers at once, and timers, in one thread around poll(). An exchange is a
-/// connection of its own: this side sends its bytes, and the server answers and ends it.
+/// A single-threaded, poll()-based TCP client with timers, for many concurrent requests. Each
+/// request uses a new connection: the client sends the request, and the server replies and closes
+/// the connection.
 ///
-/// Times are the machine's. Nothing that is handed over is called but by run_until(), which throws
-/// std::runtime_error when a signal asks this process to end: so all is cleaned up.
+/// Times come from the machine's monotonic clock. Callbacks run only inside run_until(). If the
+/// process receives a termination signal, run_until() throws std::runtime_error, so that stack
+/// unwinding cleans up the child processes.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
@@ -22,32 +24,35 @@ namespace understudy::compare {
 struct tcp_request {
   endpoint address;
   std::string bytes;
-  /// This side ends its half of the connection behind them: for servers that end none by
-  /// themselves.
+  /// If true, the client shuts down the sending direction after `bytes`. Needed for servers that do
+  /// not close the connection after the reply.
   bool half_close = false;
 };
 
 class tcp_client {
  public:
-  /// What came until the connection ended; the server may have died in the middle of it.
+  /// The bytes received until the connection closed. The bytes are incomplete if the server died
+  /// while replying.
   using tcp_response = result<std::string>;
 
   duration now() const;
   void after(duration delay, std::function<void()> f) {
     timers_.emplace(now() + delay, std::move(f));
   }
-  /// False: the limit passed before `done()`.
+  /// Processes I/O and timers until `done()` returns true. Returns false if `limit` elapses first.
   [[nodiscard]] bool run_until(const std::function<bool()>& done, duration limit);
 
-  /// unreachable: the request was certainly not sent; io_failed: there is no answer within `limit`.
-  /// The socket is made now, in the network namespace of this thread.
+  /// Sends `request` and passes the response to `callback`. The error errc::unreachable means that
+  /// the request was definitely not sent. The error errc::io_failed means that sending failed or
+  /// that no reply arrived within `limit`. The socket is created during this call, in the calling
+  /// thread's network namespace.
   void call(const tcp_request& request, duration limit,
             std::function<void(const tcp_response&)> callback);
 
  private:
   struct connection {
     owned_socket socket;
-    std::string send_buffer;  ///< not sent yet
+    std::string send_buffer;  ///< The request bytes that have not been sent yet.
     std::string receive_buffer;
     bool half_close;
     duration deadline;
@@ -57,7 +62,7 @@ class tcp_client {
 
   void poll_once(duration deadline);
   void complete(std::list<connection>::iterator conn, const tcp_response& response);
-  /// Does what the socket is ready for.
+  /// Completes the connect, sends or receives, depending on the state of the connection.
   void on_ready(std::list<connection>::iterator conn);
   void send(std::list<connection>::iterator conn);
   void receive(std::list<connection>::iterator conn);

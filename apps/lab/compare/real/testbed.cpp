@@ -68,7 +68,8 @@ real_testbed::real_testbed(const experiment& spec, const combination& combo, std
   for (std::size_t i = 0; i < nodes_.size(); ++i) start(i);
   if (!transport_.run_until([this] { return transport_.leaders().all_reported(); }, 40s) ||
       !clients_.wait_until_serving(20s))
-    throw system_unavailable{"the nodes do not begin to work:\n" + nodes_.recent_output()};
+    throw system_unavailable{"the nodes did not start serving requests:\n" +
+                             nodes_.recent_output()};
   advance(1s);
 }
 

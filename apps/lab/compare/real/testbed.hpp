@@ -1,6 +1,6 @@
 #pragma once
-/// A system under test with its clients, on this machine: started, answering, and ready for faults.
-/// Errors: does_not_work when it does not begin to.
+/// The environment of one real comparison run: the node processes of a system under test, the
+/// clients, and fault injection.
 
 #include "apps/lab/compare/clients/load_generator.hpp"
 #include "apps/lab/compare/real/node_processes.hpp"
@@ -16,7 +16,8 @@ namespace understudy::compare {
 
 class real_testbed {
  public:
-  /// `marks`: writes leave theirs.
+  /// Starts all nodes and waits until every node serves requests. Throws system_unavailable if the
+  /// wait times out. If `track_writes` is true, each write stores a write ID.
   real_testbed(const experiment& spec, const combination& combo, std::uint64_t seed,
                const workload& load, bool track_writes);
 
@@ -24,19 +25,21 @@ class real_testbed {
   node_processes& nodes() { return nodes_; }
   role_poller& roles() { return roles_; }
 
-  /// The machine's time goes on.
+  /// Runs the event loop for `length` of real time.
   void advance(duration length);
-  /// To begin at its time from now on, and to undo itself.
+  /// Schedules the injection of a fault at `spec.at` from now, and the healing `spec.lasts` later.
   void play(const fault& spec);
-  /// Everything runs, and everybody hears everybody.
+  /// Resumes or restarts all nodes and removes all network partitions.
   void heal();
+  /// Returns the writes that the loss journals of all nodes recorded.
   std::set<write_ref> journaled_writes();
 
   struct traffic {
-    double bytes_sent = 0;        ///< bytes between the nodes
-    std::optional<double> syncs;  ///< of their disks; nullopt: they do not count them
+    double bytes_sent = 0;  ///< The bytes sent between nodes.
+    /// The number of disk syncs, or nullopt if the system does not count syncs.
+    std::optional<double> syncs;
   };
-  /// So far.
+  /// Returns the current values of the traffic counters, summed over all nodes.
   traffic read_traffic();
 
  private:

@@ -22,16 +22,17 @@ namespace {
 
 constexpr const char* vip_address = "10.79.0.200";
 
-/// The first word of a process that is a node, by what its service does.
-constexpr const char* tracked_node_arg = "node-with-marks";
+/// The first command-line argument of a node process. The argument selects the service to run.
+constexpr const char* tracked_node_arg = "node-with-write-ids";
 constexpr const char* stateful_node_arg = "node-with-records";
 constexpr const char* stateless_node_arg = "node-without-records";
 
-/// Nodes are this program again. One that does not begin with run_as_node() would do there what it
-/// does here, and start others without end.
+/// True once run_as_node() has been called. Node processes run the current executable. If main()
+/// did not call run_as_node() first, each node would start another comparison and spawn processes
+/// without limit.
 bool run_as_node_called = false;
 
-/// As an array: a string would have to be UTF-8.
+/// Encodes `bytes` as a JSON array of numbers, because a JSON string must be valid UTF-8.
 std::string json_bytes(kj::ArrayPtr<const kj::byte> bytes) {
   std::string text = "[";
   for (const auto byte : bytes) text += (text.size() > 1 ? "," : "") + std::to_string(byte);
@@ -93,13 +94,14 @@ std::vector<system_under_test::program> understudy_system::programs(std::size_t 
 http_request understudy_system::to_http_request(const tracked_request& request) const {
   const auto path = "/api/v1/services/" + service_.name() + "/";
   if (track_writes_)
-    return {"POST", path + "Marked",
-            fmt::format(R"({{"key":{},"mark":"{}","type":"{}","body":{}}})",
+    return {"POST", path + "TrackedRequest",
+            fmt::format(R"({{"key":{},"writeId":"{}","type":"{}","body":{}}})",
                         json_bytes({reinterpret_cast<const kj::byte*>(request.key.data()),
                                     request.key.size()}),
                         request.write_id, request.type, json_bytes(request.body.asBytes()))};
   const auto* type = service_.find(request.type);
-  if (type == nullptr) throw std::invalid_argument{"clients ask what the service does not have"};
+  if (type == nullptr)
+    throw std::invalid_argument{"the workload has a request type that the service does not handle"};
   capnp::FlatArrayMessageReader body{request.body};
   return {"POST", path + type->request.getShortDisplayName().cStr(),
           to_json(body.getRoot<capnp::DynamicStruct>(type->request))};
@@ -121,7 +123,8 @@ node_reply understudy_system::decode_reply(const tcp_client::tcp_response& raw) 
     case 422: return {kind::handler_failed};
     case 503: return {kind::rejected};
     case 400:
-    case 404: throw std::runtime_error{"a node does not understand its clients: " + response->body};
+    case 404:
+      throw std::runtime_error{"a node rejected a client request as invalid: " + response->body};
     default: return {kind::unknown};
   }
   if (!track_writes_) return {kind::done};
@@ -133,7 +136,7 @@ node_reply understudy_system::decode_reply(const tcp_client::tcp_response& raw) 
   return {kind::done, write_id_set{reply.asReader().getWriteIds()}, reply.getChanged()};
 }
 
-// -- what its nodes tell
+// -- monitoring
 
 tcp_request understudy_system::get_request(std::size_t node, const std::string& path) const {
   const auto& address = nodes_[node].client_address;
@@ -146,7 +149,7 @@ std::optional<std::size_t> understudy_system::index_of(std::string_view name) co
   return static_cast<std::size_t>(it - nodes_.begin());
 }
 
-/// Where clients ask one address, who holds it leads.
+/// With active-passive failover, the reported leader is the node that holds the virtual IP address.
 std::optional<role_report> understudy_system::decode_status(std::size_t,
                                                             const std::string& raw) const {
   const auto response = read_response(raw);
@@ -159,7 +162,10 @@ std::optional<role_report> understudy_system::decode_status(std::size_t,
   role_report found;
   for (const auto each : status.asReader().getServices()) {
     const std::string_view name = each.getName().cStr();
-    if (name == service_.name()) found.role = each.getRole();
+    // The timeline shows the executing replica of a leaderless service as the leader.
+    const bool executes =
+        each.getRole() == "replica" && each.getLeader() == status.asReader().getNode();
+    if (name == service_.name()) found.role = executes ? "leader" : each.getRole().cStr();
     if (name != group) continue;
     found.leader = index_of(each.getLeader().cStr());
     found.epoch = each.getEpoch();

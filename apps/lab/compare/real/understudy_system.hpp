@@ -1,6 +1,7 @@
 #pragma once
-/// This program as the system under test: a service under a combination, asked over HTTP. Its nodes
-/// are processes of this program, which knows by their first word that they are (run_as_node()).
+/// Understudy as the system under test of a real comparison run. Clients send requests over HTTP.
+/// Each node is a child process that runs the current executable, and run_as_node() recognizes a
+/// node process by the first command-line argument.
 
 #include <understudy/service.hpp>
 
@@ -12,7 +13,8 @@ namespace understudy::compare {
 
 class understudy_system final : public system_under_test {
  public:
-  /// Both outlive this. `marks`: the service leaves them; else requests are sent as they are.
+  /// `combo` and `service` must outlive this object. If `track_writes` is true, requests are
+  /// wrapped in TrackedRequest and store write IDs. Otherwise requests are sent unwrapped.
   understudy_system(const combination& combo, const understudy::service& service, bool track_writes)
       : combo_(combo), service_(service), track_writes_(track_writes) {}
 
@@ -40,7 +42,8 @@ class understudy_system final : public system_under_test {
   const understudy::service& service_;
   bool track_writes_;
   std::vector<node_layout> nodes_;
-  endpoint vip_;  ///< the address that follows the leader, with active-passive
+  /// The virtual IP address that follows the leader. Used with active-passive failover.
+  endpoint vip_;
   std::string config_path_;
 };
 

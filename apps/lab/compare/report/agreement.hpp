@@ -1,6 +1,6 @@
 #pragma once
-/// Whether the simulation tells what processes do: longest outages and lost writes of both, side by
-/// side. Pure.
+/// Validates the simulator against real processes by comparing the longest outage and the number of
+/// lost writes of each simulated run with the matching real run.
 
 #include <understudy/lab.hpp>
 
@@ -11,33 +11,38 @@
 
 namespace understudy::compare {
 
+/// A simulated value and a real value agree if the values differ by at most this factor.
 inline constexpr double agreement_factor = 2;
-// What may lie between two runs by chance: an election, and the writes that clients send meanwhile.
+// Absolute differences that also count as agreement. The slack covers the random variation between
+// two runs: one election, and the writes that clients send during one election.
 inline constexpr duration outage_slack = std::chrono::milliseconds{300};
 inline constexpr std::uint64_t lost_slack = 50;
 
-/// Of one combination under one plan.
+/// The simulated and the real results of one combination under one fault plan.
 struct result_pair {
   std::string combination, plan;
   struct summary {
     duration outage;
     std::uint64_t lost;
   } simulated, real;
-  /// The longest time that the kernel took to end a killed process. Until then its port was open,
-  /// and clients that asked there heard nothing; simulated, they are refused at once.
+  /// The longest time that the kernel took to end a killed process in the real run. During that
+  /// time the process's port stays open and clients receive no reply. The simulator refuses such
+  /// connections immediately.
   duration kill_delay{0};
 
-  /// Within the factor, or the slack.
+  /// Returns true if the outages differ by at most `agreement_factor` or `outage_slack`.
   bool outages_agree() const;
-  /// Likewise; but none is none: a combination that loses nothing loses nothing in both.
+  /// Returns true if the numbers of lost writes differ by at most `agreement_factor` or
+  /// `lost_slack`. Returns false if only one of the two runs lost writes.
   bool losses_agree() const;
 };
 
-/// By combination, then by plan, as they are in `real`; what was not simulated is left out.
+/// Pairs each result in `real` with the matching result in `simulated`, ordered by combination and
+/// then by plan. Omits real results that have no simulated counterpart.
 std::vector<result_pair> pair_results(const comparison& simulated, const comparison& real);
 
-/// "53 of 54 longest outages agree with the simulated ones within a factor of 2, or 0.3 s. ..." and
-/// a line for each that does not.
+/// Returns a summary such as "53 of 54 longest outages agree with the simulated ones ...", followed
+/// by one line for each disagreement.
 std::string describe_agreement(const std::vector<result_pair>& pairs);
 
 }  // namespace understudy::compare

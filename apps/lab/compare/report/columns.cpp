@@ -4,24 +4,22 @@ namespace understudy::compare {
 
 const std::vector<column_info>& column_descriptions() {
   static const std::vector<column_info> all{
-      {"answered", "of all requests, before the client gives up (--patience)"},
-      {"<=100ms", "of all requests, within the bound that you set (--within)"},
-      {"outage", "the longest time in which a client that kept asking got no answer"},
+      {"answered", "share of requests that received a reply before the timeout (--timeout)"},
+      {"<=100ms", "share of requests that received a reply within the latency target (--within)"},
+      {"outage", "longest time for which a continuously sending client received no reply"},
       {"p50, p99, ...",
-       "time to an answer, of answered requests; apart for those under way before "
-       "the first fault, after the last one, and between"},
-      {"stale",
-       "reads that missed a write which had been answered before they began, and is there "
-       "at the end; how long before, at most"},
-      {"lost", "answered writes that have no effect at the end"},
-      {"told", "of these, those that a loss journal names, so that they can be submitted again"},
-      {"twice", "writes that were executed more than once"},
-      {"conflicts", "answered writes that a later one to the same record had not seen"},
-      {"disk", "what all nodes together take: records, their logs, and what is reserved for them"},
+       "latency percentiles of answered requests, also shown separately for before, during and "
+       "after the faults"},
+      {"stale", "share of reads that missed an earlier acknowledged write that was not lost"},
+      {"max-age", "longest time from the acknowledgement of a write to a read that missed it"},
+      {"lost", "acknowledged writes that are missing from the final state"},
+      {"journaled", "lost writes that a loss journal recorded, and that can be resubmitted"},
+      {"duplicated", "writes that were executed more than once"},
+      {"conflicts", "acknowledged writes that a later write to the same record did not observe"},
+      {"disk", "disk space of records, logs and preallocated files, summed over all nodes"},
       {"memory",
-       "likewise; simulated: of the records alone, with real processes: of the whole processes"},
-      {"sent, syncs",
-       "bytes between the nodes, and syncs of their disks, for a write, without faults"},
+       "memory of the records (simulated) or of the processes (real), summed over all nodes"},
+      {"sent, syncs", "bytes sent between nodes and disk syncs per write, without faults"},
   };
   return all;
 }

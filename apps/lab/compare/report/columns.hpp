@@ -1,5 +1,5 @@
 #pragma once
-/// What the columns of a comparison mean, for people: the same words on the page and in --help.
+/// Descriptions of the columns of the comparison table, shared by the HTML report and `--help`.
 
 #include <string>
 #include <vector>

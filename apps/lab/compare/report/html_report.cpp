@@ -18,7 +18,8 @@ namespace {
 constexpr std::size_t bucket_count = 200;
 constexpr std::size_t lost_shown_max = 100;
 
-/// A string that may also stand inside a script element; bytes that are no text become "?".
+/// Quotes `text` as a JSON string that is safe inside an HTML script element. Replaces DEL and
+/// non-ASCII bytes with "?".
 std::string json_string(std::string_view text) {
   std::string json = "\"";
   for (const char c : text) {
@@ -50,8 +51,8 @@ std::string json_of(const results& value) {
                        to_ms(value.percentile(0.999, fault_phase...)));
   };
   return fmt::format(
-      "{{requests:{},answered:{},inTime:{},outage:{:.3f},reads:{},stale:{},stalest:{:.3f},lost:{},"
-      "told:{},twice:{},conflicts:{},latency:[{},{},{},{}]}}",
+      "{{requests:{},answered:{},inTime:{},outage:{:.3f},reads:{},stale:{},maxAge:{:.3f},lost:{},"
+      "journaled:{},duplicated:{},conflicts:{},latency:[{},{},{},{}]}}",
       value.requests, value.answered, value.within_target, to_seconds(value.longest_outage),
       value.reads, value.stale_reads, to_seconds(value.staleness_max), value.lost, value.journaled,
       value.duplicated, value.conflicts, latency(), latency(phase::before), latency(phase::during),
@@ -67,7 +68,8 @@ std::string json_of(const resource_usage& value) {
                      measured(value.syncs_per_write), measured(value.cpu_us_per_write));
 }
 
-/// How the requests ended that were asked in one step of time, and how long answers took, in ms.
+/// The outcomes and latencies of the requests that started in one time bucket. `median` and
+/// `longest` are in milliseconds.
 struct time_bucket {
   unsigned done = 0, slow = 0, rejected = 0, unknown = 0;
   double median = 0, longest = 0;
@@ -97,7 +99,8 @@ std::vector<time_bucket> bucketize(const run_record& run, duration latency_targe
   return buckets;
 }
 
-/// One figure of all steps; nothing when it is 0 in each: most of a page would be noughts.
+/// Returns one metric of all buckets as a JSON array. Returns an empty array if the metric is 0 in
+/// every bucket, because zeros would otherwise make up most of the report.
 template <class Metric>
 std::string series_of(const std::vector<time_bucket>& buckets, Metric time_bucket::*metric) {
   if (std::ranges::all_of(buckets, [&](const time_bucket& each) { return each.*metric == 0; }))
@@ -140,12 +143,13 @@ std::string json_of(const named_plan& plan, const run_record& run) {
     return fmt::format("[{},{:.3f},{:.3f}]", json_string(each.description), to_seconds(each.from),
                        to_seconds(each.to));
   });
-  return fmt::format("{{name:{},what:{},length:{:.3f},faults:{}}}", json_string(plan.name),
+  return fmt::format("{{name:{},description:{},length:{:.3f},faults:{}}}", json_string(plan.name),
                      json_string(plan.description), to_seconds(run.length), faults);
 }
 
 std::string json_of(const labeled_choice& value) {
-  return "{name:" + json_string(value.name) + ",what:" + json_string(value.description) + "}";
+  return "{name:" + json_string(value.name) + ",description:" + json_string(value.description) +
+         "}";
 }
 
 std::string json_of(const report_section& section) {
@@ -161,14 +165,14 @@ std::string json_of(const report_section& section) {
     const auto by_plan =
         json_array(each.by_plan, [](const results& value) { return json_of(value); });
     return fmt::format(
-        "\n{{name:{},records:{},clients:{},keeps:{},cost:{},all:{},\nplans:{},\nruns:{}}}",
+        "\n{{name:{},replication:{},failover:{},stateful:{},cost:{},all:{},\nplans:{},\nruns:{}}}",
         json_string(each.name), json_of(each.replication_label), json_of(each.failover_label),
         each.is_stateful, json_of(each.total.usage), json_of(each.total), by_plan, runs);
   });
   const auto terms = json_array(column_descriptions(), [](const column_info& each) {
     return "[" + json_string(each.name) + "," + json_string(each.description) + "]";
   });
-  return fmt::format("{{name:{},bound:{:.0f},made:{},terms:{},\nplans:[{}],\nrows:{}}}",
+  return fmt::format("{{name:{},latencyTarget:{:.0f},setup:{},terms:{},\nplans:[{}],\nrows:{}}}",
                      json_string(section.name), to_ms(result.latency_target),
                      json_string(section.setup_text), terms, plans, rows);
 }

@@ -1,9 +1,9 @@
 #pragma once
-/// A comparison as one HTML file that needs no network: the figures, for each combination and fault
-/// plan a timeline of answers with the faults over it, and what was lost, request by request.
+/// Renders a comparison as a self-contained HTML report. The report has the metrics, a timeline of
+/// replies and faults for each combination and fault plan, and lists of lost writes.
 ///
-/// page.html, page.css and page.js are its parts; this writes the data between them. A drawing has
-/// 200 steps however long the run was, so that a page stays under 1 MB.
+/// page.html, page.css and page.js form the template, and this module inserts the data. Each
+/// timeline has 200 time buckets regardless of the run's length, which keeps the report under 1 MB.
 
 #include <understudy/lab.hpp>
 
@@ -12,14 +12,15 @@
 
 namespace understudy::compare {
 
-/// One of the comparisons that a page can show.
+/// One comparison in the report. The reader switches between sections with buttons.
 struct report_section {
-  std::string name;        ///< "simulated"
-  std::string setup_text;  ///< what people are told of links, disks and machine
+  std::string name;        ///< The button label, such as "simulated".
+  std::string setup_text;  ///< A description of the network, disks and machine used for the runs.
   const comparison* result;
 };
 
-/// Of the same combinations and bound; the first one is shown when the page is opened.
+/// Returns the HTML report. All sections must use the same combinations and latency target. The
+/// report initially shows the first section.
 std::string to_html(const std::vector<report_section>& sections);
 
 }  // namespace understudy::compare

@@ -1,47 +1,51 @@
 'use strict';
-// Of each run the figures of its steps come one after another, and none where all are 0.
+// html_report.cpp emits one array per metric, and an empty array for a metric that is always 0.
+// Transpose the data of each run into one array per time bucket.
 for (const run of parts.flatMap(part => part.rows).flatMap(row => row.runs))
   run.steps = Array.from({length: Math.max(1, ...run.steps.map(figure => figure.length))}, (_, i) => run.steps.map(figure => figure[i] || 0));
 let seen = parts[0];
 const by = id => document.getElementById(id);
 const escaped = text => String(text).replace(/[&<>"]/g, c => `&#${c.charCodeAt(0)};`);
 const percent = (part, all) => all ? 100 * part / all : 0;
-// As many digits as tell something: 0.42, 3.1, 118.
+// Formats a number with about three significant digits, such as 0.42, 3.10 or 118.
 const short = value => value >= 100 ? value.toFixed(0) : value >= 10 ? value.toFixed(1) : value.toFixed(2);
 const count = value => Math.round(value).toLocaleString('en');
 const plural = (count, one, many) => `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
 
-// -- at one look
+// -- overview
 
-// The trade in a few sentences: who lost nothing, who answered most, who was fastest; and what each of them costs.
+// Returns summary sentences about the best combination without anomalies, the most available
+// combination and the fastest combination.
 function verdict() {
-  const all = seen.rows.filter(row => row.keeps);
+  const all = seen.rows.filter(row => row.stateful);
   if (all.length < 2) return '';
   const answered = row => percent(row.all.answered, row.all.requests), median = row => row.all.latency[1][0] || row.all.latency[0][0];
   const best = (rows, value) => rows.reduce((most, row) => value(row) > value(most) ? row : most);
-  const harm = ({all: f}) => [f.lost && `${plural(f.lost, 'answered write was', 'answered writes were')} lost`,
-    f.stale && `${percent(f.stale, f.reads) < 0.01 ? 'some' : short(percent(f.stale, f.reads)) + ' % of'} reads missed a write`].filter(Boolean).join(', and ');
+  const harm = ({all: f}) => [f.lost && `${plural(f.lost, 'acknowledged write was', 'acknowledged writes were')} lost`,
+    f.stale && `${percent(f.stale, f.reads) < 0.01 ? 'some' : short(percent(f.stale, f.reads)) + ' % of'} reads were stale`].filter(Boolean).join(', and ');
   const safe = all.filter(row => !harm(row)), named = row => `<b>${escaped(row.name)}</b>`;
-  const told = row => `${named(row)} answered ${short(answered(row))} % of all requests; ${harm(row) || 'no answered write was lost, and no read missed one'}.`;
+  const describe = row => `${named(row)} answered ${short(answered(row))} % of all requests; ${harm(row) || 'no acknowledged write was lost, and no read was stale'}.`;
   const most = best(all, answered), fastest = best(all, row => -median(row));
-  const lines = [['Most answers', told(most)]];
-  if (safe.length && safe.length < all.length && !safe.includes(most)) lines.unshift(['Nothing lost', told(best(safe, answered))]);
+  const lines = [['Most available', describe(most)]];
+  if (safe.length && safe.length < all.length && !safe.includes(most)) lines.unshift(['No lost writes', describe(best(safe, answered))]);
   lines.push(['Fastest', `${named(fastest)} answered half of its requests within ${short(median(fastest))} ms, ${named(best(all, median))} within ${short(median(best(all, median)))} ms.`]);
   return lines.map(([head, text]) => `<li><span>${head}:</span> ${text}</li>`).join('');
 }
 
-// Name and unit, a row's value, what its bar stands for, and whether it is only of combinations that keep records.
+// The columns of the overview table. Each entry has a name, a unit, a function that returns a row's
+// value, the CSS class of the bar, and a flag that is true if the column applies only to stateful
+// combinations.
 const glances = [
-  ['requests without an answer', '%', f => 100 - percent(f.answered, f.requests), 'harm'],
-  ['answered writes lost', '', f => f.lost, 'harm', true],
-  ['reads that missed a write', '%', f => percent(f.stale, f.reads), 'harm', true],
-  ['median time to an answer', 'ms', f => f.latency[1][0] || f.latency[0][0], 'price'],
+  ['unanswered requests', '%', f => 100 - percent(f.answered, f.requests), 'harm'],
+  ['acknowledged writes lost', '', f => f.lost, 'harm', true],
+  ['stale reads', '%', f => percent(f.stale, f.reads), 'harm', true],
+  ['median latency', 'ms', f => f.latency[1][0] || f.latency[0][0], 'price'],
 ];
 
 function glanceTable() {
   const most = glances.map(([, , value]) => Math.max(...seen.rows.map(row => value(row.all))));
   const bar = (row, [name, unit, value, kind, records], i) => {
-    if (records && !row.keeps) return `<td data-label="${name}" class="none">keeps none</td>`;
+    if (records && !row.stateful) return `<td data-label="${name}" class="none">stateless</td>`;
     const now = value(row.all), part = most[i] > 0 ? now / most[i] : 0;
     const text = now === 0 ? '0' : now < 0.01 ? `< 0.01 ${unit}` : unit ? `${short(now)} ${unit}` : now.toLocaleString('en');
     return `<td data-label="${name}"><span>${now ? `<i class="${kind}" style="--part:${part.toFixed(3)}"></i>` : ''}${text}</span></td>`;
@@ -52,38 +56,41 @@ function glanceTable() {
 
 // -- tables
 
-// Of a column: its name and unit, a row's value, how it is shown, what the shade stands for, and whether it is only of
-// combinations that keep records. `worse`: what the shade goes by, when that is not the value.
+// The columns of the full metrics table, in groups. `value` returns a row's value, `show` formats
+// the value, and `shade` is the CSS class of the background. `worse` maps the value to the shading
+// strength if a higher value is better. `records` is true if the column applies only to stateful
+// combinations.
 const gains = [
   ['Availability', [
     {name: 'answered', unit: '%', value: f => percent(f.answered, f.requests), show: v => v.toFixed(2), worse: v => 100 - v, shade: 'harm'},
-    {name: `in ${seen.bound} ms`, unit: '%', value: f => percent(f.inTime, f.requests), show: v => v.toFixed(2), worse: v => 100 - v, shade: 'harm'},
+    {name: `in ${seen.latencyTarget} ms`, unit: '%', value: f => percent(f.inTime, f.requests), show: v => v.toFixed(2), worse: v => 100 - v, shade: 'harm'},
     {name: 'longest outage', unit: 's', value: f => f.outage, shade: 'harm'}]],
-  ['What answers are worth', [
-    {name: 'writes lost', unit: 'and told', value: f => f.lost, show: (v, f) => v ? `${v} <small>${f.told === v ? 'all' : f.told || 'none'} told</small>` : '0', shade: 'harm', records: true},
-    {name: 'stale reads', unit: '%, by up to', value: f => percent(f.stale, f.reads), shade: 'harm', records: true,
-     show: (v, f) => v ? `${v.toFixed(2)} <small>${short(f.stalest)} s</small>` : '0'},
-    {name: 'executed twice', unit: 'writes', value: f => f.twice, show: v => v, shade: 'harm', records: true},
+  ['Consistency', [
+    {name: 'writes lost', unit: 'and journaled', value: f => f.lost, show: (v, f) => v ? `${v} <small>${f.journaled === v ? 'all' : f.journaled || 'none'} journaled</small>` : '0', shade: 'harm', records: true},
+    {name: 'stale reads', unit: '%, max age', value: f => percent(f.stale, f.reads), shade: 'harm', records: true,
+     show: (v, f) => v ? `${v.toFixed(2)} <small>${short(f.maxAge)} s</small>` : '0'},
+    {name: 'duplicated', unit: 'writes', value: f => f.duplicated, show: v => v, shade: 'harm', records: true},
     {name: 'conflicts', unit: 'writes', value: f => f.conflicts, show: v => v, shade: 'harm', records: true}]],
-  ['Price', [
-    {name: 'time to an answer', unit: 'ms, p50', label: 'p50, ms', value: f => f.latency[0][0], shade: 'price'},
+  ['Cost', [
+    {name: 'latency', unit: 'ms, p50', label: 'p50, ms', value: f => f.latency[0][0], shade: 'price'},
     {name: '', unit: 'p99', label: 'p99, ms', value: f => f.latency[0][1], shade: 'price'},
-    {name: 'sent for a write', unit: 'bytes', value: (f, row) => row.cost.sent, show: count, shade: 'price'},
-    {name: 'disk syncs', unit: 'a write', value: (f, row) => row.cost.syncs, shade: 'price', measured: true},
+    {name: 'sent per write', unit: 'bytes', value: (f, row) => row.cost.sent, show: count, shade: 'price'},
+    {name: 'disk syncs', unit: 'per write', value: (f, row) => row.cost.syncs, shade: 'price', measured: true},
     {name: 'disk', unit: 'KiB', value: (f, row) => row.cost.disk / 1024, show: count, shade: 'price'},
     {name: 'memory', unit: 'KiB', value: (f, row) => row.cost.memory / 1024, show: count, shade: 'price'},
-    {name: 'CPU', unit: 'µs a write', value: (f, row) => row.cost.cpu, show: v => v.toFixed(0), shade: 'price', measured: true},
+    {name: 'CPU', unit: 'µs per write', value: (f, row) => row.cost.cpu, show: v => v.toFixed(0), shade: 'price', measured: true},
   ]],
 ];
 
-// The least that is there can be seen; `least`: what no combination does without.
+// Returns the opacity of a cell's background. `least` is the best value of any combination and gets
+// no shading. Any higher value gets at least a visible minimum opacity.
 const shadeOf = (value, most, least = 0) => value > least && most > 1.05 * least ? (0.07 + 0.35 * (value - least) / (most - least)).toFixed(3) : 0;
 
 function cell(column, row, rows) {
   const label = `data-label="${column.label || column.name + ', ' + column.unit}"`;
-  if (column.records && !row.keeps) return `<td ${label} class="none">&ndash;</td>`;
+  if (column.records && !row.stateful) return `<td ${label} class="none">&ndash;</td>`;
   const worse = each => (column.worse || (v => v))(column.value(each.all, each));
-  const all = rows.filter(each => !column.records || each.keeps).map(worse);
+  const all = rows.filter(each => !column.records || each.stateful).map(worse);
   const value = column.value(row.all, row);
   if (value === null) return `<td ${label} class="none">?</td>`;
   const part = shadeOf(worse(row), Math.max(...all), column.shade === 'price' ? Math.min(...all) : 0);
@@ -91,12 +98,12 @@ function cell(column, row, rows) {
   return `<td ${label}${look}>${(column.show || short)(value, row.all)}</td>`;
 }
 
-// One row for each combination, under a head for each way that clients find the service.
+// Renders one table row per combination, with a heading row for each failover pattern.
 function rowsOf(columns, cells, explained = false) {
   return seen.rows.map((row, i) => {
-    const {name, what} = row.clients, isNew = i === 0 || seen.rows[i - 1].clients.name !== name;
-    return (isNew ? `<tr class="group"><th colspan="${columns + 1}">${escaped(name)} <small>${escaped(what)}</small></th></tr>` : '') +
-      `<tr><th>${escaped(row.records.name)}${explained ? `<small>${escaped(row.records.what)}</small>` : ''}</th>${cells(row)}</tr>`;
+    const {name, description} = row.failover, isNew = i === 0 || seen.rows[i - 1].failover.name !== name;
+    return (isNew ? `<tr class="group"><th colspan="${columns + 1}">${escaped(name)} <small>${escaped(description)}</small></th></tr>` : '') +
+      `<tr><th>${escaped(row.replication.name)}${explained ? `<small>${escaped(row.replication.description)}</small>` : ''}</th>${cells(row)}</tr>`;
   }).join('');
 }
 
@@ -115,7 +122,7 @@ function faultsTable() {
   const heads = seen.plans.map((plan, i) => `<th class="${mark(i)}"><button data-plan="${i}">${escaped(plan.name)}</button></th>`);
   const rows = rowsOf(seen.plans.length, row => row.plans.map((f, i) => {
     const part = f.outage > 0.1 ? shadeOf(f.outage, most) : 0;
-    const lost = f.lost ? `<span class="dot" title="${f.lost} answered writes lost">&#9679;</span> ` : '';
+    const lost = f.lost ? `<span class="dot" title="${f.lost} acknowledged writes lost">&#9679;</span> ` : '';
     return `<td data-plan="${i}" class="harm${mark(i)}" style="--part:${part}">${lost}${f.outage.toFixed(2)}</td>`;
   }).join(''));
   return `<table><thead><tr><th></th>${heads.join('')}</tr></thead><tbody>${rows}</tbody></table>`;
@@ -128,13 +135,14 @@ function latencyTable() {
     rowsOf(9, row => row.all.latency.slice(1).flat().map(ms => `<td>${ms ? short(ms) : '&ndash;'}</td>`).join('')) + '</tbody></table>';
 }
 
-// -- what happened in one run
+// -- timeline of one run
 
-const answerKinds = [['done', 'answered'], ['slow', `after more than ${seen.bound} ms`], ['rejected', 'certainly not executed'],
-                     ['unknown', 'no answer: perhaps executed']];
+const answerKinds = [['done', 'answered'], ['slow', `after more than ${seen.latencyTarget} ms`], ['rejected', 'rejected (not executed)'],
+                     ['unknown', 'unknown (possibly executed)']];
 const roles = ['leader', 'follower', 'candidate', 'hung', 'down'];
-// A killed process that the kernel has not ended yet takes connections, and never answers.
-const sameRole = {executing: 'leader', owner: 'follower', ready: 'follower', active: 'follower', killed: 'hung'};
+// Maps further role names to the roles in the legend. A killed process that has not exited yet
+// accepts connections but never replies, so the timeline shows the process as hung.
+const sameRole = {replica: 'follower', ready: 'follower', active: 'follower', killed: 'hung'};
 const box = (x, y, width, height, fill) =>
   `<rect x="${x.toFixed(1)}" y="${y.toFixed(1)}" width="${Math.max(0.6, width).toFixed(1)}" height="${height.toFixed(1)}" fill="${fill}"/>`;
 const block = (name, fill) => `<span><i style="background:${fill}"></i>${name}</span>`;
@@ -142,11 +150,11 @@ const block = (name, fill) => `<span><i style="background:${fill}"></i>${name}</
 function keyOfDrawings() {
   const stripes = 'repeating-linear-gradient(135deg,var(--follower) 0 3px,var(--paper) 3px 5px)';
   return answerKinds.map(([kind, name]) => block(name, `var(--${kind})`)).join('') + '<br>' +
-    roles.map(role => block(role, `var(--${role})`)).join('') + block('cut off', stripes) + block('a fault', 'var(--fault)') +
-    '<span>&#9650; an answered write that was lost</span><span>&mdash; time to an answer: the median, and above it the longest</span>';
+    roles.map(role => block(role, `var(--${role})`)).join('') + block('partitioned', stripes) + block('fault', 'var(--fault)') +
+    '<span>&#9650; lost acknowledged write</span><span>&mdash; latency: median (lower line) and maximum (upper line)</span>';
 }
 
-// Where everything is in a drawing so wide.
+// Returns the coordinates and scales of a timeline that is `width` pixels wide.
 function layout(run, plan, width) {
   const left = 52, right = width - 4, lane = 12, top = 20;
   const answers = top + run.names.length * (lane + 2) + 8, answersHeight = 52;
@@ -160,7 +168,7 @@ function drawNodes(run, at) {
   const lanes = run.names.map((name, i) => `<text x="0" y="${at.top + i * (at.lane + 2) + 10}">node ${escaped(name)}</text>`);
   const spans = run.nodes.map(([node, what, from, to]) => {
     const [said, cut] = what.split(', '), role = sameRole[said] || said, y = at.top + node * (at.lane + 2);
-    const fill = roles.includes(role) ? `var(--${role})` : ['newcomer', 'recovering', 'ending'].includes(role) ? 'var(--other)' : 'var(--follower)';
+    const fill = roles.includes(role) ? `var(--${role})` : ['bootstrap', 'recovering', 'ending'].includes(role) ? 'var(--other)' : 'var(--follower)';
     return box(at.x(from), y, at.x(to) - at.x(from), at.lane, fill) + (cut ? box(at.x(from), y, at.x(to) - at.x(from), at.lane, 'url(#cut)') : '');
   });
   return lanes.join('') + spans.join('');
@@ -179,7 +187,7 @@ function drawAnswers(run, at) {
       paths[kind] += `M${(at.left + i * width).toFixed(1)} ${y.toFixed(1)}h${(width + 0.2).toFixed(2)}v${height.toFixed(1)}h${(-width - 0.2).toFixed(2)}z`;
     }
   });
-  return `<text x="0" y="${at.answers + 11}">answers</text>` + paths.map((path, kind) => `<path d="${path}" fill="var(--${answerKinds[kind][0]})"/>`).join('');
+  return `<text x="0" y="${at.answers + 11}">requests</text>` + paths.map((path, kind) => `<path d="${path}" fill="var(--${answerKinds[kind][0]})"/>`).join('');
 }
 
 function drawTimes(run, at) {
@@ -217,7 +225,7 @@ function drawClock(plan, at) {
 function draw(run, plan, width) {
   const at = layout(run, plan, width);
   const lost = run.lost.map(([t]) => `M${at.x(t).toFixed(1)} ${at.marks}l3 7h-6z`).join('');
-  return `<svg viewBox="0 0 ${width} ${at.bottom}" role="img" aria-label="Answers, time to an answer and roles of nodes over time">` +
+  return `<svg viewBox="0 0 ${width} ${at.bottom}" role="img" aria-label="Request outcomes, latency and node roles over time">` +
     '<defs><pattern id="cut" width="5" height="5" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><rect width="2" height="5" fill="var(--paper)"/></pattern></defs>' +
     drawFaults(plan, at) + drawNodes(run, at) + drawAnswers(run, at) + drawTimes(run, at) +
     `<path d="${lost}" fill="rgb(var(--harm))"/>` + drawClock(plan, at) + '</svg>';
@@ -225,11 +233,11 @@ function draw(run, plan, width) {
 
 function lostTable(run) {
   if (!run.lostCount) return '';
-  const rows = run.lost.map(([at, client, key, node, took, told]) => `<tr><td>${at.toFixed(3)}</td><td>${client + 1}</td>` +
-    `<td>${escaped(key)}</td><td>${escaped(node)}</td><td>${took}</td><td>${told ? 'yes' : 'no'}</td></tr>`).join('');
+  const rows = run.lost.map(([at, client, key, node, took, journaled]) => `<tr><td>${at.toFixed(3)}</td><td>${client + 1}</td>` +
+    `<td>${escaped(key)}</td><td>${escaped(node)}</td><td>${took}</td><td>${journaled ? 'yes' : 'no'}</td></tr>`).join('');
   const more = run.lostCount - run.lost.length;
-  return `<details><summary>${plural(run.lostCount, 'answered write', 'answered writes')} lost: which</summary><table><thead><tr>` +
-    '<th>asked at, s</th><th>client</th><th>record</th><th>answered by</th><th>after, ms</th><th>in a loss journal</th></tr></thead>' +
+  return `<details><summary>${plural(run.lostCount, 'acknowledged write', 'acknowledged writes')} lost: show list</summary><table><thead><tr>` +
+    '<th>sent at, s</th><th>client</th><th>record</th><th>node</th><th>latency, ms</th><th>journaled</th></tr></thead>' +
     `<tbody>${rows}</tbody></table>${more > 0 ? `<p>and ${more} more</p>` : ''}</details>`;
 }
 
@@ -237,20 +245,21 @@ const screenWidth = () => Math.max(300, by('runs').clientWidth);
 
 function figureOf(row, i) {
   const plan = seen.plans[chosen], f = row.plans[chosen], run = row.runs[chosen];
-  const lost = f.lost ? `, <span class="dot">${plural(f.lost, 'answered write', 'answered writes')} lost</span>, ${f.told} of them told in a loss journal` : '';
+  const lost = f.lost ? `, <span class="dot">${plural(f.lost, 'acknowledged write', 'acknowledged writes')} lost</span>, ${f.journaled} journaled` : '';
   return `<figure data-row="${i}"><h3>${escaped(row.name)}</h3>` +
     `${short(percent(f.answered, f.requests))} % answered, longest outage ${f.outage.toFixed(2)} s${lost}` +
     `${draw(run, plan, screenWidth())}<p class="now"></p>${lostTable(run)}</figure>`;
 }
 
-// For another width, so that letters keep their size; lists that are open stay so.
+// Redraws the timelines for a new width, so that the text keeps the same size. Expanded lists of
+// lost writes stay expanded.
 function redraw(width) {
   for (const figure of document.querySelectorAll('figure'))
     figure.querySelector('svg').outerHTML = draw(seen.rows[figure.dataset.row].runs[chosen], seen.plans[chosen], width);
 }
 
-// What was at the time that is pointed at.
-function tell(event) {
+// Shows the request counts, latencies and node roles for the time under the pointer.
+function showDetails(event) {
   const figure = event.target.closest('figure'), svg = event.target.closest('svg');
   if (!figure || !svg) return;
   const plan = seen.plans[chosen], run = seen.rows[figure.dataset.row].runs[chosen], shown = svg.getBoundingClientRect();
@@ -260,16 +269,17 @@ function tell(event) {
   const step = run.steps[Math.floor(part * run.steps.length)], t = part * plan.length;
   const nodes = run.nodes.filter(span => span[2] <= t && t < span[3]).map(span => `${run.names[span[0]]} ${span[1]}`).join('; ');
   const counts = answerKinds.map(([, name], kind) => [step[kind], name]).filter(([count]) => count).map(([count, name]) => `${count} ${name}`);
-  figure.querySelector('.now').textContent = `${t.toFixed(2)} s: ${counts.join(', ') || 'nobody asked'}` +
+  figure.querySelector('.now').textContent = `${t.toFixed(2)} s: ${counts.join(', ') || 'no requests'}` +
     (step[0] + step[1] ? `; median ${step[4]} ms, longest ${step[5]} ms` : '') + (nodes ? `; ${nodes}` : '');
 }
 
-// -- the page
+// -- page setup and event handlers
 
 let chosen = 0;
 
-// The fault that tells the combinations apart best: it cost most writes, or else most answers.
-function tellingFault() {
+// Returns the index of the fault plan to show first: the plan with the most lost writes or, on a
+// tie, the most unanswered requests.
+function worstFault() {
   const harm = i => seen.rows.reduce((sum, row) => sum + 1e6 * row.plans[i].lost + row.plans[i].requests - row.plans[i].answered, 0);
   return seen.plans.map((_, i) => i).reduce((most, i) => harm(i) > harm(most) ? i : most, 0);
 }
@@ -277,13 +287,13 @@ function tellingFault() {
 function showFault(i) {
   chosen = i;
   by('faults').innerHTML = faultsTable();
-  by('plan').textContent = `${seen.plans[chosen].name}: ${seen.plans[chosen].what}`;
+  by('plan').textContent = `${seen.plans[chosen].name}: ${seen.plans[chosen].description}`;
   by('runs').innerHTML = seen.rows.map(figureOf).join('');
 }
 
 function showPart(i) {
   seen = parts[i];
-  by('intro').textContent = `Each row is one way to keep a service available while machines, disks and networks fail. All had the same clients and faults: ` +
+  by('intro').textContent = `Each row is one combination of failover and replication. All rows ran with the same clients and faults: ` +
     `${plural(seen.plans.length, 'fault plan', 'fault plans')}, ${plural(seen.rows[0].cost.nodes, 'node', 'nodes')}, ` +
     `${plural(seen.rows.reduce((sum, row) => sum + row.all.requests, 0), 'request', 'requests')}. Shorter bars are better.`;
   by('parts').innerHTML = parts.length < 2 ? '' :
@@ -292,8 +302,8 @@ function showPart(i) {
   by('glance').innerHTML = glanceTable();
   by('gains').innerHTML = gainsTable();
   by('latencies').innerHTML = latencyTable();
-  by('made').textContent = seen.made;
-  showFault(tellingFault());
+  by('setup').textContent = seen.setup;
+  showFault(worstFault());
 }
 
 by('key').innerHTML = keyOfDrawings();
@@ -308,8 +318,8 @@ by('parts').addEventListener('click', event => {
   const part = event.target.closest('[data-part]');
   if (part) showPart(+part.dataset.part);
 });
-by('runs').addEventListener('pointermove', tell);
-by('runs').addEventListener('pointerdown', tell);
+by('runs').addEventListener('pointermove', showDetails);
+by('runs').addEventListener('pointerdown', showDetails);
 let drawnAt = innerWidth;
 addEventListener('resize', () => { if (innerWidth !== drawnAt) { drawnAt = innerWidth; redraw(screenWidth()); } });
 const paperWidth = 700;

@@ -19,13 +19,13 @@ std::size_t name_width(const comparison& result) {
   return width;
 }
 
-/// What clients got, over all plans.
+/// Returns the table of availability, latency and consistency, totaled over all fault plans.
 std::string summary_table(const comparison& result, std::size_t width) {
   const auto target_header = fmt::format("<={:.0f}ms", to_ms(result.latency_target));
-  auto text =
-      fmt::format("{:{}} {:>8} {:>8} {:>6} {:>5} {:>6} {:>6} {:>6} {:>7} {:>5} {:>5} {:>5} {:>9}\n",
-                  "", width, "answered", target_header, "outage", "p50", "p99", "p99.9", "stale",
-                  "stalest", "lost", "told", "twice", "conflicts");
+  auto text = fmt::format(
+      "{:{}} {:>8} {:>8} {:>6} {:>5} {:>6} {:>6} {:>6} {:>7} {:>5} {:>9} {:>10} {:>9}\n", "", width,
+      "answered", target_header, "outage", "p50", "p99", "p99.9", "stale", "max-age", "lost",
+      "journaled", "duplicated", "conflicts");
   text += fmt::format("{:{}} {:>8} {:>8} {:>6} {:>5} {:>6} {:>6} {:>6} {:>7}\n", "", width, "%",
                       "%", "s", "ms", "ms", "ms", "%", "s");
   for (const auto& row : result.rows) {
@@ -35,17 +35,18 @@ std::string summary_table(const comparison& result, std::size_t width) {
                         percent(summary.within_target, summary.requests),
                         to_seconds(summary.longest_outage), to_ms(summary.percentile(0.5)),
                         to_ms(summary.percentile(0.99)), to_ms(summary.percentile(0.999)));
-    text += row.is_stateful ? fmt::format(" {:6.2f} {:7.2f} {:5} {:5} {:5} {:9}\n",
+    text += row.is_stateful ? fmt::format(" {:6.2f} {:7.2f} {:5} {:9} {:10} {:9}\n",
                                           percent(summary.stale_reads, summary.reads),
                                           to_seconds(summary.staleness_max), summary.lost,
                                           summary.journaled, summary.duplicated, summary.conflicts)
-                            : fmt::format(" {:>6} {:>7} {:>5} {:>5} {:>5} {:>9}\n", "-", "-", "-",
+                            : fmt::format(" {:>6} {:>7} {:>5} {:>9} {:>10} {:>9}\n", "-", "-", "-",
                                           "-", "-", "-");
   }
   return text;
 }
 
-/// The longest outage under each plan, and with a "!" where answered writes were lost.
+/// Returns the table of the longest outage under each fault plan. A "!" marks the runs that lost
+/// acknowledged writes.
 std::string outage_table(const comparison& result, std::size_t width) {
   auto text = fmt::format("{:{}}", "longest outage, s; ! writes lost", width);
   for (const auto& plan : result.fault_plans)
@@ -66,7 +67,7 @@ std::string outage_table(const comparison& result, std::size_t width) {
 }
 
 std::string latency_table(const comparison& result, std::size_t width) {
-  auto text = fmt::format("{:{}} {:^20}  {:^20}  {:^20}\n", "time to an answer, ms", width,
+  auto text = fmt::format("{:{}} {:^20}  {:^20}  {:^20}\n", "latency, ms", width,
                           "before the faults", "during", "after");
   text += fmt::format("{:{}}", "", width);
   for (std::size_t i = 0; i < phase_count; ++i)
@@ -87,7 +88,7 @@ std::string latency_table(const comparison& result, std::size_t width) {
   return text;
 }
 
-/// A figure, or "-" when it was not measured.
+/// Formats `value` with `digits` decimals, or returns "-" if the value was not measured.
 std::string format_optional(const std::optional<double>& value, int digits) {
   return value ? fmt::format("{:.{}f}", *value, digits) : "-";
 }
@@ -96,7 +97,7 @@ std::string usage_table(const comparison& result, std::size_t width) {
   const bool cpu = std::ranges::any_of(result.rows, [](const comparison_row& each) {
     return each.total.usage.cpu_us_per_write.has_value();
   });
-  auto text = fmt::format("{:{}} {:>5} {:>8} {:>10} {:>10} {:>11}{}\n", "what it takes", width,
+  auto text = fmt::format("{:{}} {:>5} {:>8} {:>10} {:>10} {:>11}{}\n", "resource usage", width,
                           "nodes", "disk KiB", "memory KiB", "sent/write", "syncs/write",
                           cpu ? " CPU us/write" : "");
   for (const auto& row : result.rows) {

@@ -1,5 +1,5 @@
 #pragma once
-/// A comparison as tables for a terminal.
+/// Renders a comparison as plain-text tables for a terminal.
 
 #include <understudy/lab.hpp>
 
@@ -7,9 +7,11 @@
 
 namespace understudy::compare {
 
+/// Returns four tables: the summary, the outage per fault plan, the latency per phase, and the
+/// resource usage.
 std::string to_text(const comparison& result);
 
-/// What the columns mean, for people.
+/// Returns the column descriptions, formatted for `--help`.
 std::string column_help();
 
 }  // namespace understudy::compare

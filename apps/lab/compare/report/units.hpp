@@ -1,5 +1,5 @@
 #pragma once
-/// Numbers as people are told them.
+/// Unit conversions for the reports of `lab compare`.
 
 #include "runtime/ports/clock.hpp"
 

@@ -1,5 +1,6 @@
 #include "apps/lab/compare/simulated/run.hpp"
 
+#include "actors/node/program.hpp"
 #include "apps/lab/compare/observations.hpp"
 #include "apps/lab/compare/simulated/simulated_transport.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -14,10 +15,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// All that a run writes: what conflicting writes have lost is found in the logs.
+/// Large enough to retain the whole log of a run, because the nodes find the writes that lost a
+/// conflict in the log.
 constexpr std::uint64_t retained_bytes = 16u << 20;
 
-/// A node's program: the service under that combination.
+/// Returns the node program that runs the service with the settings of `combo`.
 node_program program_of(const std::function<understudy::service()>& factory,
                         const combination& combo, std::size_t nodes, vip_tracker& addresses,
                         bool track_writes) {
@@ -43,7 +45,7 @@ node_program program_of(const std::function<understudy::service()>& factory,
   };
 }
 
-/// A cluster of the service with its clients, ready to be asked.
+/// A simulated cluster and the cluster's clients. After construction, every node serves requests.
 class simulated_testbed {
  public:
   simulated_testbed(const experiment& spec, const combination& combo, fault_plan plan,
@@ -56,13 +58,14 @@ class simulated_testbed {
         transport_(cluster_, combo, addresses_, service_.name(), track_writes),
         clients_(transport_, combo, service_, load, spec.clients, cluster_.world().random()) {
     addresses_.attach(cluster_.world());
-    // A plan begins with a cluster that works.
+    // Start the fault plan only after the cluster serves requests.
     if (!clients_.wait_until_serving(10s))
-      cluster_.world().fail("the nodes do not begin to answer");
+      cluster_.world().fail("the nodes did not start serving requests");
     if (combo.uses_vip() &&
         !cluster_.advance_until([&] { return addresses_.holders().size() == 1; }, 10s))
-      cluster_.world().fail("nobody took the address");
-    // Where clients ask one address, a fault of the leader strikes who holds it.
+      cluster_.world().fail("no node acquired the virtual IP address");
+    // With active-passive failover, a fault aimed at the leader targets the node that holds the
+    // virtual IP address.
     if (combo.uses_vip())
       cluster_.world().set_leader_locator([this] {
         const auto holders = addresses_.holders();
@@ -92,7 +95,7 @@ class simulated_testbed {
   std::uint64_t bytes_sent_ = 0;
 };
 
-/// No other node hears it, or it hears none.
+/// Returns true if `node` cannot send to any other node, or cannot receive from any other node.
 bool is_partitioned(simulated_cluster& cluster, std::size_t node) {
   const auto count = cluster.nodes().size();
   bool can_send = count == 1, can_receive = can_send;
@@ -110,7 +113,7 @@ std::string role_of(simulated_cluster& cluster, std::size_t node) {
   if (host.paused()) return "hung";
   std::string role = "ready";
   for (const auto* replica : host.replicas()) role = replica->view().role;
-  return is_partitioned(cluster, node) ? role + ", cut off" : role;
+  return is_partitioned(cluster, node) ? role + ", partitioned" : role;
 }
 
 std::set<write_ref> journaled_writes(simulated_testbed& testbed) {
@@ -153,7 +156,8 @@ run_record run_simulated(const experiment& spec, const combination& combo, const
   cluster.world().heal_all();
   cluster.advance(spec.clients.timeout + 5s);
   auto final_writes = testbed.clients().read_all(30s);
-  if (!final_writes) cluster.world().fail("healed, and yet some records cannot be read");
+  if (!final_writes)
+    cluster.world().fail("some records are unreadable after all faults were healed");
   record.final_writes = std::move(*final_writes);
   record.journaled = journaled_writes(testbed);
   record.keys = testbed.clients().keys();

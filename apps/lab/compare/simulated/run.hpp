@@ -1,5 +1,5 @@
 #pragma once
-/// One combination under one fault plan, simulated.
+/// Runs one combination under one fault plan in the simulator.
 
 #include <understudy/lab.hpp>
 
@@ -7,13 +7,14 @@
 
 namespace understudy::compare {
 
-/// Plays the plan under load, heals everything, and reads what is left. Throws
-/// simulation_failure when a replica breaks an invariant, or when the healed cluster does not
-/// answer.
+/// Runs `plan` under client load, heals all faults, and reads the final state of all records.
+/// Throws simulation_failure if a replica violates an invariant or if the healed cluster does not
+/// reply.
 run_record run_simulated(const experiment& spec, const combination& combo, const fault_plan& plan,
                          std::uint64_t seed);
 
-/// What a write costs beyond what passes when nobody asks, without faults.
+/// Measures the resource usage of `combo` under a write-only load without faults. The per-write
+/// values exclude the traffic of an idle cluster.
 resource_usage measure_simulated_usage(const experiment& spec, const combination& combo,
                                        std::uint64_t seed);
 

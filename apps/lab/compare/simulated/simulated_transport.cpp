@@ -8,7 +8,8 @@ namespace understudy::compare {
 
 namespace {
 
-constexpr std::chrono::microseconds client_latency{100};  ///< between a client and a node
+/// The one-way latency between a client and a node.
+constexpr std::chrono::microseconds client_latency{100};
 
 }  // namespace
 
@@ -21,8 +22,9 @@ bool simulated_transport::is_reachable(std::size_t from, std::size_t to) const {
   return from == to || !cluster_.network().is_cut(from, to);
 }
 
-/// The kernel of a node whose process has died keeps the address for a while, and refuses
-/// connections to it.
+/// After a process dies, the node's kernel keeps the virtual IP address for some time and refuses
+/// connections to the address. If several reachable nodes hold the address, prefer a listening
+/// node.
 std::optional<std::size_t> simulated_transport::vip_holder(std::uint32_t client) const {
   std::optional<std::size_t> found;
   for (const auto& name : addresses_.holders()) {
@@ -67,8 +69,8 @@ void simulated_transport::submit(std::uint32_t client, std::size_t node,
                                  reply_callback callback) {
   const auto& host = cluster_.node(cluster_.nodes()[node]);
   if (host.powered_off() || !is_reachable(home_node(client), node)) return;
-  // A process that stands still has it in its socket, and executes it when it goes on, though its
-  // client has perhaps given it up.
+  // The request waits in the socket buffer of the paused process. The process executes the request
+  // after resuming, even if the client has timed out by then.
   if (host.paused())
     return queue_while_paused(
         node, [this, client, node, request = std::move(request), callback = std::move(callback)] {

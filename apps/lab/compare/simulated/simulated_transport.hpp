@@ -1,11 +1,12 @@
 #pragma once
-/// How clients reach the nodes of a simulated cluster.
+/// The client_transport for simulated runs.
 ///
-/// Each client lies beside one of the nodes, in turn: a cut between that node and another one cuts
-/// off its clients too, so that a split network has clients on both sides. Where a process has
-/// died, connections are refused at once; a process that stands still takes them and answers when
-/// it goes on, and a machine without power says nothing either. Between client and node a request
-/// takes 0.1 ms, and so does its answer.
+/// Clients are assigned to home nodes round-robin, and share the connectivity of the home node. A
+/// network partition therefore has clients on both sides. A request and a reply each take 0.1 ms
+/// between client and node.
+///
+/// If a node's process is dead, connections are refused immediately. A paused process queues
+/// requests and executes the requests after resuming. A machine without power sends no response.
 
 #include <understudy/simulated_cluster.hpp>
 
@@ -23,8 +24,8 @@ namespace understudy::compare {
 
 class simulated_transport final : public client_transport {
  public:
-  /// All of them outlive this. `marks`: the service leaves them; else requests are sent as they
-  /// are.
+  /// All reference arguments must outlive this object. If `track_writes` is true, requests are
+  /// wrapped in TrackedRequest and store write IDs. Otherwise requests are sent unwrapped.
   simulated_transport(simulated_cluster& cluster, const combination& combo,
                       const vip_tracker& addresses, std::string service, bool track_writes)
       : cluster_(cluster),
@@ -49,16 +50,16 @@ class simulated_transport final : public client_transport {
   using call = simulated_call<capnp::AnyPointer>;
   using reply_callback = std::function<void(const node_reply&)>;
 
-  /// The request has come to the node.
+  /// Handles the arrival of `request` at `node`.
   void submit(std::uint32_t client, std::size_t node,
               std::shared_ptr<const tracked_request> request, reply_callback callback);
 
-  /// Until the node's process does not stand still any more.
+  /// Defers `request` until the process of `node` resumes.
   void queue_while_paused(std::size_t node, std::function<void()> request);
   void wait_for_resume(std::size_t node);
 
   bool is_listening(std::size_t node) const;
-  /// Whether what one of the two sends arrives at the other.
+  /// Returns true if messages from node `from` currently reach node `to`.
   bool is_reachable(std::size_t from, std::size_t to) const;
   std::size_t home_node(std::uint32_t client) const { return client % node_count(); }
   simulated_client& connection(std::size_t node, std::uint32_t client);
@@ -70,7 +71,8 @@ class simulated_transport final : public client_transport {
   std::string service_;
   bool track_writes_;
   std::map<std::pair<std::size_t, std::uint32_t>, std::unique_ptr<simulated_client>> connections_;
-  std::map<std::size_t, std::vector<std::function<void()>>> socket_backlog_;  ///< by node
+  /// The requests that wait for each paused node.
+  std::map<std::size_t, std::vector<std::function<void()>>> socket_backlog_;
 };
 
 }  // namespace understudy::compare

@@ -9,14 +9,17 @@ namespace understudy::compare {
 
 namespace {
 
-const labeled_choice any_node_label{"active-active", "clients ask any node"};
-const labeled_choice sentinel_label{"active-passive", "clients ask the node that Sentinel names"};
+const labeled_choice any_node_label{"active-active", "clients connect to any node"};
+const labeled_choice sentinel_label{"active-passive",
+                                    "clients connect to the master that Sentinel reports"};
 
 }  // namespace
 
 const std::vector<baseline>& baselines() {
   static const std::vector<baseline> all{
-      {{{"etcd", "another system, by Raft; as it comes: a majority's disks have a write"},
+      {{{"etcd",
+         "baseline, Raft with default settings: a write is acknowledged once a majority has stored "
+         "it"},
         any_node_label,
         failover_pattern::active_active,
         replication_pattern::leader_follower,
@@ -25,7 +28,7 @@ const std::vector<baseline>& baselines() {
        "etcd-server",
        make_etcd},
       {{{"Redis",
-         "another system; as its documentation of Sentinel has it: the log synced once a second, "
+         "baseline, configured as in the Sentinel documentation: appendfsync everysec, "
          "min-replicas-to-write 1, min-replicas-max-lag 10; down after 1 s"},
         sentinel_label,
         failover_pattern::active_passive,
@@ -35,8 +38,8 @@ const std::vector<baseline>& baselines() {
        "redis-server",
        make_redis},
       {{{"Redis, WAIT 1",
-         "the same with the log synced at each write, and a write answered once a second node has "
-         "it"},
+         "like Redis, but with appendfsync always; a write is acknowledged once a replica has "
+         "received it"},
         sentinel_label,
         failover_pattern::active_passive,
         replication_pattern::leader_follower,

@@ -1,6 +1,7 @@
 #pragma once
-/// Other systems, which a real comparison shows beside the combinations where they are installed.
-/// They run no service: they keep the body of a write under its key, with its mark.
+/// Baseline systems (etcd, Redis) that `lab compare --real` measures next to Understudy if the
+/// systems are installed. A baseline does not run the user's service. Each write stores the request
+/// body under the request's key, together with the write ID.
 
 #include "apps/lab/compare/combinations.hpp"
 #include "apps/lab/compare/real/system_under_test.hpp"
@@ -12,21 +13,23 @@
 namespace understudy::compare {
 
 struct baseline {
-  /// As a row shows it: with the settings that its figures depend on.
+  /// The baseline's row in the table. The description lists the settings that affect the results.
   combination combo;
-  std::string program;  ///< that has to be installed
-  std::string package;  ///< of Debian, which has it
+  std::string program;  ///< The name of the executable that must be installed.
+  std::string package;  ///< The Debian package that contains `program`.
   std::unique_ptr<system_under_test> (*make)(const std::string& program, const combination& combo,
                                              bool track_writes);
 };
 
 const std::vector<baseline>& baselines();
-/// nullptr: it is a combination of this framework.
+/// Returns the baseline that `combo` describes, or nullptr if `combo` is an Understudy combination.
 const baseline* find_baseline(const combination& combo);
-/// The path of a program, as a shell finds it; empty: there is none.
+/// Searches PATH for the executable `name`. Returns the path, or an empty string if the search
+/// fails.
 std::string find_program(const std::string& name);
 
-/// `program`: its path. `marks`: writes leave theirs, and what is asked tells them.
+/// Creates a baseline system whose executable is at the path `program`. If `track_writes` is true,
+/// each write stores a write ID and each reply contains the record's write IDs.
 std::unique_ptr<system_under_test> make_etcd(const std::string& program, const combination& combo,
                                              bool track_writes);
 std::unique_ptr<system_under_test> make_redis(const std::string& program, const combination& combo,

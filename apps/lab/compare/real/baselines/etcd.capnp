@@ -1,5 +1,5 @@
 @0xbe8e9b508de6a63f;
-# What the members of etcd answer over its JSON gateway, as far as a comparison reads it.
+# The parts of the responses of etcd's JSON gateway that `lab compare` reads.
 
 using Cxx = import "/capnp/c++.capnp";
 using Json = import "/capnp/compat/json.capnp";
@@ -15,14 +15,14 @@ struct EtcdTransaction {
     kvs @0 :List(Pair);
   }
   struct Pair {
-    key @0 :Text;            # in base64
-    version @1 :UInt64;      # how often it was written
+    key @0 :Text;            # The key, encoded in base64.
+    version @1 :UInt64;      # The number of writes to the key.
   }
 }
 
 struct EtcdStatus {
   header @0 :Header;
-  leader @1 :UInt64;         # 0: none known
+  leader @1 :UInt64;         # The leader's member ID, or 0 if the member knows no leader.
 
   struct Header {
     memberId @0 :UInt64 $Json.name("member_id");

@@ -23,12 +23,13 @@ kj::ArrayPtr<const kj::byte> as_bytes(std::string_view text) {
   return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
 }
 
-/// As the gateway takes keys and values.
+/// Encodes `text` in base64, which etcd's JSON gateway requires for keys and values.
 std::string to_base64(std::string_view text) {
   return kj::encodeBase64(as_bytes(text)).cStr();
 }
 
-/// Each mark of a record is a key of its own below this.
+/// Returns the etcd key prefix for the write IDs of a record. Each write ID is a separate etcd key
+/// under the prefix.
 std::string write_ids_prefix(std::string_view key) {
   return std::string{"mark/"} + kj::encodeHex(as_bytes(key)).cStr() + "/";
 }
@@ -38,7 +39,8 @@ std::string put_operation(std::string_view key, std::string_view value) {
                      to_base64(value));
 }
 
-/// Of the marks; '0' is the character behind '/'.
+/// Returns a range request for all keys under `prefix`, which must end with '/'. The range ends at
+/// '0', the ASCII character after '/'.
 std::string range_operation(std::string prefix) {
   const auto from = to_base64(prefix);
   prefix.back() = '0';
@@ -61,7 +63,8 @@ void add_write_id(message::EtcdTransaction::Pair::Reader pair, write_id_set& to)
   for (std::uint64_t i = 0; i < pair.getVersion(); ++i) to.add(write_id);
 }
 
-/// What the gateway's answer says; false: it is none.
+/// Parses an HTTP response of etcd's JSON gateway into `reply`. Returns false if the response is
+/// incomplete, is an error, or has invalid JSON.
 template <class Reply>
 bool parse_gateway_reply(const std::string& raw, Reply reply) {
   const auto response = read_response(raw);
@@ -69,7 +72,8 @@ bool parse_gateway_reply(const std::string& raw, Reply reply) {
          from_json(response->body, capnp::toDynamic(reply), unknown_fields::skip);
 }
 
-/// A write is one transaction: it reads the record's marks, and puts its own and the record.
+/// The etcd baseline. A write is one transaction that reads the record's write IDs and then puts
+/// the record and the new write ID.
 class etcd final : public system_under_test {
  public:
   etcd(std::string program, bool track_writes)
@@ -107,7 +111,8 @@ class etcd final : public system_under_test {
     return post(node, "/v3/kv/txn", R"({"success":[)" + operations + "]}");
   }
 
-  /// An error may come after the write was proposed.
+  /// An error response counts as an unknown outcome, because etcd may already have proposed the
+  /// write.
   node_reply decode_reply(const tcp_client::tcp_response& raw) const override {
     using kind = node_reply::kind;
     if (!raw) return {raw.error().code == errc::unreachable ? kind::rejected : kind::unknown};

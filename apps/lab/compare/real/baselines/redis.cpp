@@ -13,7 +13,7 @@ namespace understudy::compare {
 
 namespace {
 
-/// Of a write until WAIT gives up: longer than any client waits.
+/// The timeout of the Redis WAIT command. The value exceeds the request timeout of any client.
 constexpr const char* wait_ms = "60000";
 
 template <class Number>
@@ -29,8 +29,8 @@ void write_file(const std::string& path, const std::string& text) {
   if (!out.flush()) throw std::runtime_error{path + " cannot be written"};
 }
 
-/// A server and a Sentinel on each node. A write is one transaction: it reads the record's marks,
-/// adds its own, and sets the record.
+/// The Redis baseline, with one Redis server and one Sentinel per node. A write is one MULTI
+/// transaction that reads the record's write IDs, sets the record and appends the new write ID.
 class redis final : public system_under_test {
  public:
   redis(std::string program, bool use_wait, bool track_writes)
@@ -53,7 +53,8 @@ class redis final : public system_under_test {
             {program_, {"redis-sentinel", data + "/sentinel.conf", "--sentinel"}}};
   }
 
-  /// A node that follows refuses writes by itself; for reads its ROLE tells.
+  /// A Redis replica rejects writes but serves reads. The transaction includes ROLE, so that
+  /// decode_reply() can also treat a read from a replica as rejected.
   tcp_request encode_request(std::size_t node, const tracked_request& request) const override {
     const auto write_ids_list = "mark/" + request.key, record = "record/" + request.key;
     auto text = resp_command({"MULTI"}) + resp_command({"ROLE"});
@@ -77,12 +78,14 @@ class redis final : public system_under_test {
       return {response.error().code == errc::unreachable ? kind::rejected : kind::unknown};
     const auto replies = parse_resp(*response);
     const auto exec_reply = std::ranges::find(replies, resp_reply::kind::array, &resp_reply::type);
-    if (exec_reply == replies.end())  // a refused command ends the transaction before it begins
+    // Redis aborts the whole transaction if Redis rejects a queued command.
+    if (exec_reply == replies.end())
       return {std::ranges::any_of(replies, &resp_reply::is_error) ? kind::rejected : kind::unknown};
     const auto& results = exec_reply->items;
     if (results.size() < 2 || results[0].items.empty()) return {kind::unknown};
     if (results[0].items[0].text != "master") return {kind::rejected};
-    // Behind it comes how many nodes WAIT has heard, or QUIT's OK.
+    // The reply after EXEC is either the number of replicas that acknowledged WAIT, or the OK of
+    // QUIT.
     if (use_wait_ && (exec_reply + 1 == replies.end() || exec_reply[1].text == "0"))
       return {kind::unknown};
     node_reply result{kind::done, {}, true};
@@ -96,7 +99,8 @@ class redis final : public system_under_test {
     return {nodes_[node].peer_address, resp_command({"SENTINEL", "MASTER", "compare"}), true};
   }
 
-  /// A Sentinel is ready once it knows the two others and who replicates.
+  /// A Sentinel counts as ready once the Sentinel has discovered all other Sentinels and all
+  /// replicas.
   std::optional<role_report> decode_status(std::size_t node,
                                            const std::string& response) const override {
     const auto replies = parse_resp(response);
@@ -139,8 +143,9 @@ class redis final : public system_under_test {
                                               first.client_address.port));
   }
 
-  /// It is not told who replicates: it hears that from the first node, seconds after they all have
-  /// its records. Before that the first node refuses writes.
+  /// Returns the Sentinel configuration, which names only the initial master. Sentinel discovers
+  /// the replicas through the master, some seconds after the replicas have synchronized. The master
+  /// rejects writes until a replica has synchronized.
   std::string sentinel_settings() const {
     const auto& first = nodes_.front().client_address;
     return fmt::format(

@@ -10,7 +10,8 @@ namespace {
 
 using reply_kind = resp_reply::kind;
 
-/// Takes a line, and its end, off the front.
+/// Removes one line and the line's CRLF from the front of `input`. Returns the line without the
+/// CRLF, or nullopt if `input` has no complete line.
 std::optional<std::string_view> parse_line(std::string_view& input) {
   const auto end = input.find("\r\n");
   if (end == input.npos) return std::nullopt;

@@ -1,5 +1,5 @@
 #pragma once
-/// Commands and replies of Redis as a client sends and reads them (RESP2). Pure.
+/// Encodes Redis commands and parses Redis replies in the RESP2 protocol, for the Redis baseline.
 
 #include <cstddef>
 #include <cstdint>
@@ -12,7 +12,7 @@ namespace understudy::compare {
 struct resp_reply {
   enum class kind : std::uint8_t { text, error, integer, nil, array };
   kind type = kind::nil;
-  std::string text = {};  ///< of a text, an error or a number
+  std::string text = {};  ///< The content of a string, error or integer reply.
   std::vector<resp_reply> items = {};
 
   bool is_error() const { return type == kind::error; }
@@ -20,7 +20,7 @@ struct resp_reply {
 
 std::string resp_command(const std::vector<std::string_view>& args);
 
-/// The replies that are whole; what is behind them was cut off, or is none.
+/// Parses consecutive replies from `bytes`. Stops at the first truncated or invalid reply.
 std::vector<resp_reply> parse_resp(std::string_view bytes);
 
 }  // namespace understudy::compare

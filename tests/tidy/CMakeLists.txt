@@ -1,10 +1,11 @@
 understudy_test(tidy_test LABEL unit
                 SOURCES source_tree.cpp code_scan.cpp code_scan_test.cpp include_rules_test.cpp
                         banned_words_test.cpp layout_test.cpp determinism_rules.cpp
-                        determinism_rules_test.cpp type_names_test.cpp
+                        determinism_rules_test.cpp type_names_test.cpp class_size_test.cpp prose_test.cpp
                 ENVIRONMENT "UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR}")
 
-# The compiler's flags come from a target that uses every library. Memory that GCC never frees is a measure of its work.
+# The compiler flags come from a target that links every library. With garbage collection disabled,
+# GCC's peak memory is a measure of the compilation work.
 if(NOT UNDERSTUDY_SANITIZE)
   set(header_libraries understudy::runtime)
   foreach(library live simulator checkers actors node app testkit kv_service kv_frontend)

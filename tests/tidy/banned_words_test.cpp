@@ -1,4 +1,5 @@
-// Time and chance enter through ports, work is done by actors, and nothing is left for later.
+// Scans the source tree for banned constructs. Time and randomness must enter through ports,
+// concurrent work must run in actors, and no marker of unfinished work may remain.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gtest/gtest.h>
@@ -10,7 +11,7 @@ namespace {
 
 struct banned {
   std::string_view word;
-  std::vector<std::string_view> folders;  ///< where it is banned
+  std::vector<std::string_view> folders;  ///< The folders in which the word is banned.
   std::vector<std::string_view> except;
   std::string_view instead;
 };
@@ -19,34 +20,28 @@ const std::vector<banned>& banned_words() {
   static const std::vector<std::string_view> product{"messages/", "runtime/", "actors/"};
   static const std::vector<std::string_view> everything{"messages/", "runtime/", "actors/", "apps/",
                                                         "tests/"};
+  static const std::vector<std::string_view> live{"runtime/live/", "runtime/net/"};
+  static const std::vector<std::string_view> real_time{"runtime/live/", "runtime/net/", "apps/",
+                                                       "tests/bench/"};
   static const std::vector<banned> words{
-      {"steady_clock::now", product, {"runtime/live/"}, "ask the clock port"},
-      {"system_clock::now", product, {"runtime/live/"}, "ask the clock port"},
-      {"high_resolution_clock", everything, {}, "ask the clock port"},
-      {"clock_gettime", product, {"runtime/live/"}, "ask the clock port"},
-      {"gettimeofday", everything, {"tests/determinism/"}, "ask the clock port"},
-      {"sleep_for", everything, {"runtime/live/", "apps/", "tests/bench/"}, "wait for an event"},
-      {"sleep_until", everything, {"runtime/live/", "apps/", "tests/bench/"}, "wait for an event"},
-      {"usleep(", everything, {"runtime/live/", "apps/", "tests/bench/"}, "wait for an event"},
-      {"nanosleep(", everything, {"runtime/live/", "apps/", "tests/bench/"}, "wait for an event"},
-      {" rand(", everything, {}, "ask the random port"},
-      {"std::rand(", everything, {}, "ask the random port"},
-      {"random_device",
-       everything,
-       {"runtime/live/", "apps/", "tests/bench/"},
-       "ask the random port"},
-      {"std::thread",
-       {"messages/", "actors/"},
-       {"actors/node/"},
-       "use an actor or the executor port"},
-      {"std::jthread",
-       {"messages/", "actors/"},
-       {"actors/node/", "apps/lab/compare/"},
-       "use an actor or the executor port"},
+      {"steady_clock::now", product, live, "use the clock port"},
+      {"system_clock::now", product, live, "use the clock port"},
+      {"high_resolution_clock", everything, {}, "use the clock port"},
+      {"clock_gettime", product, live, "use the clock port"},
+      {"gettimeofday", everything, {"tests/determinism/"}, "use the clock port"},
+      {"sleep_for", everything, real_time, "wait for an event"},
+      {"sleep_until", everything, real_time, "wait for an event"},
+      {"usleep(", everything, real_time, "wait for an event"},
+      {"nanosleep(", everything, real_time, "wait for an event"},
+      {" rand(", everything, {}, "use the random port"},
+      {"std::rand(", everything, {}, "use the random port"},
+      {"random_device", everything, real_time, "use the random port"},
+      {"std::thread", {"messages/", "actors/"}, {}, "use an actor or the executor port"},
+      {"std::jthread", {"messages/", "actors/"}, {}, "use an actor or the executor port"},
       {"std::async", everything, {"tests/bench/"}, "use an actor or the executor port"},
-      {"caf::execution_unit", everything, {"runtime/caf/"}, "ask runtime/caf"},
-      {"caf::scheduler", everything, {"runtime/caf/"}, "ask runtime/caf"},
-      {"caf::atom", everything, {"runtime/caf/"}, "ask runtime/caf"},
+      {"caf::execution_unit", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},
+      {"caf::scheduler", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},
+      {"caf::atom", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},
       {"CAF_ALLOW_UNSAFE_MESSAGE_TYPE",
        everything,
        {"runtime/caf/"},
@@ -73,8 +68,8 @@ TEST(BannedWords, DoNotOccurInCode) {
     }
 }
 
-TEST(BannedWords, LeaveNothingForLater) {
-  // In pieces, so that this file does not find itself.
+TEST(BannedWords, IncludeMarkersOfUnfinishedWork) {
+  // The markers are split so that this file does not match.
   const std::vector<std::string> marks{std::string{"TO"} + "DO", std::string{"FIX"} + "ME"};
   for (const auto& file : source_tree())
     each_line(file.text, [&](std::string_view line, std::size_t number) {

@@ -1,4 +1,5 @@
-// The two readers of C++ text: what is code, and where functions begin and end.
+// Two simple scanners for C++ source text: the first blanks comments and literals, and the second
+// finds the extent of each function.
 #include "tests/tidy/source_tree.hpp"
 
 #include <algorithm>
@@ -8,18 +9,18 @@ namespace understudy::tidy {
 
 namespace {
 
-/// Blanks from `at` up to `end`, keeping line ends.
+/// Replaces the range [at, end) with spaces, except for newlines.
 void blank(std::string& text, std::size_t at, std::size_t end) {
   for (; at < std::min(end, text.size()); ++at)
     if (text[at] != '\n') text[at] = ' ';
 }
 
-std::size_t after(std::string_view text, std::string_view what, std::size_t from) {
-  const auto at = text.find(what, from);
-  return at == std::string_view::npos ? text.size() : at + what.size();
+std::size_t after(std::string_view text, std::string_view needle, std::size_t from) {
+  const auto at = text.find(needle, from);
+  return at == std::string_view::npos ? text.size() : at + needle.size();
 }
 
-/// One past the quote that ends the literal whose first quote is at `at`.
+/// Returns the position after the closing quote of the literal that starts at `at`.
 std::size_t literal_end(std::string_view text, std::size_t at) {
   const char quote = text[at];
   for (++at; at < text.size() && text[at] != quote && text[at] != '\n'; ++at)
@@ -38,14 +39,16 @@ bool part_of_word(std::string_view text, std::size_t at) {
   return at > 0 && (std::isalnum(static_cast<unsigned char>(text[at - 1])) != 0);
 }
 
-/// One past the comment or literal that begins at `at`; `at` when none does.
+/// Returns the position after the comment or literal that starts at `at`, or `at` if neither starts
+/// there.
 std::size_t skipped_end(std::string_view text, std::size_t at) {
   const auto rest = text.substr(at);
   if (rest.starts_with("//")) return std::min(text.find('\n', at), text.size());
   if (rest.starts_with("/*")) return after(text, "*/", at + 2);
   if (rest.starts_with("R\"")) return raw_literal_end(text, at + 1);
   if (rest.starts_with('"')) return literal_end(text, at);
-  if (rest.starts_with('\'') && !part_of_word(text, at)) return literal_end(text, at);  // not 1'000
+  // Skips digit separators, as in 1'000.
+  if (rest.starts_with('\'') && !part_of_word(text, at)) return literal_end(text, at);
   return at;
 }
 
@@ -60,7 +63,7 @@ bool has_word(std::string_view text, std::string_view word) {
   return false;
 }
 
-/// What a brace opens after `head`, inside `outer`.
+/// Classifies the scope that a brace opens, given the preceding text and the enclosing scope.
 scope scope_of(std::string_view head, scope outer) {
   if (outer != scope::open) return scope::block;
   if (head.find('(') != std::string_view::npos && !has_word(head, "namespace"))
@@ -95,9 +98,9 @@ struct function_finder {
     if (ended.kind != scope::function) return;
     const auto next = code.find_first_not_of(" \n", at + 1);
     if (next != std::string_view::npos && (code[next] == ',' || code[next] == '{'))
-      head = std::move(ended.head);  // it was an initializer: the body comes
+      head = std::move(ended.head);  // The braces were a member initializer. The body follows.
     else
-      found.push_back({ended.line, line - ended.line + 1});
+      found.push_back({ended.line, line - ended.line + 1, std::move(ended.head)});
   }
   void read(std::size_t at) {
     switch (code[at]) {

@@ -1,3 +1,4 @@
+// Unit tests of the C++ scanners that the tidy checks use.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gmock/gmock.h>
@@ -31,7 +32,7 @@ TEST(CodeScan, MeasuresConstructorsByTheirBodies) {
   EXPECT_THAT(sizes("s::s(int a)\n    : a_{a}, b_(1) {\n  f();\n}"), testing::ElementsAre(3));
 }
 
-TEST(CodeScan, LeavesOutMacros) {
+TEST(CodeScan, IgnoresMacros) {
   EXPECT_THAT(sizes("#define f(x) { \\\n  {x}\nvoid g() {\n}"), testing::ElementsAre(2));
 }
 

@@ -8,9 +8,10 @@ namespace understudy::tidy {
 namespace {
 
 struct rule {
-  std::string_view hint;  ///< in every line that the pattern matches: most lines need no more
+  /// A substring of every match. Lines without the substring skip the slow regex.
+  std::string_view hint;
   std::regex pattern;
-  std::string_view what;
+  std::string_view description;
   bool in_literals = false;
 };
 
@@ -18,19 +19,19 @@ const std::vector<rule>& rules() {
   using std::regex;
   static const std::vector<rule> all{
       {"_clock", regex{R"(\b(steady|system|high_resolution|utc|file)_clock\s*::\s*now\b)"},
-       "real time: ask the clock port"},
+       "real time: use the clock port"},
       {"clock", regex{R"(\b(clock_gettime|timespec_get|std::clock)\s*\()"},
-       "real time: ask the clock port"},
+       "real time: use the clock port"},
       {"time",
        regex{
            R"((^|[^\w.>])(std::|::)?(time|gettimeofday|localtime_r?|mktime)\s*\((nullptr|NULL|0|&))"},
-       "real time: ask the clock port"},
-      {"rdtsc", regex{R"(\b\w*rdtscp?\b)"}, "real time: ask the clock port"},
+       "real time: use the clock port"},
+      {"rdtsc", regex{R"(\b\w*rdtscp?\b)"}, "real time: use the clock port"},
       {"random", regex{R"(\b(random_device|getrandom|arc4random\w*))"},
-       "real chance: ask the random port"},
+       "real randomness: use the random port"},
       {"rand", regex{R"((^|[^\w.>])(std::)?[dl]?rand(48|_r)?\s*\()"},
-       "real chance: ask the random port"},
-      {"getentropy", regex{R"(\bgetentropy\s*\()"}, "real chance: ask the random port"},
+       "real randomness: use the random port"},
+      {"getentropy", regex{R"(\bgetentropy\s*\()"}, "real randomness: use the random port"},
       {"id", regex{R"(\b(getpid|getppid|gettid|pthread_self)\s*\(|this_thread\s*::\s*get_id)"},
        "a process or thread id differs in every run"},
       {"hash<", regex{R"(\bhash<[^<>]*\*\s*>)"}, "an address differs in every run"},
@@ -53,7 +54,7 @@ std::vector<std::string> nondeterminism_in(const source_file& file) {
               [&](std::string_view line, std::size_t number) {
                 if (line.find(each.hint) == std::string_view::npos) return;
                 if (std::regex_search(line.begin(), line.end(), each.pattern))
-                  found.push_back(place(file, number) + ": " + std::string{each.what});
+                  found.push_back(place(file, number) + ": " + std::string{each.description});
               });
   return found;
 }

@@ -1,7 +1,7 @@
 #pragma once
-/// What would make two runs of one seed differ, as far as a line of code shows it: real time, real
-/// chance, identities of processes and threads, addresses. A guess by patterns, on code as
-/// clang-format leaves it; tests/determinism holds the same at run time.
+/// Finds source lines that would make two simulation runs with the same seed differ: real time,
+/// real randomness, process and thread ids, and memory addresses. The rules are heuristic patterns
+/// that assume clang-format's layout. tests/determinism checks the same property at run time.
 
 #include "tests/tidy/source_tree.hpp"
 
@@ -10,8 +10,8 @@
 
 namespace understudy::tidy {
 
-/// "path:line: what it is", one for each line that breaks a rule. Knows no exceptions: which files
-/// to ask about is the caller's to decide.
+/// Returns a finding "path:line: description" for each rule violation in `file`. The function
+/// exempts no file, so the caller selects the files to check.
 std::vector<std::string> nondeterminism_in(const source_file& file);
 
 }  // namespace understudy::tidy

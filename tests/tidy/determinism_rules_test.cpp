@@ -1,4 +1,5 @@
-// Nothing that runs in a simulation reads what a seed does not decide.
+// Checks that simulated code uses no source of nondeterminism, and tests the rules that detect such
+// sources.
 #include "tests/tidy/determinism_rules.hpp"
 
 #include <gmock/gmock.h>
@@ -10,13 +11,14 @@
 namespace understudy::tidy {
 namespace {
 
-/// Programs of real machines: command line, processes, HTTP.
-constexpr std::array<std::string_view, 4> outside{"runtime/live/", "actors/node/",
-                                                  "actors/compare/real/", "apps/"};
+/// Folders whose code runs only on real machines: live ports, sockets and HTTP.
+constexpr std::array<std::string_view, 4> outside{"runtime/live/", "runtime/net/",
+                                                  "actors/node/admin/", "actors/node/status/"};
 
 bool simulated(const source_file& file) {
   const auto in = [&](std::string_view folder) { return file.in(folder); };
-  return file.cpp() && (in("messages/") || in("runtime/") || in("actors/")) &&
+  const bool in_lab = in("apps/lab/compare/") && !in("apps/lab/compare/real/");
+  return file.cpp() && (in("messages/") || in("runtime/") || in("actors/") || in_lab) &&
          std::ranges::none_of(outside, in);
 }
 
@@ -24,7 +26,7 @@ std::size_t findings(const std::string& text) {
   return nondeterminism_in({"x.cpp", text, blank_comments_and_literals(text), {}}).size();
 }
 
-TEST(Determinism, OfWhatRunsInASimulationIsInTheCode) {
+TEST(Determinism, SimulatedCodeViolatesNoRule) {
   std::size_t files = 0;
   for (const auto& file : source_tree()) {
     if (!simulated(file)) continue;
@@ -34,7 +36,7 @@ TEST(Determinism, OfWhatRunsInASimulationIsInTheCode) {
   EXPECT_GT(files, 100u);
 }
 
-TEST(DeterminismRules, CatchWhatASeedDoesNotDecide) {
+TEST(DeterminismRules, DetectSourcesOfNondeterminism) {
   for (const auto* line : {"auto now = std::chrono::steady_clock::now();",
                            "auto t = system_clock::now();",
                            "clock_gettime(CLOCK_MONOTONIC, &ts);",
@@ -60,7 +62,7 @@ TEST(DeterminismRules, CatchWhatASeedDoesNotDecide) {
     EXPECT_EQ(findings(line), 1u) << line;
 }
 
-TEST(DeterminismRules, LetTheRestPass) {
+TEST(DeterminismRules, AcceptDeterministicCode) {
   for (const auto* line :
        {"auto now = node().ports.clock->now();", "steady_clock::duration length;",
         "void run_until(time_point end);", "chance.next_time(0);", "deadline_time(x);",

@@ -1,7 +1,7 @@
-// What headers cost whoever includes them, and that each compiles alone.
+// Checks that each header compiles on its own, and bounds the compile cost of including a header.
 //
-// The cost is the memory that the compiler takes when it frees nothing: it grows with the work, as
-// the time does, but is the same on every machine and under every load.
+// The cost is the compiler's peak memory with garbage collection disabled. Like compile time, the
+// memory grows with the work, but the memory does not depend on the machine or the load.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gtest/gtest.h>
@@ -27,10 +27,10 @@ extern char** environ;  // NOLINT(readability-redundant-declaration)
 namespace understudy::tidy {
 namespace {
 
-/// No header may cost more. Before you raise it, look at what the header includes that it could
-/// declare instead.
+/// The cost limit for any header. Before raising the limit, check whether forward declarations can
+/// replace some includes.
 constexpr long cost_max_mb = 480;
-/// What a header that so many files include costs is of interest.
+/// A header with at least this many includers counts as common and is measured.
 constexpr int common_includers = 10;
 
 const source_file* find(const std::string& path) {
@@ -42,7 +42,7 @@ bool has_source(const std::string& header) {
   return find(header.substr(0, header.size() - 3) + "cpp") != nullptr;
 }
 
-/// With what those include, and so on.
+/// Adds the transitive includes of `path` to `to`.
 void add_includes(const std::string& path, std::set<std::string>& to) {
   const auto* file = find(path);
   if (file == nullptr) return;
@@ -50,17 +50,17 @@ void add_includes(const std::string& path, std::set<std::string>& to) {
     if (to.insert(include).second) add_includes(include, to);
 }
 
-/// Headers of which each includes the one before it. Compiled together in this order, each shows
-/// that it stands alone: it includes itself whatever comes before it. Together they cost what the
-/// last one costs.
+/// A sequence of headers in which each header includes the previous header. Compiling the sequence
+/// as one file shows that each header is self-contained, because each header would have included
+/// the preceding headers anyway. The chain costs as much as the last header.
 struct header_chain {
   std::vector<std::string> headers;
   std::set<std::string> first_includes;
   std::set<std::string> last_includes;
 };
 
-/// As few as tell what every common header costs, and that each one without a source of its own,
-/// which is compiled alone nowhere else, can be.
+/// Returns a small set of chains that bounds the cost of every common header and contains every
+/// header without a .cpp file. The normal build never compiles such a header on its own.
 std::vector<header_chain> measured_headers() {
   std::map<std::string, int> includers;
   for (const auto& file : source_tree())
@@ -94,7 +94,7 @@ std::vector<header_chain> measured_headers() {
 
 struct compilation {
   std::vector<std::string> headers;
-  std::string messages;  ///< the compiler's, in case it fails
+  std::string messages;  ///< The compiler output, if the compilation failed.
   long cost_mb = 0;
   bool done = false;
 };
@@ -135,10 +135,10 @@ class compiler {
   std::filesystem::path folder_;
 };
 
-/// Compiles all of them, one for each core at a time.
+/// Compiles all chains, with one compiler process per core.
 std::vector<compilation> compile(const std::vector<header_chain>& chains) {
-  const compiler with{std::filesystem::temp_directory_path() /
-                      ("header_cost." + std::to_string(::getpid()))};
+  const compiler runner{std::filesystem::temp_directory_path() /
+                        ("header_cost." + std::to_string(::getpid()))};
   std::vector<compilation> results;
   std::map<pid_t, std::size_t> running;
   while (results.size() < chains.size() || !running.empty()) {
@@ -146,17 +146,17 @@ std::vector<compilation> compile(const std::vector<header_chain>& chains) {
         running.size() < std::max(1u, std::thread::hardware_concurrency())) {
       const auto& headers = chains[results.size()].headers;
       results.emplace_back().headers = headers;
-      running.emplace(with.start(headers), results.size() - 1);
+      running.emplace(runner.start(headers), results.size() - 1);
       continue;
     }
     int status = 0;
     ::rusage used{};
     const auto child = ::wait4(-1, &status, 0, &used);
-    if (child < 0) break;  // one that did not start: not done
+    if (child < 0) break;  // A compiler failed to start, so its result stays not done.
     auto& result = results[running.extract(child).mapped()];
     result.done = status == 0;
     result.cost_mb = used.ru_maxrss / 1024;
-    if (!result.done) result.messages = with.messages(result.headers.back());
+    if (!result.done) result.messages = runner.messages(result.headers.back());
   }
   return results;
 }

@@ -1,4 +1,5 @@
-// Includes go one way: messages <- runtime <- actors <- apps, and tests see all of them.
+// Checks the include rules of the source tree. Dependencies point one way, messages <- runtime <-
+// actors <- apps, and tests may include every layer.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gtest/gtest.h>
@@ -10,21 +11,10 @@ namespace understudy::tidy {
 namespace {
 
 constexpr std::array<std::string_view, 5> layers{"messages", "runtime", "actors", "apps", "tests"};
-/// Folders of actors/ that serve every pattern. Each other one holds a pattern.
-constexpr std::array<std::string_view, 6> shared_actors{"actors/node",      "actors/client",
-                                                        "apps/lab/compare", "actors/multi_writer",
-                                                        "actors/replica",   "actors/testkit"};
-
-/// The first `parts` folders of a path.
-std::string_view folder_of(std::string_view path, int parts) {
-  std::size_t end = 0;
-  for (int i = 0; i < parts; ++i) {
-    const auto next = path.find('/', end + (i > 0 ? 1 : 0));
-    if (next == std::string_view::npos) break;
-    end = next;
-  }
-  return path.substr(0, end);
-}
+/// Folders of actors/ that all patterns share. Every other folder of actors/ holds one pattern.
+constexpr std::array<std::string_view, 6> shared_actors{"actors/client",       "actors/include",
+                                                        "actors/multi_writer", "actors/node",
+                                                        "actors/replica",      "actors/testkit"};
 
 std::ptrdiff_t layer_of(std::string_view path) {
   return std::ranges::find(layers, folder_of(path, 1)) - layers.begin();
@@ -39,9 +29,18 @@ void expect_includes(std::string_view folder, Allowed allowed, const std::string
   }
 }
 
-bool in_family(std::string_view path) {
-  return path.starts_with("runtime/live/") || path.starts_with("runtime/simulation/") ||
-         path.starts_with("runtime/storage/rocks/");
+/// Returns the name of the port implementation that `path` belongs to, or "" for portable code.
+std::string_view implementation_of(std::string_view path) {
+  if (path.starts_with("runtime/live/") || path.starts_with("runtime/net/")) return "live";
+  if (path.starts_with("runtime/simulation/")) return "simulation";
+  if (path.starts_with("runtime/storage/rocks/")) return "rocks";
+  return "";
+}
+
+/// Returns true for code that assembles a node, and therefore chooses the port implementations.
+bool assembles_nodes(std::string_view path) {
+  return (path.starts_with("actors/node/") && !path.starts_with("actors/node/health/")) ||
+         path.starts_with("actors/testkit/") || path.starts_with("actors/include/");
 }
 
 bool is_pattern(std::string_view path) {
@@ -49,18 +48,19 @@ bool is_pattern(std::string_view path) {
          std::ranges::find(shared_actors, folder_of(path, 2)) == shared_actors.end();
 }
 
-/// A singleton is an active-passive group whose active holds an actor's life instead of addresses.
-bool stands_on(std::string_view path, std::string_view other) {
+/// Returns true for the one allowed dependency between patterns. A singleton is an active-passive
+/// group whose active node runs an actor instead of holding addresses.
+bool may_depend_on(std::string_view path, std::string_view other) {
   return path.starts_with("actors/singleton/") && other.starts_with("actors/active_passive/");
 }
 
-TEST(Includes, NameFilesFromTheRoot) {
+TEST(Includes, UsePathsFromTheProjectRoot) {
   expect_includes(
       "", [](auto&, std::string_view include) { return layer_of(include) < std::ssize(layers); },
       "paths start at the project's root");
 }
 
-TEST(Includes, BeginWithTheOwnHeader) {
+TEST(Includes, StartWithTheSourceFilesOwnHeader) {
   for (const auto& file : source_tree()) {
     const auto own = file.path.substr(0, file.path.rfind('.')) + ".hpp";
     const bool has_own =
@@ -77,42 +77,56 @@ TEST(Includes, GoOneWayThroughTheLayers) {
       "messages <- runtime <- actors <- apps");
 }
 
-TEST(Includes, OfActorsStopAtThePorts) {
+TEST(Includes, KeepActorsIndependentOfPortImplementations) {
   expect_includes(
       "actors/",
       [](auto& file, std::string_view include) {
-        return file.in("actors/node/") || file.in("actors/testkit/") ||
-               file.in("apps/lab/compare/") || !in_family(include);
+        return assembles_nodes(file.path) || implementation_of(include).empty();
       },
-      "actors know runtime/ports, not what is behind them");
+      "actors may include runtime/ports, but no port implementation");
 }
 
-TEST(Includes, OfRuntimeStayOutOfTheFamiliesBehindThePorts) {
+TEST(Includes, KeepTheRuntimeIndependentOfPortImplementations) {
   expect_includes(
       "runtime/",
       [](auto& file, std::string_view include) {
-        return !in_family(include) || folder_of(include, 2) == folder_of(file.path, 2);
+        const auto used = implementation_of(include);
+        return used.empty() || used == implementation_of(file.path);
       },
-      "live and simulation are known to programs only");
+      "only programs may include a port implementation");
 }
 
-TEST(Includes, OfOnePatternNameNoOther) {
+TEST(Includes, KeepPatternsIndependentOfEachOther) {
   expect_includes(
       "actors/",
       [](auto& file, std::string_view include) {
         return !is_pattern(file.path) || !is_pattern(include) ||
-               folder_of(include, 2) == folder_of(file.path, 2) || stands_on(file.path, include);
+               folder_of(include, 2) == folder_of(file.path, 2) ||
+               may_depend_on(file.path, include);
       },
       "patterns do not build on each other");
 }
 
-TEST(Includes, OfPatternsDoNotReachForTheProgram) {
+TEST(Includes, KeepPatternsIndependentOfNodeAssembly) {
   expect_includes(
       "actors/",
       [](auto& file, std::string_view include) {
-        return !is_pattern(file.path) || !include.starts_with("actors/node/");
+        return !is_pattern(file.path) || !assembles_nodes(include) || is_public_header(include);
       },
       "actors/node starts patterns, not the other way");
+}
+
+TEST(Includes, RestrictSampleProgramsToPublicHeaders) {
+  for (const std::string sample : {"apps/balance/", "apps/counter/", "apps/kv/", "apps/tags/"}) {
+    ASSERT_TRUE(
+        std::ranges::any_of(source_tree(), [&](const auto& file) { return file.in(sample); }));
+    expect_includes(
+        sample,
+        [&](auto&, std::string_view include) {
+          return include.starts_with(sample) || is_public_header(include);
+        },
+        "a sample includes only its own headers and <understudy/...>");
+  }
 }
 
 }  // namespace

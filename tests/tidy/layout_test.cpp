@@ -1,4 +1,4 @@
-// Sizes and shape of files: one idea a file, one role a file pair.
+// Checks whitespace, top comments and the length of functions. class_size_test.cpp bounds classes.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gtest/gtest.h>
@@ -8,7 +8,6 @@
 namespace understudy::tidy {
 namespace {
 
-constexpr std::size_t file_lines_max = 400;
 constexpr std::size_t function_lines_max = 70;
 
 TEST(SourceTree, WasFound) {
@@ -18,13 +17,7 @@ TEST(SourceTree, WasFound) {
   EXPECT_TRUE(has("messages/") && has("runtime/") && has("actors/") && has("tests/tidy/"));
 }
 
-TEST(Files, AreAtMost400LinesLong) {
-  for (const auto& file : source_tree())
-    EXPECT_LE(std::ranges::count(file.text, '\n'), file_lines_max)
-        << file.path << ": a file that wants to be longer holds two ideas";
-}
-
-TEST(Files, HaveNoTrailingSpaceNoTabAndALineEndAtTheEnd) {
+TEST(Files, HaveNoTrailingSpaceOrTabsAndEndInOneNewline) {
   for (const auto& file : source_tree()) {
     each_line(file.text, [&](std::string_view line, std::size_t number) {
       EXPECT_FALSE(line.ends_with(' ') || line.ends_with('\r')) << place(file, number);
@@ -35,12 +28,12 @@ TEST(Files, HaveNoTrailingSpaceNoTabAndALineEndAtTheEnd) {
   }
 }
 
-TEST(Headers, BeginWithPragmaOnceAndSayWhatTheyAre) {
+TEST(Headers, BeginWithPragmaOnceAndATopComment) {
   for (const auto& file : source_tree())
     EXPECT_TRUE(!file.header() || file.text.starts_with("#pragma once\n///")) << file.path;
 }
 
-TEST(Headers, NeverUseANamespaceForTheirIncluders) {
+TEST(Headers, HaveNoGlobalUsingDirective) {
   for (const auto& file : source_tree()) {
     if (!file.header()) continue;
     each_line(file.code, [&](std::string_view line, std::size_t number) {
@@ -49,7 +42,7 @@ TEST(Headers, NeverUseANamespaceForTheirIncluders) {
   }
 }
 
-TEST(Schemas, SayWhatTheyAreBesideTheirId) {
+TEST(Schemas, HaveATopComment) {
   for (const auto& file : source_tree()) {
     if (!file.in("messages/") || !file.path.ends_with(".capnp")) continue;
     const auto second = file.text.substr(file.text.find('\n') + 1);

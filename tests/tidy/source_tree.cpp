@@ -23,18 +23,35 @@ std::string read_text(const fs::path& path) {
   return {std::istreambuf_iterator<char>{in}, std::istreambuf_iterator<char>{}};
 }
 
-std::vector<std::string> quoted_includes(std::string_view text) {
-  constexpr std::string_view start = "#include \"";
+fs::path source_root() {
+  const char* root = std::getenv("UNDERSTUDY_SOURCE_DIR");
+  return root == nullptr ? "." : root;
+}
+
+/// Returns the path of the public header `name`, such as "understudy/app.hpp", from the root.
+std::string public_header_path(std::string_view name) {
+  for (const std::string folder : {"actors/include/", "apps/lab/include/"})
+    if (fs::exists(source_root() / folder / name)) return folder + std::string{name};
+  return "runtime/include/" + std::string{name};
+}
+
+std::vector<std::string> project_includes(std::string_view text) {
+  constexpr std::string_view directive = "#include ";
   std::vector<std::string> found;
   each_line(text, [&](std::string_view line, std::size_t) {
-    if (!line.starts_with(start)) return;
-    line.remove_prefix(start.size());
-    found.emplace_back(line.substr(0, line.find('"')));
+    if (!line.starts_with(directive)) return;
+    line.remove_prefix(directive.size());
+    const auto name = line.substr(1, line.find_first_of("\">", 1) - 1);
+    if (name.starts_with("understudy/"))
+      found.push_back(public_header_path(name));
+    else if (line.starts_with('"') || name.starts_with("actors/") || name.starts_with("runtime/") ||
+             name.starts_with("messages/") || name.starts_with("apps/"))
+      found.emplace_back(name);
   });
   return found;
 }
 
-/// A project of its own, which lies here as an example for users.
+/// A separate example project, which follows its own include conventions.
 constexpr std::string_view users_project = "tests/package/shop/";
 
 std::vector<source_file> load(const fs::path& root) {
@@ -48,7 +65,7 @@ std::vector<source_file> load(const fs::path& root) {
       if (path.starts_with(users_project)) continue;
       auto text = read_text(entry.path());
       auto code = blank_comments_and_literals(text);
-      auto includes = quoted_includes(text);
+      auto includes = project_includes(text);
       files.push_back({std::move(path), std::move(text), std::move(code), std::move(includes)});
     }
   }
@@ -59,11 +76,42 @@ std::vector<source_file> load(const fs::path& root) {
 }  // namespace
 
 const std::vector<source_file>& source_tree() {
-  static const auto files = [] {
-    const char* root = std::getenv("UNDERSTUDY_SOURCE_DIR");
-    return load(root == nullptr ? "." : root);
-  }();
+  static const auto files = load(source_root());
   return files;
+}
+
+const std::vector<source_file>& documentation_pages() {
+  static const auto pages = [] {
+    const auto root = source_root();
+    std::vector<source_file> found;
+    const auto add = [&](const fs::directory_entry& entry) {
+      if (entry.path().extension() != ".md") return;
+      const auto path = entry.path().lexically_relative(root).generic_string();
+      found.push_back({path, read_text(entry.path()), {}, {}});
+    };
+    for (const auto& entry : fs::directory_iterator{root}) add(entry);
+    for (const auto& entry : fs::recursive_directory_iterator{root / "docs"}) add(entry);
+    return found;
+  }();
+  return pages;
+}
+
+bool is_public_header(std::string_view path) {
+  return path.find("/include/understudy/") != std::string_view::npos;
+}
+
+bool source_file::is_public_header() const {
+  return tidy::is_public_header(path);
+}
+
+std::string_view folder_of(std::string_view path, int depth) {
+  std::size_t end = 0;
+  for (int i = 0; i < depth; ++i) {
+    const auto next = path.find('/', end + (i > 0 ? 1 : 0));
+    if (next == std::string_view::npos) break;
+    end = next;
+  }
+  return path.substr(0, end);
 }
 
 void each_line(std::string_view text,

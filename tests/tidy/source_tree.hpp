@@ -1,6 +1,6 @@
 #pragma once
-/// The project's own sources as the tidy tests see them: text, lines, includes, and code without
-/// its comments and literals. Reads the tree once; nothing here knows a rule.
+/// Loads the project's own sources and documentation for the tidy tests. The tree is read once,
+/// from the folder that UNDERSTUDY_SOURCE_DIR names. This module contains no rules.
 
 #include <cstddef>
 #include <functional>
@@ -11,35 +11,52 @@
 namespace understudy::tidy {
 
 struct source_file {
-  std::string path;  ///< from the root: "runtime/node/context.hpp"
+  std::string path;  ///< Relative to the root, such as "runtime/node/context.hpp".
   std::string text;
-  std::string code;  ///< text with comments and literals blanked; the same lines and columns
-  std::vector<std::string> includes;  ///< quoted ones, as written
+  /// The text with comments and literals replaced by spaces. Lines and columns are unchanged.
+  std::string code;
+  /// The project's headers that the file includes, as paths from the root. `<understudy/NAME.hpp>`
+  /// appears as the path of that public header.
+  std::vector<std::string> includes;
 
   bool in(std::string_view folder) const { return path.starts_with(folder); }
   bool header() const { return path.ends_with(".hpp"); }
   bool cpp() const { return header() || path.ends_with(".cpp"); }
+  bool page() const { return path.ends_with(".md"); }
+  bool is_public_header() const;
 };
 
-/// Every .hpp, .cpp, .capnp, .cmake and CMakeLists.txt below messages/, runtime/, actors/, apps/,
-/// tests/ and cmake/, sorted by path. The root comes from UNDERSTUDY_SOURCE_DIR.
+/// Returns true if `path` is a header that users include as `<understudy/NAME.hpp>`.
+bool is_public_header(std::string_view path);
+
+/// Returns every .hpp, .cpp, .capnp, .cmake and CMakeLists.txt file below messages/, runtime/,
+/// actors/, apps/, tests/ and cmake/, sorted by path.
 const std::vector<source_file>& source_tree();
 
-/// Calls each(line, number from 1).
+/// Returns README.md, CONTRIBUTING.md, CHANGELOG.md and every Markdown file below docs/.
+const std::vector<source_file>& documentation_pages();
+
+/// Returns the first `depth` folders of `path`, or all folders if the path has fewer.
+std::string_view folder_of(std::string_view path, int depth);
+
+/// Calls `each` with every line of `text` and the line's number, counted from 1.
 void each_line(std::string_view text,
                const std::function<void(std::string_view, std::size_t)>& each);
 
+/// Replaces comments, string literals and character literals by spaces, and keeps line breaks.
 std::string blank_comments_and_literals(std::string_view text);
 
 struct function_size {
   std::size_t first_line;
   std::size_t lines;
+  std::string head;  ///< The code before the opening brace: return type, name and parameters.
 };
-/// Function bodies at namespace or class scope, by their braces. A guess that holds for code as
-/// clang-format leaves it.
+
+/// Finds the function bodies at namespace or class scope by matching braces. This is a heuristic
+/// that holds for code in the project's clang-format style.
 std::vector<function_size> functions_of(std::string_view code);
 
-/// "path:line", as compilers write places.
+/// Formats a source location as "path:line".
 std::string place(const source_file& file, std::size_t line);
 
 }  // namespace understudy::tidy

@@ -1,5 +1,6 @@
-// One name is one type. Two types of one name in one namespace compile, each in its own file, and a
-// program that links both runs the functions of one on the memory of the other.
+// Checks the one-definition rule for types. Two types with the same qualified name compile in
+// separate files, but a program that links both can run the functions of one type on objects of the
+// other type.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gtest/gtest.h>
@@ -10,8 +11,8 @@
 namespace understudy::tidy {
 namespace {
 
-/// The types that a file defines at the level of its namespaces, with these: "understudy::frame".
-/// Goes by the comments that clang-format puts behind namespaces.
+/// Returns the qualified names of the types that `text` defines at namespace scope, such as
+/// "understudy::frame". Relies on the closing comments that clang-format adds to namespaces.
 std::vector<std::string> types_in(std::string_view text) {
   static const std::regex opens{R"(^namespace ([\w:]*) ?\{.*)"};
   static const std::regex type{
@@ -26,7 +27,7 @@ std::vector<std::string> types_in(std::string_view text) {
     if (!std::regex_match(code, match, type)) return;
     std::string name;
     for (const auto& each : within) {
-      if (each.empty()) return;  // unnamed: this file's own
+      if (each.empty()) return;  // Types in an unnamed namespace are local to the file.
       name += each + "::";
     }
     found.push_back(name + match[1].str());
@@ -34,7 +35,7 @@ std::vector<std::string> types_in(std::string_view text) {
   return found;
 }
 
-TEST(Types, OfOneNameAreFoundInTheirNamespaces) {
+TEST(Types, AreListedWithTheirNamespaces) {
   EXPECT_EQ(types_in("namespace understudy {\n"
                      "struct a {\n"
                      "};\n"
@@ -54,7 +55,7 @@ TEST(Types, OfOneNameAreFoundInTheirNamespaces) {
             (std::vector<std::string>{"understudy::a", "understudy::deep::b", "d"}));
 }
 
-TEST(Types, HaveNamesOfTheirOwn) {
+TEST(Types, HaveUniqueQualifiedNames) {
   std::map<std::string, std::string> defined;
   for (const auto& file : source_tree()) {
     if (!file.cpp() || file.in("tests/")) continue;

@@ -1,5 +1,6 @@
 include(UnderstudyTest)
-# One folder per area, as in the tree it mirrors; bench/ has what measures, which `make bench` builds.
+# Each test folder mirrors one area of the source tree. bench/ holds the benchmarks, which `make
+# bench` builds.
 file(GLOB areas RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS */CMakeLists.txt)
 list(REMOVE_ITEM areas bench/CMakeLists.txt)
 if(UNDERSTUDY_TESTS)

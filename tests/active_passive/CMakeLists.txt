@@ -1,5 +1,5 @@
 understudy_test(vip_packets_test LABEL unit SOURCES neighbour_packets_test.cpp ip_prefix_test.cpp LINK understudy::live)
-understudy_test(vip_owner_test LABEL net
+understudy_test(vip_manager_test LABEL net
                 SOURCES vip_manager_test.cpp ../support/network_namespaces.cpp
                 LINK understudy::live)
 understudy_test(vip_rules_test LABEL unit

@@ -1,5 +1,5 @@
-// guard's commands from outside: a wrong name is never answered with silence, or as if all went
-// well.
+// Tests the command line of the guard program by running real processes. An invalid node name or
+// file name must produce an error message and a nonzero exit code.
 #include "tests/app/program.hpp"
 
 #include <gmock/gmock.h>
@@ -20,37 +20,39 @@ struct GuardCommands : testing::Test {
                            "[[node]]\nname = \"b\"\naddress = \"127.0.0.1:7102\"\ndata = \"b\"\n"
                            "interface = \"e0\"\n";
   }
-  test::ended run(const std::vector<std::string>& words) { return test::run(GUARD_PROGRAM, words); }
+  test::run_result run(const std::vector<std::string>& arguments) {
+    return test::run(GUARD_PROGRAM, arguments);
+  }
 
   test::temporary_directory directory;
   std::string file = directory.path() + "/web.toml";
 };
 
-TEST_F(GuardCommands, SayThatAConfigurationIsRight) {
+TEST_F(GuardCommands, CheckAcceptsValidConfiguration) {
   const auto checked = run({"check", "--config", file});
   EXPECT_EQ(checked.code, 0);
-  EXPECT_EQ(checked.output, file + " is right: 10.0.0.100/24 on one of the nodes a, b\n");
+  EXPECT_EQ(checked.output, file + " is valid: 10.0.0.100/24 on one of the nodes a, b\n");
 }
 
-TEST_F(GuardCommands, NameTheMistakeInANode) {
-  for (const auto& words :
+TEST_F(GuardCommands, ReportUnknownOrUnreachableNode) {
+  for (const auto& arguments :
        std::vector<std::vector<std::string>>{{"maintenance", "--config", file, "--node", "x", "on"},
                                              {"run", "--config", file, "--node", "x"}}) {
-    const auto refused = run(words);
-    EXPECT_EQ(refused.code, 2) << words[0];
-    EXPECT_EQ(refused.output, file + ": there is no node x; it has a, b\n");
+    const auto unknown_node = run(arguments);
+    EXPECT_EQ(unknown_node.code, 2) << arguments[0];
+    EXPECT_EQ(unknown_node.output, file + ": there is no node x; it has a, b\n");
   }
-  const auto mute = run({"maintenance", "--config", file, "--node", "b", "on"});
-  EXPECT_EQ(mute.code, 2);
-  EXPECT_THAT(mute.output, HasSubstr("node b has no admin address"));
+  const auto without_admin = run({"maintenance", "--config", file, "--node", "b", "on"});
+  EXPECT_EQ(without_admin.code, 2);
+  EXPECT_THAT(without_admin.output, HasSubstr("node b has no admin address"));
   const auto down = run({"maintenance", "--config", file, "--node", "a", "on"});
   EXPECT_EQ(down.code, 1);
   EXPECT_THAT(down.output, HasSubstr("a: "));
 }
 
-TEST_F(GuardCommands, TakeTheFileFromTheOptionThenTheVariableThenTheName) {
-  const auto file_of = [&](const std::vector<std::string>& words) {
-    const auto text = run(words).output;
+TEST_F(GuardCommands, PreferConfigOptionThenEnvironmentThenDefaultFile) {
+  const auto file_of = [&](const std::vector<std::string>& arguments) {
+    const auto text = run(arguments).output;
     return text.substr(0, text.find(':'));
   };
   ::unsetenv("UNDERSTUDY_CONFIG");

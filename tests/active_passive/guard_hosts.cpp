@@ -12,12 +12,12 @@
 
 namespace understudy::test {
 
-guard_hosts::guard_hosts(guard_options how) : probed_hosts(how.hosts) {
-  if (how.second_path) net().add_second_switch();
+guard_hosts::guard_hosts(guard_options options) : probed_hosts(options.hosts) {
+  if (options.second_path) net().add_second_switch();
   std::array<char, 32> name{"/tmp/guard-test-XXXXXX"};
   directory_ = ::mkdtemp(name.data());
   config_ = directory_ + "/guard.toml";
-  write_config(how);
+  write_config(options);
 }
 
 guard_hosts::~guard_hosts() {
@@ -31,28 +31,28 @@ guard_hosts::~guard_hosts() {
   std::filesystem::remove_all(directory_);
 }
 
-void guard_hosts::write_config(const guard_options& how) {
+void guard_hosts::write_config(const guard_options& options) {
   std::ofstream file{config_};
   file << "[cluster]\nname = \"test\"\ninsecure = true\n\n[vip]\naddresses = [\"" << address
        << "/24\"]\n"
-       << how.vip << "\n"
-       << how.more << "\n";
+       << options.vip << "\n"
+       << options.extra_tables << "\n";
   int number = 0;
   for (const auto& host : hosts()) {
     const auto n = std::to_string(++number);
     file << "[[node]]\nname = \"" << host << "\"\naddress = \"10.77.0." << n << ":7101\"\n"
          << "admin = \"10.77.0." << n << ":8101\"\ndata = \"" << directory_ << "/" << host
          << "\"\npriority = " << 200 - number << "\n";
-    if (host == how.witness)
+    if (host == options.witness)
       file << "witness = true\n";
     else
       file << "interface = \"e0\"\n";
-    if (how.second_path) file << "second_address = \"10.78.0." << n << ":7102\"\n";
+    if (options.second_path) file << "second_address = \"10.78.0." << n << ":7102\"\n";
   }
 }
 
 void guard_hosts::start(const std::string& host) {
-  const netns_guard there{net(), host};
+  const netns_guard in_namespace{net(), host};
   pids_[host] = spawn_program({GUARD_PROGRAM, "run", "--config", config_, "--node", host},
                               directory_ + "/" + host + ".log");
 }
@@ -86,11 +86,11 @@ std::string guard_hosts::log(const std::string& host) const {
   return text.str();
 }
 
-int guard_hosts::command(const std::string& host, const std::vector<std::string>& words,
+int guard_hosts::command(const std::string& host, const std::vector<std::string>& arguments,
                          std::string& output) {
-  const netns_guard there{net(), host};
+  const netns_guard in_namespace{net(), host};
   std::vector<std::string> all{GUARD_PROGRAM};
-  all.insert(all.end(), words.begin(), words.end());
+  all.insert(all.end(), arguments.begin(), arguments.end());
   return run_command(all, &output);
 }
 

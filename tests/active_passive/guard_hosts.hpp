@@ -1,5 +1,6 @@
 #pragma once
-/// Probed hosts with a guard each: real processes, one configuration.
+/// Test fixture that runs one real guard process on each host of a `probed_hosts` network. All
+/// processes share one configuration file.
 
 #include "tests/active_passive/probed_hosts.hpp"
 
@@ -11,15 +12,16 @@ namespace understudy::test {
 
 struct guard_options {
   std::vector<std::string> hosts{"a", "b"};
-  std::string vip = "heartbeat_ms = 100\n";  ///< more lines of [vip]
-  std::string more{};                        ///< more tables
-  std::string witness{};                     ///< one of the hosts
+  std::string vip = "heartbeat_ms = 100\n";  ///< Additional lines for the [vip] table.
+  std::string extra_tables{};                ///< Additional TOML tables.
+  std::string witness{};  ///< The name of the witness host, or empty for no witness.
+  /// Whether the hosts also exchange heartbeats over a second switch.
   bool second_path = false;
 };
 
 class guard_hosts : public probed_hosts {
  public:
-  explicit guard_hosts(guard_options how);
+  explicit guard_hosts(guard_options options);
   ~guard_hosts();
 
   const std::string& config() const { return config_; }
@@ -27,17 +29,21 @@ class guard_hosts : public probed_hosts {
   void start(const std::string& host);
   void start_all();
   void signal(const std::string& host, int number);
-  /// SIGKILL, and waits until it is gone. Its addresses stay on the host.
+  /// Sends SIGKILL to the host's guard process and waits for the exit. The virtual address stays on
+  /// the host's interface.
   void kill(const std::string& host);
-  /// SIGTERM; its exit code.
+  /// Sends SIGTERM to the host's guard process and returns the exit code.
   int stop(const std::string& host);
   std::string log(const std::string& host) const;
+  /// Waits until the host's log contains `text`. Returns false on timeout.
   bool log_has(const std::string& host, const std::string& text);
-  /// Runs guard with these words in the host's namespace: exit code and output.
-  int command(const std::string& host, const std::vector<std::string>& words, std::string& output);
+  /// Runs guard with `arguments` in the host's network namespace. Returns the exit code and stores
+  /// the program's output in `output`.
+  int command(const std::string& host, const std::vector<std::string>& arguments,
+              std::string& output);
 
  private:
-  void write_config(const guard_options& how);
+  void write_config(const guard_options& options);
 
   std::string directory_;
   std::string config_;

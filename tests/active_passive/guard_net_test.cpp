@@ -1,5 +1,6 @@
-// guard between real hosts: processes, interfaces, a client that asks every 2 ms.
-// Nothing here asserts how fast; tests/bench/failover measures that.
+// Tests guard with real processes and network interfaces in network namespaces. A client sends a
+// probe to the virtual address every 2 ms. The tests check which host holds the address after
+// crashes, link failures and handovers. Failover times are measured by tests/bench/failover.
 #include "tests/active_passive/guard_hosts.hpp"
 
 #include <gtest/gtest.h>
@@ -17,17 +18,17 @@ using std::chrono::milliseconds;
 class Guard : public ::testing::Test {
  protected:
   void SetUp() override {
-    if (auto why = netns_skip_reason(); !why.empty()) GTEST_SKIP() << why;
+    if (auto reason = netns_skip_reason(); !reason.empty()) GTEST_SKIP() << reason;
   }
-  /// Starts all, a active.
-  void begin(guard_options how = {}) {
-    hosts_ = std::make_unique<guard_hosts>(std::move(how));
+  /// Starts guard on all hosts and waits until host a is active.
+  void start_group(guard_options options = {}) {
+    hosts_ = std::make_unique<guard_hosts>(std::move(options));
     hosts_->start_all();
     ASSERT_TRUE(hosts_->answered_by("a"));
   }
-  void report(const char* what, test_clock::time_point since) {
+  void report(const char* scenario, test_clock::time_point since) {
     const auto gap = hosts_->longest_gap(since, test_clock::now());
-    std::printf("%s: longest time without an answer %.1f ms\n", what,
+    std::printf("%s: longest time without an answer %.1f ms\n", scenario,
                 static_cast<double>(gap.count()) / 1000);
   }
   guard_hosts& hosts() { return *hosts_; }
@@ -35,27 +36,28 @@ class Guard : public ::testing::Test {
   std::unique_ptr<guard_hosts> hosts_;
 };
 
-TEST_F(Guard, OfTwoThatStartAtOnceThePreferredBecomesActiveAlone) {
-  begin();
+TEST_F(Guard, PreferredNodeBecomesActiveWhenBothStartTogether) {
+  start_group();
   EXPECT_TRUE(hosts().address_is_only_at("a"));
 }
 
-TEST_F(Guard, TakesOverWhenTheActiveIsKilledAndTheKernelRemovesItsAddress) {
-  begin();
+TEST_F(Guard, TakesOverAfterKillAndKernelRemovesStaleAddress) {
+  start_group();
   const auto killed = test_clock::now();
   hosts().kill("a");
   ASSERT_TRUE(hosts().answered_by("b"));
   report("kill -9", killed);
-  EXPECT_TRUE(hosts().address_is_only_at("b")) << "a's address has a lifetime in its kernel";
+  EXPECT_TRUE(hosts().address_is_only_at("b")) << "the address must expire in a's kernel";
   hosts().start("a");
   ASSERT_TRUE(hosts().log_has("a", "role=passive"));
-  EXPECT_TRUE(hosts().answered_by("b")) << "it does not take it back";
+  EXPECT_TRUE(hosts().answered_by("b")) << "the restarted node must not preempt b";
 }
 
-// Both machines answer for the address until a's kernel removes it, and the client learns a's again
-// and again: it hears of b soon after nobody is there.
-TEST_F(Guard, WhoLearnedTheDeadActivesMachineMeanwhileLearnsAnew) {
-  begin();
+// After guard on a is killed, both hosts answer for the address until a's kernel removes the
+// address. The test keeps writing a's MAC address into the client's ARP cache. The client must
+// learn b's MAC address soon after the address expires on a.
+TEST_F(Guard, CorrectsArpEntryThatPointsToDeadActive) {
+  start_group();
   hosts().kill("a");
   ASSERT_TRUE(hosts().answered_by("b"));
   std::string mac;
@@ -64,54 +66,57 @@ TEST_F(Guard, WhoLearnedTheDeadActivesMachineMeanwhileLearnsAnew) {
                         &mac),
             0);
   mac.erase(mac.find_last_not_of(" \n") + 1);
-  const auto wrong = test_clock::now();
+  const auto poisoned_at = test_clock::now();
   ASSERT_TRUE(hosts().eventually([&] {
     hosts().net().ip("client", {"neigh", "replace", probed_hosts::address, "lladdr", mac, "dev",
                                 "e0", "nud", "reachable"});
     return !hosts().net().has_address("a", probed_hosts::address);
   }));
   ASSERT_TRUE(hosts().answered_by("b"));
-  EXPECT_LT(hosts().longest_gap(wrong, test_clock::now()), std::chrono::seconds{1});
+  EXPECT_LT(hosts().longest_gap(poisoned_at, test_clock::now()), std::chrono::seconds{1});
 }
 
-// a is stopped for a while and goes on: it has let go before it does anything else.
-TEST_F(Guard, AnActiveThatWasStoppedDoesNotAnswerWhenItWakes) {
-  begin({.vip = "heartbeat_ms = 100\nkernel_lifetime_s = 0\n"});
+// Guard on a is paused with SIGSTOP. After SIGCONT, guard releases the address, and the client
+// receives no reply from a.
+TEST_F(Guard, PausedActiveDoesNotAnswerAfterResuming) {
+  start_group({.vip = "heartbeat_ms = 100\nkernel_lifetime_s = 0\n"});
   hosts().signal("a", SIGSTOP);
   ASSERT_TRUE(hosts().answered_by("b"));
-  ASSERT_TRUE(hosts().net().has_address("a", guard_hosts::address)) << "its kernel still has it";
-  const auto woken = test_clock::now();
+  ASSERT_TRUE(hosts().net().has_address("a", guard_hosts::address))
+      << "a's kernel must still have the address";
+  const auto resumed_at = test_clock::now();
   hosts().signal("a", SIGCONT);
   ASSERT_TRUE(hosts().address_is_only_at("b"));
   ASSERT_TRUE(hosts().log_has("a", "is no longer active"));
   ASSERT_TRUE(hosts().answered_by("b"));
-  EXPECT_EQ(hosts().answers("a", woken), 0);
+  EXPECT_EQ(hosts().answers("a", resumed_at), 0);
 }
 
-TEST_F(Guard, TheKernelTakesTheAddressFromAStoppedActive) {
-  begin({.vip = "heartbeat_ms = 100\nkernel_lifetime_s = 1\n"});
+TEST_F(Guard, KernelRemovesAddressFromPausedActive) {
+  start_group({.vip = "heartbeat_ms = 100\nkernel_lifetime_s = 1\n"});
   hosts().signal("a", SIGSTOP);
   ASSERT_TRUE(hosts().answered_by("b"));
   EXPECT_TRUE(hosts().address_is_only_at("b"));
 }
 
-TEST_F(Guard, TakesOverWhenTheActivesLinkIsDown) {
-  begin();
+TEST_F(Guard, TakesOverWhenLinkOfActiveGoesDown) {
+  start_group();
   const auto cut = test_clock::now();
   hosts().net().set_link_up("a", false);
   ASSERT_TRUE(hosts().answered_by("b"));
   report("link down", cut);
-  EXPECT_TRUE(hosts().log_has("a", "stands aside: e0 is down"));
+  EXPECT_TRUE(hosts().log_has("a", "is ineligible: e0 is down"));
   EXPECT_TRUE(hosts().address_is_only_at("b"));
   hosts().net().set_link_up("a", true);
-  EXPECT_TRUE(hosts().log_has("a", "nothing is wrong any more"));
+  EXPECT_TRUE(hosts().log_has("a", "the node is eligible again"));
   EXPECT_TRUE(hosts().answered_by("b"));
 }
 
-// The first results of the checks come while the nodes find their roles.
-TEST_F(Guard, ThatStartsBesideARunningServerIsReadyOnEachNode) {
+// The first health check results arrive during the initial election.
+TEST_F(Guard, AllNodesBecomeEligibleWhenServerIsHealthyAtStart) {
   const auto quick = "command = [\"/bin/true\"], interval_ms = 100, timeout_ms = 90, rise = 1";
-  begin({.more = std::string{"[server.web]\ncheck = { type = \"command\", "} + quick + " }\n"});
+  start_group({.extra_tables =
+                   std::string{"[server.web]\ncheck = { type = \"command\", "} + quick + " }\n"});
   EXPECT_TRUE(hosts().eventually([&] {
     std::string output;
     hosts().command("a", {"status", "--config", hosts().config()}, output);
@@ -119,15 +124,15 @@ TEST_F(Guard, ThatStartsBesideARunningServerIsReadyOnEachNode) {
   }));
 }
 
-// As a network service does it that is started again, within the time that a link needs.
-TEST_F(Guard, ALinkThatIsAwayForAMomentLeavesNobodyAside) {
-  begin();
+// The interface goes down and immediately up again, as during a restart of the network service.
+TEST_F(Guard, NodeIsEligibleAgainAfterBriefLinkFlap) {
+  start_group();
   for (const std::string host : {"a", "b"}) {
     ASSERT_EQ(run_command({"ip", "netns", "exec", hosts().net().namespace_of(host), "sh", "-c",
                            "ip link set e0 down; ip link set e0 up"}),
               0);
-    ASSERT_TRUE(hosts().log_has(host, "stands aside: e0 is down"));
-    EXPECT_TRUE(hosts().log_has(host, "nothing is wrong any more"));
+    ASSERT_TRUE(hosts().log_has(host, "is ineligible: e0 is down"));
+    EXPECT_TRUE(hosts().log_has(host, "the node is eligible again"));
   }
   EXPECT_TRUE(hosts().eventually([&] {
     return hosts().net().has_address("a", guard_hosts::address) !=
@@ -135,8 +140,8 @@ TEST_F(Guard, ALinkThatIsAwayForAMomentLeavesNobodyAside) {
   }));
 }
 
-TEST_F(Guard, OnlyTheVirtualAddressMovesWhenTheMachinesOwnIsSetAnew) {
-  begin();
+TEST_F(Guard, MovesOnlyVirtualAddressWhenHostAddressesAreReset) {
+  start_group();
   hosts().net().ip("a", {"addr", "flush", "dev", "e0", "scope", "global"});
   ASSERT_TRUE(hosts().answered_by("b"));
   hosts().net().ip("a", {"addr", "add", "10.77.0.1/24", "dev", "e0"});
@@ -145,8 +150,8 @@ TEST_F(Guard, OnlyTheVirtualAddressMovesWhenTheMachinesOwnIsSetAnew) {
   EXPECT_TRUE(hosts().net().has_address("b", "10.77.0.2"));
 }
 
-TEST_F(Guard, NeighboursLearnANewHardwareAddress) {
-  begin();
+TEST_F(Guard, NeighboursLearnChangedMacAddress) {
+  start_group();
   hosts().net().ip("b", {"link", "set", "e0", "address", "02:00:00:00:00:0b"});
   hosts().net().ip("a", {"link", "set", "e0", "address", "02:00:00:00:00:0a"});
   ASSERT_TRUE(hosts().answered_by("a"));
@@ -155,9 +160,10 @@ TEST_F(Guard, NeighboursLearnANewHardwareAddress) {
   EXPECT_TRUE(hosts().answered_by("b"));
 }
 
-// Its kernel keeps the address: the next process takes it back.
-TEST_F(Guard, WhatItLeftWhenItWasKilledIsRemovedByItsNextStart) {
-  begin({.vip = "heartbeat_ms = 100\nkernel_lifetime_s = 0\n"});
+// With an unlimited kernel lifetime, the address stays on a after the kill. The next guard process
+// on a removes the address.
+TEST_F(Guard, RestartRemovesAddressLeftByKilledProcess) {
+  start_group({.vip = "heartbeat_ms = 100\nkernel_lifetime_s = 0\n"});
   hosts().kill("a");
   ASSERT_TRUE(hosts().answered_by("b"));
   ASSERT_TRUE(hosts().net().has_address("a", guard_hosts::address));
@@ -166,19 +172,19 @@ TEST_F(Guard, WhatItLeftWhenItWasKilledIsRemovedByItsNextStart) {
   EXPECT_TRUE(hosts().address_is_only_at("b"));
 }
 
-// Set by hand on a, say, or by its network service.
-TEST_F(Guard, AnAddressThatAnotherProgramHasSetStaysWhereItIs) {
+// An operator or the network service has added the address to a's interface.
+TEST_F(Guard, KeepsAddressThatAnotherProgramAdded) {
   hosts_ = std::make_unique<guard_hosts>(guard_options{});
   hosts().net().ip("a", {"addr", "add", "10.77.0.100/24", "dev", "e0"});
   hosts().start("a");
-  ASSERT_TRUE(hosts().log_has("a", "stands aside: another program has set the address"));
+  ASSERT_TRUE(hosts().log_has("a", "is ineligible: another program has added the address"));
   EXPECT_EQ(hosts().stop("a"), 0);
   EXPECT_TRUE(hosts().net().has_address("a", guard_hosts::address));
 }
 
-// logrotate's examples send SIGHUP.
-TEST_F(Guard, KeepsTheAddressWhenALogIsRotated) {
-  begin();
+// Typical logrotate configurations send SIGHUP.
+TEST_F(Guard, IgnoresSighupAndKeepsAddress) {
+  start_group();
   const auto before = test_clock::now();
   hosts().signal("a", SIGHUP);
   ASSERT_TRUE(hosts().log_has("a", "signal 1 (Hangup) is ignored"));
@@ -187,47 +193,50 @@ TEST_F(Guard, KeepsTheAddressWhenALogIsRotated) {
   EXPECT_EQ(hosts().stop("a"), 0);
 }
 
-// a -> b lost, b -> a heard.
-TEST_F(Guard, WhenOnlyItsOwnBeatsAreLostTheActiveLetsGo) {
-  begin();
+// Asymmetric partition: heartbeats from a to b are lost, but heartbeats from b to a arrive.
+TEST_F(Guard, ActiveStepsDownWhenOnlyItsOwnHeartbeatsAreLost) {
+  start_group();
   std::string ignored;
   run_command({"ip", "netns", "exec", hosts().net().namespace_of("a"), "nft",
                "add table ip t; add chain ip t o { type filter hook output priority 0; }; "
                "add rule ip t o udp dport 7101 drop"});
   ASSERT_TRUE(hosts().answered_by("b"));
   EXPECT_TRUE(hosts().address_is_only_at("b"));
-  EXPECT_TRUE(hosts().log_has("a", "is active with a newer claim"));
+  EXPECT_TRUE(hosts().log_has("a", "is active with a higher-ranked claim"));
 }
 
-// {a} | {b, client}: both are active; healed, b stays, announces again, and a says for how long.
-TEST_F(Guard, AfterASplitSwitchHealsOneStaysAndTheOverlapIsReported) {
-  begin();
+// A network partition separates a from b and the client, so both nodes are active. After the
+// partition heals, b stays active and announces the address again, and a logs the duration of the
+// overlap.
+TEST_F(Guard, ResolvesSplitBrainAfterPartitionAndReportsOverlap) {
+  start_group();
   hosts().net().ip("switch", {"link", "set", "e0a", "nomaster"});
   ASSERT_TRUE(hosts().answered_by("b"));
-  ASSERT_TRUE(hosts().net().has_address("a", guard_hosts::address)) << "it knows of nobody else";
+  ASSERT_TRUE(hosts().net().has_address("a", guard_hosts::address))
+      << "the isolated node a must stay active";
   hosts().net().ip("switch", {"link", "set", "e0a", "master", "br0"});
   ASSERT_TRUE(hosts().address_is_only_at("b"));
   EXPECT_TRUE(hosts().log_has("a", "were both active for"));
   EXPECT_TRUE(hosts().answered_by("b"));
 }
 
-TEST_F(Guard, ASecondPathKeepsTheActiveInPlace) {
-  begin({.second_path = true});
+TEST_F(Guard, SecondHeartbeatPathPreventsTakeover) {
+  start_group({.second_path = true});
   run_command({"ip", "netns", "exec", hosts().net().namespace_of("a"), "nft",
                "add table ip t; add chain ip t o { type filter hook output priority 0; }; "
                "add rule ip t o udp dport 7101 drop"});
-  // As long as it would take to notice, several times over: answers by a, none by b.
+  // 1000 replies take several takeover timeouts. All replies must come from a.
   const auto since = test_clock::now();
   EXPECT_TRUE(hosts().answered_by("a", 1000));
   EXPECT_EQ(hosts().answers("b", since), 0);
 }
 
-TEST_F(Guard, AStrangerWithTheAddressIsReportedAndNotJoined) {
+TEST_F(Guard, StaysIneligibleWhileForeignHostHasAddress) {
   hosts_ = std::make_unique<guard_hosts>(guard_options{});
   hosts().net().ip("client", {"addr", "add", "10.77.0.100/24", "dev", "e0"});
   hosts().start_all();
   for (const auto* host : {"a", "b"})
-    EXPECT_TRUE(hosts().log_has(host, "stands aside: the address is in use by a stranger"));
+    EXPECT_TRUE(hosts().log_has(host, "is ineligible: the address is in use by a foreign host"));
   hosts().net().ip("client", {"addr", "del", "10.77.0.100/24", "dev", "e0"});
   EXPECT_TRUE(hosts().eventually([&] {
     return hosts().net().has_address("a", guard_hosts::address) ||
@@ -235,37 +244,37 @@ TEST_F(Guard, AStrangerWithTheAddressIsReportedAndNotJoined) {
   }));
 }
 
-TEST_F(Guard, HandsOverWhenItStopsAndWhenAskedTo) {
-  begin();
+TEST_F(Guard, HandsOverOnCommandAndOnShutdown) {
+  start_group();
   std::string output;
-  const auto asked = test_clock::now();
+  const auto requested_at = test_clock::now();
   EXPECT_EQ(hosts().command("a", {"handover", "--config", hosts().config()}, output), 0) << output;
   ASSERT_TRUE(hosts().answered_by("b"));
-  report("planned hand-over", asked);
+  report("planned handover", requested_at);
   const auto stopped = test_clock::now();
   EXPECT_EQ(hosts().stop("b"), 0);
   ASSERT_TRUE(hosts().answered_by("a"));
   report("SIGTERM", stopped);
   EXPECT_TRUE(hosts().address_is_only_at("a"));
   EXPECT_EQ(hosts().command("a", {"handover", "--config", hosts().config()}, output), 1);
-  EXPECT_NE(output.find("nobody took over from a"), std::string::npos) << output;
+  EXPECT_NE(output.find("no node took over from a"), std::string::npos) << output;
   EXPECT_EQ(hosts().stop("a"), 0);
   EXPECT_FALSE(hosts().net().has_address("a", guard_hosts::address));
 }
 
-TEST_F(Guard, TellsHooksWhatItBecameWithEpochAndReason) {
-  const guard_options how{.more =
-                              "[hook]\nactive = [\"/bin/sh\", \"-c\", \"echo $UNDERSTUDY_EVENT "
-                              "$UNDERSTUDY_NODE epoch=$UNDERSTUDY_EPOCH $UNDERSTUDY_ADDRESSES "
-                              "$1 $2\", \"hook\"]\n"};
-  begin(how);
+TEST_F(Guard, PassesRoleAndEpochToHooks) {
+  const guard_options options{.extra_tables =
+                                  "[hook]\nactive = [\"/bin/sh\", \"-c\", \"echo $UNDERSTUDY_EVENT "
+                                  "$UNDERSTUDY_NODE epoch=$UNDERSTUDY_EPOCH $UNDERSTUDY_ADDRESSES "
+                                  "$1 $2\", \"hook\"]\n"};
+  start_group(options);
   EXPECT_TRUE(hosts().log_has("a", "active a epoch=1 10.77.0.100 active 1"));
   hosts().kill("a");
   EXPECT_TRUE(hosts().log_has("b", "active b epoch=2 10.77.0.100 active 2"));
 }
 
-TEST_F(Guard, ShowsItsStatusAndKeepsANodeAsideInMaintenance) {
-  begin();
+TEST_F(Guard, ShowsStatusAndMakesNodeIneligibleInMaintenance) {
+  start_group();
   std::string output;
   EXPECT_EQ(hosts().command("a", {"status", "--config", hosts().config()}, output), 0);
   EXPECT_NE(output.find("a             active       1       a"), std::string::npos) << output;
@@ -274,13 +283,14 @@ TEST_F(Guard, ShowsItsStatusAndKeepsANodeAsideInMaintenance) {
                             output),
             0);
   ASSERT_TRUE(hosts().answered_by("b"));
-  EXPECT_TRUE(hosts().log_has("a", "stands aside: it is in maintenance"));
+  EXPECT_TRUE(hosts().log_has("a", "is ineligible: the node is in maintenance"));
 }
 
-TEST_F(Guard, WithALeaseAndAWitnessTheNextTakesOverOnceTheLeaseIsOver) {
-  begin({.hosts = {"a", "b", "w"},
-         .vip = "heartbeat_ms = 100\nsafety = \"lease\"\nlease_ms = 500\nkernel_lifetime_s = 1\n",
-         .witness = "w"});
+TEST_F(Guard, TakesOverAfterLeaseExpiresWithWitness) {
+  start_group(
+      {.hosts = {"a", "b", "w"},
+       .vip = "heartbeat_ms = 100\nsafety = \"lease\"\nlease_ms = 500\nkernel_lifetime_s = 1\n",
+       .witness = "w"});
   const auto killed = test_clock::now();
   hosts().kill("a");
   ASSERT_TRUE(hosts().answered_by("b"));
@@ -288,7 +298,7 @@ TEST_F(Guard, WithALeaseAndAWitnessTheNextTakesOverOnceTheLeaseIsOver) {
   EXPECT_TRUE(hosts().address_is_only_at("b"));
 }
 
-TEST_F(Guard, WithoutCapabilitiesSaysWhichItNeeds) {
+TEST_F(Guard, ReportsMissingCapabilities) {
   hosts_ = std::make_unique<guard_hosts>(guard_options{});
   const netns_guard there{hosts().net(), "a"};
   std::string output;

@@ -1,4 +1,5 @@
-// The file of a node's last promise, and an older copy of it that was put back alone.
+// Tests the lease file, which stores a node's most recent lease grant, on a simulated and on a real
+// disk. Covers the detection of a lease file that was restored from a backup.
 #include "actors/active_passive/lease_file.hpp"
 #include "tests/disk/disk_backends.hpp"
 
@@ -14,17 +15,17 @@ using namespace std::chrono_literals;
 constexpr node_id first{1};
 constexpr node_id second{2};
 
-struct PromiseFile : testing::TestWithParam<test::disk_kind> {
-  std::unique_ptr<test::disk_world> world = test::make_disk(GetParam());
+struct LeaseFile : testing::TestWithParam<test::disk_kind> {
+  std::unique_ptr<test::disk_backend> world = test::make_disk(GetParam());
   disk& port = world->port();
 
-  void keep(std::uint64_t sequence, node_id holder, bool maintenance = false) {
+  void save(std::uint64_t sequence, node_id holder, bool maintenance = false) {
     ASSERT_TRUE(save_lease_record(port, "web", {sequence, {{sequence}, holder}, maintenance}));
   }
   lease_record load() {
-    auto kept = load_lease_record(port, "web");
-    EXPECT_TRUE(kept) << kept.error().text;
-    return kept ? *kept : lease_record{};
+    auto loaded = load_lease_record(port, "web");
+    EXPECT_TRUE(loaded) << loaded.error().text;
+    return loaded ? *loaded : lease_record{};
   }
   std::vector<std::byte> bytes() {
     auto opened = port.open("web/promise", open_mode::read);
@@ -32,50 +33,52 @@ struct PromiseFile : testing::TestWithParam<test::disk_kind> {
     EXPECT_TRUE((*opened)->read_at(0, all));
     return all;
   }
-  /// As a backup does: the file is made anew.
-  void put_back(const std::vector<std::byte>& older) {
+  /// Replaces the lease file by a newly created file with the given contents, as a restore from a
+  /// backup does.
+  void restore_backup(const std::vector<std::byte>& older) {
     ASSERT_TRUE(port.remove("web/promise"));
-    auto made = port.open("web/promise", open_mode::create);
-    ASSERT_TRUE((*made)->write_at(0, older));
-    ASSERT_TRUE((*made)->sync());
+    auto created = port.open("web/promise", open_mode::create);
+    ASSERT_TRUE((*created)->write_at(0, older));
+    ASSERT_TRUE((*created)->sync());
   }
 };
 
-TEST_P(PromiseFile, HasTheNewest) {
+TEST_P(LeaseFile, LoadsMostRecentRecord) {
   EXPECT_EQ(load().sequence, 0u);
-  keep(1, first);
-  keep(2, second, true);
+  save(1, first);
+  save(2, second, true);
   EXPECT_EQ(load().grant, (rules::lease_grant{{2}, second}));
   EXPECT_TRUE(load().maintenance);
 }
 
-// It may have promised another node since: what it grants at once after a start, it grants to
-// nobody now.
-TEST_P(PromiseFile, OfAnOlderCopyNamesNoHolder) {
-  keep(1, first);
-  keep(2, first);
+// The node may have granted the lease to another node after the backup was taken. The restored file
+// therefore names no holder, and the node waits for a full lease duration before granting the lease
+// to any node.
+TEST_P(LeaseFile, RestoredBackupNamesNoHolder) {
+  save(1, first);
+  save(2, first);
   const auto backup = bytes();
-  keep(3, second);
-  put_back(backup);
-  const auto kept = load();
-  EXPECT_EQ(kept.grant, (rules::lease_grant{{2}, {}}));
+  save(3, second);
+  restore_backup(backup);
+  const auto loaded = load();
+  EXPECT_EQ(loaded.grant, (rules::lease_grant{{2}, {}}));
   const time_point start{1h};
-  rules::lease_ledger book{kept.grant, start, 100ms};
-  EXPECT_EQ(book.evaluate({{4}, first}, start + 1ms), rules::grant_decision::rejected);
-  EXPECT_NE(book.evaluate({{4}, first}, start + 101ms), rules::grant_decision::rejected);
+  rules::lease_ledger ledger{loaded.grant, start, 100ms};
+  EXPECT_EQ(ledger.evaluate({{4}, first}, start + 1ms), rules::grant_decision::rejected);
+  EXPECT_NE(ledger.evaluate({{4}, first}, start + 101ms), rules::grant_decision::rejected);
 }
 
-TEST_P(PromiseFile, IsNoCopyOnceItWasWrittenAnew) {
-  keep(1, first);
-  keep(2, first);
-  put_back(bytes());
-  keep(3, second);
+TEST_P(LeaseFile, IsTrustedAgainAfterNextSave) {
+  save(1, first);
+  save(2, first);
+  restore_backup(bytes());
+  save(3, second);
   EXPECT_EQ(load().grant, (rules::lease_grant{{3}, second}));
 }
 
-INSTANTIATE_TEST_SUITE_P(On, PromiseFile,
+INSTANTIATE_TEST_SUITE_P(On, LeaseFile,
                          testing::Values(test::disk_kind::simulated, test::disk_kind::live),
-                         [](const auto& of) { return test::to_string(of.param); });
+                         [](const auto& info) { return test::to_string(info.param); });
 
 }  // namespace
 }  // namespace understudy::active_passive

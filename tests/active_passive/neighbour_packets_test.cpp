@@ -1,3 +1,5 @@
+// Unit tests for the encoding and parsing of gratuitous ARP packets and IPv6 neighbour
+// advertisements.
 #include "runtime/live/addresses/neighbour_packets.hpp"
 
 #include <gtest/gtest.h>
@@ -7,7 +9,7 @@
 namespace understudy {
 namespace {
 
-constexpr hardware_address own{2, 0, 0, 0, 0, 1};
+constexpr hardware_address local_mac{2, 0, 0, 0, 0, 1};
 
 std::string hex(const neighbour::packet& packet) {
   std::string text;
@@ -19,21 +21,21 @@ std::string hex(const neighbour::packet& packet) {
   return text;
 }
 
-TEST(NeighbourPackets, AnnounceIPv4AsRequestAndAsReply) {
-  const auto made = neighbour::make_announcements(own, *parse_ip_prefix("10.0.0.100/24"));
-  ASSERT_EQ(made.size(), 2u);
-  EXPECT_EQ(hex(made[0]),
+TEST(NeighbourPackets, AnnounceIPv4AsArpRequestAndReply) {
+  const auto packets = neighbour::make_announcements(local_mac, *parse_ip_prefix("10.0.0.100/24"));
+  ASSERT_EQ(packets.size(), 2u);
+  EXPECT_EQ(hex(packets[0]),
             "ffffffffffff020000000001080600010800060400010200000000010a000064"
             "0000000000000a000064");
-  EXPECT_EQ(hex(made[1]),
+  EXPECT_EQ(hex(packets[1]),
             "ffffffffffff020000000001080600010800060400020200000000010a000064"
             "ffffffffffff0a000064");
 }
 
 TEST(NeighbourPackets, AnnounceIPv6WithOverrideAndChecksum) {
-  const auto made = neighbour::make_announcements(own, *parse_ip_prefix("fd00::100/64"));
-  ASSERT_EQ(made.size(), 1u);
-  EXPECT_EQ(hex(made[0]),
+  const auto packets = neighbour::make_announcements(local_mac, *parse_ip_prefix("fd00::100/64"));
+  ASSERT_EQ(packets.size(), 1u);
+  EXPECT_EQ(hex(packets[0]),
             "33330000000102000000000186dd6000000000203aff"
             "fd000000000000000000000000000100"
             "ff020000000000000000000000000001"
@@ -42,24 +44,25 @@ TEST(NeighbourPackets, AnnounceIPv6WithOverrideAndChecksum) {
             "0201020000000001");
 }
 
-TEST(NeighbourPackets, AreReadBackAsClaims) {
+TEST(NeighbourPackets, AnnouncementsParseAsClaims) {
   for (const auto* text : {"10.0.0.100", "fd00::100"}) {
     const auto address = *parse_ip_prefix(text);
-    for (const auto& packet : neighbour::make_announcements(own, address)) {
+    for (const auto& packet : neighbour::make_announcements(local_mac, address)) {
       const auto read = neighbour::read_claim(packet);
       ASSERT_TRUE(read);
       EXPECT_EQ(read->address, address);
-      EXPECT_EQ(read->mac, own);
+      EXPECT_EQ(read->mac, local_mac);
     }
-    EXPECT_FALSE(neighbour::read_claim(neighbour::make_probe(own, address)))
-        << "a probe claims nothing";
+    EXPECT_FALSE(neighbour::read_claim(neighbour::make_probe(local_mac, address)))
+        << "a probe must not parse as a claim";
   }
 }
 
-TEST(NeighbourPackets, CutAnywhereAreNoClaims) {
+TEST(NeighbourPackets, TruncatedPacketsAreNotClaims) {
   for (const auto* text : {"10.0.0.100", "fd00::100"}) {
-    const auto packet = neighbour::make_announcements(own, *parse_ip_prefix(text)).front();
-    // Without its option an advertisement is still one; the sender's address stands for it.
+    const auto packet = neighbour::make_announcements(local_mac, *parse_ip_prefix(text)).front();
+    // A neighbour advertisement is valid without the 8-byte link-layer address option. The parser
+    // then uses the sender's MAC address.
     const auto whole = packet.size() - (packet.size() > 42 ? 8 : 0);
     for (std::size_t size = 0; size < whole; ++size)
       EXPECT_FALSE(neighbour::read_claim({packet.data(), size})) << text << ", " << size;

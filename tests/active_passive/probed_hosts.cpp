@@ -22,7 +22,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto deadline = 60s;
-constexpr auto ask_every = 2ms;
+constexpr auto probe_interval = 2ms;
 constexpr std::uint16_t port = 7000;
 
 std::vector<std::string> with_client(std::vector<std::string> hosts) {
@@ -49,9 +49,9 @@ int server_socket() {
 
 }  // namespace
 
-int spawn_program(const std::vector<std::string>& words, const std::string& output) {
+int spawn_program(const std::vector<std::string>& command_line, const std::string& output) {
   std::vector<char*> arguments;
-  for (const auto& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
+  for (const auto& word : command_line) arguments.push_back(const_cast<char*>(word.c_str()));
   arguments.push_back(nullptr);
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
@@ -69,26 +69,27 @@ int spawn_program(const std::vector<std::string>& words, const std::string& outp
 probed_hosts::probed_hosts(std::vector<std::string> hosts)
     : net_(with_client(hosts)), hosts_(std::move(hosts)) {
   for (const auto& host : hosts_) {
-    const netns_guard there{net_, host};
+    const netns_guard in_namespace{net_, host};
     threads_.emplace_back([this, s = server_socket(), host] { serve(s, host); });
   }
-  const netns_guard there{net_, "client"};
-  threads_.emplace_back([this, s = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)] { ask(s); });
+  const netns_guard in_namespace{net_, "client"};
+  threads_.emplace_back(
+      [this, s = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)] { send_probes(s); });
 }
 
 probed_hosts::~probed_hosts() {
-  ending_ = true;
+  stopping_ = true;
   for (auto& thread : threads_) thread.join();
 }
 
-bool probed_hosts::eventually(const std::function<bool()>& holds) {
+bool probed_hosts::eventually(const std::function<bool()>& predicate) {
   const auto end = test_clock::now() + deadline;
   std::unique_lock lock{mutex_};
   while (test_clock::now() < end) {
     lock.unlock();
-    if (holds()) return true;
+    if (predicate()) return true;
     lock.lock();
-    // Woken by answers; without any, often enough.
+    // Each reply wakes this thread. The timeout covers periods without replies.
     changed_.wait_for(lock, 20ms);
   }
   return false;
@@ -100,7 +101,7 @@ bool probed_hosts::answered_by(const std::string& host, int in_a_row) {
     std::lock_guard lock{mutex_};
     int count = 0;
     for (auto at = answers_.rbegin(); at != answers_.rend() && at->when >= since; ++at) {
-      if (at->who != host) break;
+      if (at->responder != host) break;
       if (++count >= in_a_row) return true;
     }
     return false;
@@ -141,13 +142,13 @@ std::chrono::microseconds probed_hosts::longest_pause(test_clock::time_point fro
 int probed_hosts::answers(const std::string& host, test_clock::time_point since) {
   std::lock_guard lock{mutex_};
   return static_cast<int>(std::count_if(answers_.begin(), answers_.end(), [&](const answer& each) {
-    return each.who == host && each.when >= since;
+    return each.responder == host && each.when >= since;
   }));
 }
 
-// Answers from the address that was asked.
+// Replies to each probe, using the probe's destination address as the source address.
 void probed_hosts::serve(int s, const std::string& name) {
-  while (!ending_) {
+  while (!stopping_) {
     pollfd watched{s, POLLIN, 0};
     if (::poll(&watched, 1, 100) <= 0) continue;
     std::array<char, 16> data{};
@@ -169,20 +170,20 @@ void probed_hosts::serve(int s, const std::string& name) {
   ::close(s);
 }
 
-void probed_hosts::ask(int s) {
+void probed_hosts::send_probes(int s) {
   auto to = any_address(port);
   ::inet_pton(AF_INET, address, &to.sin_addr);
   auto next = test_clock::now();
-  while (!ending_) {
+  while (!stopping_) {
     const auto now = test_clock::now();
     if (now >= next) {
-      if (now - next > 5 * ask_every) {
+      if (now - next > 5 * probe_interval) {
         std::lock_guard lock{mutex_};
         pauses_.emplace_back(now,
                              std::chrono::duration_cast<std::chrono::microseconds>(now - next));
       }
       (void)::sendto(s, "?", 1, MSG_DONTWAIT, reinterpret_cast<const sockaddr*>(&to), sizeof to);
-      next = std::max(next + ask_every, now - 10 * ask_every);
+      next = std::max(next + probe_interval, now - 10 * probe_interval);
       continue;
     }
     const auto left = std::chrono::duration_cast<std::chrono::nanoseconds>(next - now);

@@ -1,7 +1,7 @@
 #pragma once
-/// Hosts and a client on a switch, in network namespaces. Each host has a server that answers
-/// datagrams with the host's name, at any address of the host; the client asks the virtual address
-/// every 2 ms and keeps what it is answered.
+/// Test fixture that connects several hosts and a client to one switch, using network namespaces.
+/// Each host runs a UDP server that listens on all addresses of the host and replies with the
+/// host's name. The client sends a probe to the virtual address every 2 ms and records the replies.
 
 #include "tests/support/network_namespaces.hpp"
 
@@ -32,38 +32,43 @@ class probed_hosts {
   const network_namespaces& net() const { return net_; }
   const std::vector<std::string>& hosts() const { return hosts_; }
 
-  /// All of these wait for an event up to a generous deadline.
+  /// Waits until the most recent `in_a_row` replies all come from `host` and arrived after the
+  /// start of the call. Returns false after 60 s.
   bool answered_by(const std::string& host, int in_a_row = 10);
+  /// Waits until `host` is the only host with the virtual address. Returns false after 60 s.
   bool address_is_only_at(const std::string& host);
-  bool eventually(const std::function<bool()>& holds);
+  /// Waits until the predicate returns true. Returns false after 60 s.
+  bool eventually(const std::function<bool()>& predicate);
 
-  /// The longest time without an answer between two moments.
+  /// Returns the longest time without a reply between `from` and `to`.
   std::chrono::microseconds longest_gap(test_clock::time_point from, test_clock::time_point to);
-  /// How long the client itself could not ask at most, being not scheduled: part of the gap then.
+  /// Returns the longest time between `from` and `to` for which the client thread was not scheduled
+  /// and so sent no probes. Such a pause is included in `longest_gap()`.
   std::chrono::microseconds longest_pause(test_clock::time_point from, test_clock::time_point to);
-  /// How many answers came from a host since then.
+  /// Returns the number of replies that `host` has sent since the given time.
   int answers(const std::string& host, test_clock::time_point since);
 
  private:
   struct answer {
     test_clock::time_point when;
-    std::string who;
+    std::string responder;
   };
   void serve(int socket, const std::string& name);
-  void ask(int socket);
+  void send_probes(int socket);
 
   network_namespaces net_;
   std::vector<std::string> hosts_;
-  std::atomic<bool> ending_{false};
+  std::atomic<bool> stopping_{false};
   std::mutex mutex_;
   std::condition_variable changed_;
   std::vector<answer> answers_;
   std::vector<std::pair<test_clock::time_point, std::chrono::microseconds>>
-      pauses_;  ///< end, length
+      pauses_;  ///< The end time and the length of each pause of the client thread.
   std::vector<std::thread> threads_;
 };
 
-/// A program in the background with both outputs appended to a file; its process id.
-int spawn_program(const std::vector<std::string>& words, const std::string& output);
+/// Starts a program in the background and returns the process id. Appends the program's stdout and
+/// stderr to the file `output`.
+int spawn_program(const std::vector<std::string>& command_line, const std::string& output);
 
 }  // namespace understudy::test

@@ -1,5 +1,6 @@
-// News that comes at any moment, also when one role has ended and the next has not begun: each case
-// runs once for each step of the actors at which it may come.
+// Tests in the simulator that an active-passive node loses no event during a role transition, when
+// the old role actor has exited and the new role actor has not started yet. Each test runs
+// repeatedly and injects the event one actor step later in each run.
 #include "tests/active_passive/sim_group.hpp"
 
 #include <gtest/gtest.h>
@@ -12,52 +13,52 @@ namespace {
 using namespace std::chrono_literals;
 using namespace understudy::active_passive;
 
-/// More than the actors of a node take from one role to the next.
+/// An upper bound on the actor steps that one role transition takes.
 constexpr int steps = 40;
 
-/// A group in which a is active, for each step.
-void at_each_step(const sim_group_options& how,
-                  const std::function<void(sim_group&, int step)>& with) {
+/// Runs `scenario` once for each step number, each time on a new group in which node a is active.
+void at_each_step(const sim_group_options& options,
+                  const std::function<void(sim_group&, int step)>& scenario) {
   for (int step = 0; step < steps && !::testing::Test::HasFailure(); ++step) {
     SCOPED_TRACE("step " + std::to_string(step));
-    sim_group group{how};
+    sim_group group{options};
     ASSERT_TRUE(group.settles("a"));
-    with(group, step);
+    scenario(group, step);
     if (::testing::Test::HasFailure()) ADD_FAILURE() << group.sim().timeline().text();
   }
 }
 
-sim_group_options two() {
+sim_group_options two_nodes() {
   return {.seed = test_seed(), .priorities = {{"a", 150}}};
 }
 
-// b is asked to stand aside, and at once not any more.
-TEST(ActivePassiveNews, ACheckThatSoonSucceedsAgainLeavesNobodyAside) {
-  at_each_step(two(), [](sim_group& group, int step) {
-    group.at_step("b", step, [&] { group.tell_now("b", health_changed{}); });
-    group.tell("b", health_changed{"web: no result yet"});
+// The health check of b fails and immediately succeeds again. Node b must be able to take over.
+TEST(RoleTransition, NodeIsEligibleAfterBriefHealthCheckFailure) {
+  at_each_step(two_nodes(), [](sim_group& group, int step) {
+    group.at_step("b", step, [&] { group.send_in_step("b", health_changed{}); });
+    group.send("b", health_changed{"web: no result yet"});
     group.sim().node("a").crash();
     EXPECT_TRUE(group.settles("b"));
   });
 }
 
-TEST(ActivePassiveNews, MaintenanceThatSoonEndsLeavesNobodyAside) {
-  at_each_step(two(), [](sim_group& group, int step) {
-    group.at_step("b", step, [&] { group.tell_now("b", maintenance_changed{false}); });
-    group.tell("b", maintenance_changed{true});
+TEST(RoleTransition, NodeIsEligibleAfterBriefMaintenance) {
+  at_each_step(two_nodes(), [](sim_group& group, int step) {
+    group.at_step("b", step, [&] { group.send_in_step("b", maintenance_changed{false}); });
+    group.send("b", maintenance_changed{true});
     group.sim().node("a").crash();
     EXPECT_TRUE(group.settles("b"));
   });
 }
 
-TEST(ActivePassiveNews, ALinkThatIsSoonBackLeavesNobodyAside) {
-  at_each_step(two(), [](sim_group& group, int step) {
+TEST(RoleTransition, NodeIsEligibleAfterBriefLinkFailure) {
+  at_each_step(two_nodes(), [](sim_group& group, int step) {
     for (const std::string node : {"a", "b"}) {
       group.at_step(node, step, [&group, node] {
-        group.board().inject_event(node, {vip_event_kind::link_up, "e0 is up"});
+        group.tracker().inject_event(node, {vip_event_kind::link_up, "e0 is up"});
       });
       group.sim().node(node).call([&] {
-        group.board().inject_event(node, {vip_event_kind::link_down, "e0 is down"});
+        group.tracker().inject_event(node, {vip_event_kind::link_down, "e0 is down"});
       });
       EXPECT_TRUE(group.settles());
     }
@@ -66,95 +67,100 @@ TEST(ActivePassiveNews, ALinkThatIsSoonBackLeavesNobodyAside) {
   });
 }
 
-// Something else than the group says who is active.
-TEST(ActivePassiveNews, AChoiceThatSoonComesBackIsFollowed) {
+// An external selector, and not an election, determines the active node.
+TEST(RoleTransition, NodeIsActiveAfterBriefDeselection) {
   for (int step = 0; step < steps && !HasFailure(); ++step) {
     SCOPED_TRACE("step " + std::to_string(step));
-    sim_group group{{.seed = test_seed(), .chosen_by = "the test"}};
+    sim_group group{{.seed = test_seed(), .selector_name = "the test"}};
     group.sim().run_for(1s);
-    group.tell("a", selection_changed{{true, "it is chosen"}});
+    group.send("a", selection_changed{{true, "it is chosen"}});
     ASSERT_TRUE(group.settles("a"));
     group.at_step("a", step, [&] {
-      group.tell_now("a", selection_changed{{true, "it is again"}});
+      group.send_in_step("a", selection_changed{{true, "it is again"}});
     });
-    group.tell("a", selection_changed{{false, "b is chosen"}});
+    group.send("a", selection_changed{{false, "b is chosen"}});
     EXPECT_TRUE(group.settles("a"));
   }
 }
 
-// {a, b, c}: c was active and is gone, a takes over, and an operator wants another to be active.
-TEST(ActivePassiveNews, WhoIsAboutToBeActiveHandsOverWhenAskedTo) {
+// The active node b crashes. While a is taking over, an operator sends a handover command to a, so
+// c must become active.
+TEST(RoleTransition, CandidateHonoursHandoverCommand) {
   at_each_step(
       {.nodes = {"a", "b", "c"}, .seed = test_seed(), .priorities = {{"a", 150}, {"b", 120}}},
       [](sim_group& group, int step) {
-        group.tell("a", handover_command{});
+        group.send("a", handover_command{});
         ASSERT_TRUE(group.settles("b"));
-        const auto claims = group.said("role=claimant");
+        const auto claims = group.log_count("role=candidate");
         group.at_step(
-            "a", step, [&] { group.tell_now("a", handover_command{}); },
-            [&group, claims] { return group.said("role=claimant") > claims; });
+            "a", step, [&] { group.send_in_step("a", handover_command{}); },
+            [&group, claims] { return group.log_count("role=candidate") > claims; });
         group.sim().node("b").crash();
         EXPECT_TRUE(group.settles("c"));
       });
 }
 
-// a's process is gone, which its machine says once, while b comes back from aside.
-TEST(ActivePassiveNews, ThatNobodyListensAtTheActiveIsHeard) {
-  at_each_step(two(), [](sim_group& group, int step) {
-    group.tell("b", health_changed{"web: connection refused"});
+// The process on a is killed. Node b receives a single "connection refused" notification while
+// changing from ineligible to passive.
+TEST(RoleTransition, ConnectionRefusedByActiveIsNotLost) {
+  at_each_step(two_nodes(), [](sim_group& group, int step) {
+    group.send("b", health_changed{"web: connection refused"});
     group.sim().run_for(1s);
     group.sim().node("a").kill();
     group.sim().run_for(5ms);
     const auto a = node_id_of("a");
-    bool told = false;
+    bool delivered = false;
     group.at_step("b", step, [&] {
-      group.tell_now("b", peer_connection_refused{a});
-      told = true;
+      group.send_in_step("b", peer_connection_refused{a});
+      delivered = true;
     });
-    group.tell("b", health_changed{});
-    ASSERT_TRUE(group.sim().run_until([&] { return told; }, 1s));
-    EXPECT_TRUE(group.sim().run_until([&] { return group.said("b is active") > 0; }, 25ms))
-        << "without it, b waits for 60 ms of silence";
+    group.send("b", health_changed{});
+    ASSERT_TRUE(group.sim().run_until([&] { return delivered; }, 1s));
+    EXPECT_TRUE(group.sim().run_until([&] { return group.log_count("b is active") > 0; }, 25ms))
+        << "b lost the notification and waits for the heartbeat timeout of 60 ms";
   });
 }
 
-// {a, b}: b did not hear a for a while and claims; now it hears a, which hands over to it.
-TEST(ActivePassiveNews, AHandOverToOneThatGivesUpItsClaimIsTaken) {
-  auto how = two();
-  how.fence = [](const auto&, const caf::actor&, const fence_callback&) {};  // takes for ever
-  at_each_step(how, [](sim_group& group, int step) {
-    const auto hand_over = [&group] {
-      group.tell_now("b",
-                     make_frame<message::Handover>(
-                         {0, {node_id_of("a"), replica_key("vip")}, replica_key("vip"), epoch{9}},
-                         [](message::Handover::Builder to) { to.setGraceful(true); }, 16));
+// Node b misses the heartbeats of a and becomes a candidate. When the heartbeats arrive again, b
+// withdraws the candidacy, and receives a handover from a at about the same time.
+TEST(RoleTransition, WithdrawingCandidateAcceptsHandover) {
+  auto options = two_nodes();
+  // Fencing never completes.
+  options.fence = [](const auto&, const caf::actor&, const fence_callback&) {};
+  at_each_step(options, [](sim_group& group, int step) {
+    const auto send_handover = [&group] {
+      group.send_in_step(
+          "b", make_frame<message::Handover>(
+                   {0, {node_id_of("a"), replica_key("vip")}, replica_key("vip"), epoch{9}},
+                   [](message::Handover::Builder to) { to.setGraceful(true); }, 16));
     };
     group.sim().network().cut("a", "b");
-    ASSERT_TRUE(group.sim().run_until([&] { return group.said("b has a fenced") > 0; }, 1s));
-    group.at_step("b", step, hand_over);
+    ASSERT_TRUE(group.sim().run_until([&] { return group.log_count("b is fencing a") > 0; }, 1s));
+    group.at_step("b", step, send_handover);
     group.sim().network().heal();
     EXPECT_TRUE(group.settles("b"));
   });
 }
 
-// {a, b, c, d, e} with a lease: b takes over from a, and is told to stop meanwhile.
-TEST(ActivePassiveNews, WhoStopsWhileItTakesOverLeavesNobodyWaiting) {
+// Five nodes use a lease. Node b is shut down while taking over from the crashed node a. Another
+// node must become active.
+TEST(RoleTransition, ShutdownDuringTakeoverDoesNotBlockOtherNodes) {
   at_each_step({.nodes = {"a", "b", "c", "d", "e"},
                 .seed = test_seed(),
                 .safety = safety::lease,
                 .priorities = {{"a", 150}, {"b", 120}, {"c", 110}}},
                [](sim_group& group, int step) {
-                 const auto claims = group.said("role=claimant");
+                 const auto claims = group.log_count("role=candidate");
                  group.at_step(
                      "b", step,
                      [&] {
                        caf::anon_send_exit(group.sim().node("b").root(),
                                            caf::exit_reason::user_shutdown);
                      },
-                     [&group, claims] { return group.said("role=claimant") > claims; });
+                     [&group, claims] { return group.log_count("role=candidate") > claims; });
                  group.sim().node("a").crash();
                  EXPECT_TRUE(group.settles());
-                 EXPECT_TRUE(group.board().overlaps().empty());
+                 EXPECT_TRUE(group.tracker().overlaps().empty());
                });
 }
 

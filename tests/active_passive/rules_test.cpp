@@ -1,4 +1,5 @@
-// The rules of election and lease: golden cases.
+// Unit tests for the pure election and lease rules of active-passive groups, with fixed inputs and
+// expected values.
 #include "actors/active_passive/election_rules.hpp"
 #include "actors/active_passive/lease_rules.hpp"
 #include "actors/active_passive/roles.hpp"
@@ -18,7 +19,7 @@ time_point at(duration since_start) {
   return time_point{1h + since_start};
 }
 
-TEST(Claims, OfTheNewerEpochStayThenOfTheHigherPriorityThenOfTheSmallerId) {
+TEST(Claims, AreRankedByEpochThenPriorityThenSmallerId) {
   EXPECT_TRUE(outranks({{2}, 1, b}, {{1}, 254, a}));
   EXPECT_TRUE(outranks({{2}, 101, b}, {{2}, 100, a}));
   EXPECT_TRUE(outranks({{2}, 100, a}, {{2}, 100, b}));
@@ -26,40 +27,41 @@ TEST(Claims, OfTheNewerEpochStayThenOfTheHigherPriorityThenOfTheSmallerId) {
   EXPECT_FALSE(outranks({{2}, 100, a}, {{2}, 100, a}));
 }
 
-TEST(Rank, CountsThoseThatComeBefore) {
+TEST(Rank, CountsNodesWithPrecedence) {
   EXPECT_EQ(rank({100, b}, {}), 0u);
   EXPECT_EQ(rank({100, b}, {{100, a}, {100, c}}), 1u);
   EXPECT_EQ(rank({100, b}, {{200, c}, {99, a}}), 1u);
   EXPECT_EQ(rank({100, c}, {{100, a}, {100, b}}), 2u);
 }
 
-TEST(Takeover, ComesAfterThreeMissedIntervalsAndTheSkewOfTheRank) {
-  const takeover_timing with{20ms, 3};
-  EXPECT_EQ(takeover_deadline({at(0s), at(1s), {}}, with, 0), at(1060ms));
-  EXPECT_EQ(takeover_deadline({at(0s), at(1s), {}}, with, 1), at(1100ms));
+TEST(Takeover, WaitsForThreeMissedHeartbeatsPlusRankSkew) {
+  const takeover_timing timeouts{20ms, 3};
+  EXPECT_EQ(takeover_deadline({at(0s), at(1s), {}}, timeouts, 0), at(1060ms));
+  EXPECT_EQ(takeover_deadline({at(0s), at(1s), {}}, timeouts, 1), at(1100ms));
 }
 
-TEST(Takeover, OfOneThatHeardNobodyComesAfterListening) {
+TEST(Takeover, CountsFromStartWhenNoHeartbeatWasReceived) {
   EXPECT_EQ(takeover_deadline({at(5s), {}, {}}, {20ms, 3}, 0), at(5060ms));
 }
 
-TEST(Takeover, OfOneThatWasNotScheduledComesAfterListeningAnew) {
+TEST(Takeover, RestartsTimeoutAfterLocalPause) {
   EXPECT_EQ(takeover_deadline({at(9s), at(1s), {}}, {20ms, 3}, 0), at(9060ms));
 }
 
-TEST(Takeover, FromOneThatSaidGoodbyeWaitsForTheRankOnly) {
+TEST(Takeover, WaitsOnlyForRankSkewAfterActiveLeaves) {
   EXPECT_EQ(takeover_deadline({at(0s), at(1s), at(1010ms)}, {20ms, 3}, 0), at(1010ms));
   EXPECT_EQ(takeover_deadline({at(0s), at(1s), at(1010ms)}, {20ms, 3}, 1), at(1050ms));
 }
 
 TEST(Overlap, IsTheTimeInWhichBothWereActive) {
-  EXPECT_EQ(overlap_duration(10s, 0s, 2s), 2s) << "the other joined two seconds ago";
-  EXPECT_EQ(overlap_duration(1s, 0s, 2s), 1s) << "this one joined after the other";
-  EXPECT_EQ(overlap_duration(10s, 500ms, 2s), 1500ms) << "this one let go half a second ago";
-  EXPECT_EQ(overlap_duration(10s, 3s, 2s), 0s) << "it let go before the other began";
+  EXPECT_EQ(overlap_duration(10s, 0s, 2s), 2s) << "the peer became active two seconds ago";
+  EXPECT_EQ(overlap_duration(1s, 0s, 2s), 1s) << "this node became active after the peer";
+  EXPECT_EQ(overlap_duration(10s, 500ms, 2s), 1500ms) << "this node stepped down half a second ago";
+  EXPECT_EQ(overlap_duration(10s, 3s, 2s), 0s)
+      << "this node stepped down before the peer became active";
 }
 
-TEST(FlapHistory, DampsAfterSoManyTimesInTheWindow) {
+TEST(FlapDamper, DampsAfterMaximumActivationsInWindow) {
   flap_damper flaps{3, 60s};
   for (int i = 0; i < 2; ++i) flaps.record_activation(at(1s * i));
   EXPECT_FALSE(flaps.is_damped(at(2s)));
@@ -70,7 +72,7 @@ TEST(FlapHistory, DampsAfterSoManyTimesInTheWindow) {
 
 TEST(HoldTime, IsShorterThanTheLeaseByTheDriftOfBothClocks) {
   EXPECT_EQ(hold_time(100ms, 0), 100ms);
-  // A holder that runs 1 % slow and a node that runs 1 % fast.
+  // Worst case: the holder's clock runs 1 % slow and the granting node's clock runs 1 % fast.
   const auto held = hold_time(100ms, 10'000);
   EXPECT_LE(static_cast<double>(held.count()) / 0.99, 100e6 / 1.01 + 1);
   EXPECT_GT(held, 97ms);
@@ -79,75 +81,77 @@ TEST(HoldTime, IsShorterThanTheLeaseByTheDriftOfBothClocks) {
 constexpr lease_grant for_a{{1}, a};
 constexpr lease_grant for_b{{2}, b};
 
-/// A book that waited its lease and promised and granted to a.
+/// Returns a ledger whose start-up wait has passed and that has granted the lease to node a.
 lease_ledger granted_to_a() {
-  lease_ledger book{{}, at(0s), 100ms};
-  book.on_persisted(for_a);
-  EXPECT_EQ(book.evaluate(for_a, at(1s)), grant_decision::granted);
-  return book;
+  lease_ledger ledger{{}, at(0s), 100ms};
+  ledger.on_persisted(for_a);
+  EXPECT_EQ(ledger.evaluate(for_a, at(1s)), grant_decision::granted);
+  return ledger;
 }
 
-TEST(LeaseBook, PromisesBeforeItGrants) {
-  lease_ledger book{{}, at(0s), 100ms};
-  EXPECT_EQ(book.evaluate(for_a, at(1s)), grant_decision::persist_first);
-  book.on_persisted(for_a);
-  EXPECT_EQ(book.evaluate(for_a, at(1s)), grant_decision::granted);
-  EXPECT_EQ(book.holder(at(1099ms)), a);
-  EXPECT_EQ(book.holder(at(1100ms)), node_id{});
+TEST(LeaseLedger, PersistsGrantBeforeGranting) {
+  lease_ledger ledger{{}, at(0s), 100ms};
+  EXPECT_EQ(ledger.evaluate(for_a, at(1s)), grant_decision::persist_first);
+  ledger.on_persisted(for_a);
+  EXPECT_EQ(ledger.evaluate(for_a, at(1s)), grant_decision::granted);
+  EXPECT_EQ(ledger.holder(at(1099ms)), a);
+  EXPECT_EQ(ledger.holder(at(1100ms)), node_id{});
 }
 
-TEST(LeaseBook, GrantsToNobodyElseUntilTheGrantIsOver) {
-  auto book = granted_to_a();
-  EXPECT_EQ(book.evaluate(for_b, at(1099ms)), grant_decision::rejected);
-  EXPECT_EQ(book.evaluate(for_a, at(1050ms)), grant_decision::granted) << "a renewal begins anew";
-  EXPECT_EQ(book.evaluate(for_b, at(1149ms)), grant_decision::rejected);
-  EXPECT_EQ(book.evaluate(for_b, at(1150ms)), grant_decision::persist_first);
+TEST(LeaseLedger, RejectsOtherNodesUntilGrantExpires) {
+  auto ledger = granted_to_a();
+  EXPECT_EQ(ledger.evaluate(for_b, at(1099ms)), grant_decision::rejected);
+  EXPECT_EQ(ledger.evaluate(for_a, at(1050ms)), grant_decision::granted)
+      << "a renewal restarts the lease";
+  EXPECT_EQ(ledger.evaluate(for_b, at(1149ms)), grant_decision::rejected);
+  EXPECT_EQ(ledger.evaluate(for_b, at(1150ms)), grant_decision::persist_first);
 }
 
-TEST(LeaseBook, GrantsAtOnceWhenTheHolderReleased) {
-  auto book = granted_to_a();
-  book.release({{9}, a});
-  EXPECT_EQ(book.evaluate(for_b, at(1001ms)), grant_decision::rejected) << "that was another term";
-  book.release(for_a);
-  EXPECT_EQ(book.evaluate(for_b, at(1001ms)), grant_decision::persist_first);
+TEST(LeaseLedger, GrantsImmediatelyAfterHolderReleases) {
+  auto ledger = granted_to_a();
+  ledger.release({{9}, a});
+  EXPECT_EQ(ledger.evaluate(for_b, at(1001ms)), grant_decision::rejected)
+      << "the release was for another epoch";
+  ledger.release(for_a);
+  EXPECT_EQ(ledger.evaluate(for_b, at(1001ms)), grant_decision::persist_first);
 }
 
-TEST(LeaseBook, RefusesOlderEpochsAndASecondHolderOfTheSame) {
-  auto book = granted_to_a();
-  book.on_persisted(for_b);
-  EXPECT_EQ(book.evaluate(for_a, at(9s)), grant_decision::rejected);
-  EXPECT_EQ(book.evaluate({{2}, c}, at(9s)), grant_decision::rejected);
+TEST(LeaseLedger, RejectsOlderEpochAndSecondHolderInSameEpoch) {
+  auto ledger = granted_to_a();
+  ledger.on_persisted(for_b);
+  EXPECT_EQ(ledger.evaluate(for_a, at(9s)), grant_decision::rejected);
+  EXPECT_EQ(ledger.evaluate({{2}, c}, at(9s)), grant_decision::rejected);
 }
 
-TEST(LeaseBook, AfterAStartWaitsALeaseForAllButTheLastHolder) {
-  lease_ledger book{for_a, at(0s), 100ms};
-  EXPECT_EQ(book.evaluate(for_b, at(99ms)), grant_decision::rejected);
-  EXPECT_EQ(book.evaluate(for_a, at(99ms)), grant_decision::granted);
+TEST(LeaseLedger, GrantsOnlyToLastHolderForOneLeaseAfterStart) {
+  lease_ledger ledger{for_a, at(0s), 100ms};
+  EXPECT_EQ(ledger.evaluate(for_b, at(99ms)), grant_decision::rejected);
+  EXPECT_EQ(ledger.evaluate(for_a, at(99ms)), grant_decision::granted);
   lease_ledger other{for_a, at(0s), 100ms};
   EXPECT_EQ(other.evaluate(for_b, at(100ms)), grant_decision::persist_first);
 }
 
-TEST(LeaseTally, CountsFromTheRequestAndEachNodeOnce) {
+TEST(LeaseTally, MeasuresFromRequestTimeAndCountsEachNodeOnce) {
   lease_tally tally{3, 90ms, 1000};
   const auto first = tally.start_round(at(0s));
   const auto second = tally.start_round(at(20ms));
   EXPECT_FALSE(tally.record_grant(first, a));
   EXPECT_FALSE(tally.record_grant(first, a));
-  EXPECT_FALSE(tally.record_grant(second, b)) << "another round";
+  EXPECT_FALSE(tally.record_grant(second, b)) << "the grant belongs to another round";
   EXPECT_TRUE(tally.record_grant(first, b));
   EXPECT_EQ(tally.held_until(), at(90ms));
   EXPECT_TRUE(tally.record_grant(second, a));
   EXPECT_EQ(tally.held_until(), at(110ms));
-  EXPECT_TRUE(tally.record_grant(first, c)) << "late";
-  EXPECT_EQ(tally.held_until(), at(110ms)) << "and never backwards";
+  EXPECT_TRUE(tally.record_grant(first, c)) << "a late grant for the first round";
+  EXPECT_EQ(tally.held_until(), at(110ms)) << "a late grant must not shorten the lease";
 }
 
-TEST(LeaseTally, KnowsOnlyItsOwnRounds) {
+TEST(LeaseTally, IgnoresGrantsForUnknownRounds) {
   lease_tally tally{1, 90ms, 1000};
-  EXPECT_FALSE(tally.record_grant(7, a)) << "of a former actor";
+  EXPECT_FALSE(tally.record_grant(7, a)) << "the round was started by a previous actor";
 }
 
-TEST(Roles, ChangeAlongTheTableOnly) {
+TEST(Roles, AllowOnlyLegalTransitions) {
   EXPECT_TRUE(is_legal_transition(role::passive, role::candidate));
   EXPECT_FALSE(is_legal_transition(role::passive, role::active));
   EXPECT_TRUE(is_legal_transition(role::candidate, role::active));

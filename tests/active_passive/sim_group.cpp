@@ -10,51 +10,58 @@ namespace {
 
 using namespace std::chrono_literals;
 
-node_program program_of(const std::shared_ptr<const sim_group_options>& how, vip_tracker& board) {
-  return [how, &board](caf::actor_system& system, const node_ptr& node) {
+node_program make_node_program(const std::shared_ptr<const sim_group_options>& options,
+                               vip_tracker& tracker) {
+  return [options, &tracker](caf::actor_system& system, const node_ptr& node) {
     supervisor_spec spec;
     spec.name = "node " + node->name;
-    spec.children.push_back(
-        {.name = "seat", .start = [how, &board, node](caf::actor_system& with) {
-           active_passive::group made;
-           made.name = "vip";
-           made.safety = how->safety;
-           made.timing = how->timing;
-           made.preempt = how->preempt;
-           made.fence = how->fence;
-           made.selector_name = how->chosen_by;
-           made.witness = node->name == how->witness;
-           if (const auto at = how->priorities.find(node->name); at != how->priorities.end())
-             made.priority = at->second;
-           if (!made.witness) made.vip = board.make_manager(node);
-           return active_passive::spawn_role_supervisor(with, node, std::move(made));
-         }});
+    spec.children.push_back({.name = "role supervisor",
+                             .start = [options, &tracker, node](caf::actor_system& child_system) {
+                               active_passive::group config;
+                               config.name = "vip";
+                               config.safety = options->safety;
+                               config.timing = options->timing;
+                               config.preempt = options->preempt;
+                               config.fence = options->fence;
+                               config.selector_name = options->selector_name;
+                               config.witness = node->name == options->witness;
+                               if (const auto at = options->priorities.find(node->name);
+                                   at != options->priorities.end())
+                                 config.priority = at->second;
+                               if (!config.witness) config.vip = tracker.make_manager(node);
+                               return active_passive::spawn_role_supervisor(child_system, node,
+                                                                            std::move(config));
+                             }});
     return spawn_supervisor(system, node, std::move(spec)).root;
   };
 }
 
 }  // namespace
 
-sim_group::sim_group(sim_group_options how)
-    : how_(std::make_shared<const sim_group_options>(std::move(how))),
-      sim_({.nodes = how_->nodes, .seed = how_->seed, .auto_start = false, .restart_delay = 200ms},
-           program_of(how_, board_)) {
-  board_.attach(sim_);
-  for (const auto& name : how_->nodes) sim_.node(name).start();
+sim_group::sim_group(sim_group_options options)
+    : options_(std::make_shared<const sim_group_options>(std::move(options))),
+      sim_({.nodes = options_->nodes,
+            .seed = options_->seed,
+            .auto_start = false,
+            .restart_delay = 200ms},
+           make_node_program(options_, tracker_)) {
+  tracker_.attach(sim_);
+  for (const auto& name : options_->nodes) sim_.node(name).start();
 }
 
 void sim_group::at_step(const std::string& node, int steps, std::function<void()> f,
-                        std::function<bool()> begins) {
-  sim_.set_step_hook([node, left = steps, f = std::move(f), begins = std::move(begins),
-                      begun = false](const std::string& now) mutable {
+                        std::function<bool()> start_condition) {
+  sim_.set_step_hook([node, left = steps, f = std::move(f),
+                      start_condition = std::move(start_condition),
+                      started = false](const std::string& now) mutable {
     if (now != node) return;
-    begun = begun || !begins || begins();
-    if (begun && left-- == 0) f();
+    started = started || !start_condition || start_condition();
+    if (started && left-- == 0) f();
   });
 }
 
 std::string sim_group::holder() const {
-  const auto found = board_.holders();
+  const auto found = tracker_.holders();
   return found.size() == 1 ? found.front() : "";
 }
 

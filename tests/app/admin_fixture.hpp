@@ -1,5 +1,6 @@
 #pragma once
-/// The admin interface before a seat that answers as the test says.
+/// Test fixture that serves the HTTP admin API on a loopback port, backed by a fake replica whose
+/// replies each test scripts.
 
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_api.hpp"
@@ -36,38 +37,44 @@ struct silent_log final : understudy::log_sink {
              std::initializer_list<understudy::log_field>) override {}
 };
 
-/// What the seat says to every request.
-struct script {
+/// State that a test shares with the fake replica: the replies to send, and the options of the most
+/// recent request.
+struct replica_script {
   std::string role = "leader";
   std::string leader = "a";
-  std::string why;
+  std::string status_reason;
   bool disk_full = false;
   understudy::message::Outcome outcome = understudy::message::Outcome::DONE;
-  understudy::message::Reason reason = understudy::message::Reason::DISK_FULL;  ///< unless done
-  bool silent = false;
-  understudy::message::Acknowledge asked =
-      understudy::message::Acknowledge::SERVICE;  ///< of the newest request
+  /// The reason in a reply whose outcome is not DONE.
+  understudy::message::Reason reason = understudy::message::Reason::DISK_FULL;
+  /// If true, the replica ignores status requests.
+  bool ignores_status_requests = false;
+  /// The acknowledgement mode of the most recent request.
+  understudy::message::Acknowledge last_acknowledge = understudy::message::Acknowledge::SERVICE;
   understudy::message::ReadMode reads = understudy::message::ReadMode::LEADER;
   std::uint64_t stale_us = 0, after = 0;
-  std::string transfer_refused;
-  bool successor_leads = true;  ///< after a transfer
-  /// Of changes of members; nothing: it has no members.
-  std::optional<understudy::message::ConfChangeReply::Outcome> change;
-  std::string added;                    ///< a member, if not empty
-  bool mute = false;                    ///< answers no request
-  std::atomic<std::uint64_t> heard{0};  ///< requests, once each
+  /// The reason for rejecting a leadership transfer. If empty, the transfer starts.
+  std::string transfer_rejection;
+  bool successor_leads = true;  ///< Whether the target of a leadership transfer becomes leader.
+  /// The outcome of every membership change. If nullopt, the status lists no members.
+  std::optional<understudy::message::ConfChangeReply::Outcome> conf_change_outcome;
+  std::string added_member;     ///< If not empty, the name of the only member in the status.
+  bool drops_requests = false;  ///< If true, the replica sends no replies to requests.
+  std::atomic<std::uint64_t> requests_received{
+      0};  ///< The number of requests received, not counting retries.
 };
 
 class fake_replica final : public understudy::node_actor {
  public:
-  fake_replica(caf::actor_config& config, understudy::node_ptr node, std::shared_ptr<script> says)
-      : node_actor(config, std::move(node)), says_(std::move(says)) {}
+  fake_replica(caf::actor_config& config, understudy::node_ptr node,
+               std::shared_ptr<replica_script> script)
+      : node_actor(config, std::move(node)), script_(std::move(script)) {}
 
   caf::behavior make_behavior() override {
     register_as(understudy::replica_key("things"));
     understudy::dispatch_table table{{
         understudy::on<understudy::message::StatusRequest>(
-            [this](auto, const understudy::sender& from) { tell(from); }),
+            [this](auto, const understudy::sender& from) { send_status(from); }),
         understudy::on<understudy::message::OpenSession>(
             [this](understudy::message::OpenSession::Reader open, const understudy::sender& from) {
               send_frame<understudy::message::SessionOpened>(from.reply_address(), {},
@@ -78,21 +85,21 @@ class fake_replica final : public understudy::node_actor {
             }),
         understudy::on<understudy::message::SubmitBatch>(
             [this](understudy::message::SubmitBatch::Reader batch, const understudy::sender& from) {
-              answer(batch, from);
+              send_reply(batch, from);
             }),
         understudy::on<understudy::message::WatchLeader>(
             [this](auto, const understudy::sender& from) {
-              tell_leader(from, understudy::node_id_of("b"));
+              send_leader_changed(from, understudy::node_id_of("b"));
             }),
         understudy::on<understudy::message::TransferRequest>(
             [this](auto request, const understudy::sender& from) {
               send_frame<understudy::message::TransferReply>(
                   from.reply_address(), {}, [&](auto answer) {
                     answer.setNonce(request.getNonce());
-                    answer.setStarted(says_->transfer_refused.empty());
-                    answer.setReason(says_->transfer_refused);
+                    answer.setStarted(script_->transfer_rejection.empty());
+                    answer.setReason(script_->transfer_rejection);
                   });
-              if (says_->successor_leads) tell_leader(from, {request.getNode()});
+              if (script_->successor_leads) send_leader_changed(from, {request.getNode()});
             }),
         understudy::on<understudy::message::ConfChangeRequest>(
             [this](understudy::message::ConfChangeRequest::Reader request,
@@ -100,7 +107,7 @@ class fake_replica final : public understudy::node_actor {
               send_frame<understudy::message::ConfChangeReply>(
                   from.reply_address(), {}, [&](auto answer) {
                     answer.setNonce(request.getNonce());
-                    answer.setOutcome(*says_->change);
+                    answer.setOutcome(*script_->conf_change_outcome);
                     answer.setText(std::string{request.getNode()} + " at " +
                                    std::string{request.getAddress()});
                   });
@@ -110,21 +117,21 @@ class fake_replica final : public understudy::node_actor {
   }
 
  private:
-  void tell_leader(const understudy::sender& from, understudy::node_id leader) {
+  void send_leader_changed(const understudy::sender& from, understudy::node_id leader) {
     send_frame<understudy::message::LeaderChanged>(
         from.reply_address(), understudy::epoch{4},
         [&](auto changed) { changed.setLeader(leader.value); });
   }
 
-  void tell(const understudy::sender& from) {
-    if (says_->silent) return;
+  void send_status(const understudy::sender& from) {
+    if (script_->ignores_status_requests) return;
     send_frame<understudy::message::ServiceStatus>(from.reply_address(), {}, [this](auto status) {
       status.setName("things");
-      status.setRole(says_->role);
+      status.setRole(script_->role);
       status.setEpoch(3);
-      status.setLeader(says_->leader);
-      if (!says_->why.empty()) status.setReason(says_->why);
-      status.setDiskFull(says_->disk_full);
+      status.setLeader(script_->leader);
+      if (!script_->status_reason.empty()) status.setReason(script_->status_reason);
+      status.setDiskFull(script_->disk_full);
       status.setCommitIndex(9);
       status.setAppliedIndex(9);
       status.setLastIndex(10);
@@ -132,25 +139,25 @@ class fake_replica final : public understudy::node_actor {
       replicas[0].setNode("b");
       replicas[0].setMatchIndex(8);
       replicas[0].setLagEntries(2);
-      if (says_->change) status.initMembers(1)[0].setName("a");
-      if (!says_->added.empty()) status.initMembers(1)[0].setName(says_->added);
+      if (script_->conf_change_outcome) status.initMembers(1)[0].setName("a");
+      if (!script_->added_member.empty()) status.initMembers(1)[0].setName(script_->added_member);
     });
   }
 
-  // The reply carries the request's own text.
-  void answer(understudy::message::SubmitBatch::Reader batch, const understudy::sender& from) {
+  // Replies to the first request of the batch, echoing the request's `text` field.
+  void send_reply(understudy::message::SubmitBatch::Reader batch, const understudy::sender& from) {
     const auto last = batch.getRequests()[batch.getRequests().size() - 1].getSequence();
-    says_->heard = std::max<std::uint64_t>(says_->heard, last);
-    if (says_->mute) return;
-    says_->asked = batch.getAcknowledge();
-    says_->reads = batch.getReads();
-    says_->stale_us = batch.getStalenessMicros();
-    says_->after = batch.getMinIndex();
-    auto asked = batch.getRequests()[0];
+    script_->requests_received = std::max<std::uint64_t>(script_->requests_received, last);
+    if (script_->drops_requests) return;
+    script_->last_acknowledge = batch.getAcknowledge();
+    script_->reads = batch.getReads();
+    script_->stale_us = batch.getStalenessMicros();
+    script_->after = batch.getMinIndex();
+    auto request = batch.getRequests()[0];
     capnp::MallocMessageBuilder memory;
-    auto made = memory.initRoot<Everything>();
-    made.setText(asked.getBody().getAs<Everything>().getText());
-    made.setSigned(-1);
+    auto created = memory.initRoot<Everything>();
+    created.setText(request.getBody().getAs<Everything>().getText());
+    created.setSigned(-1);
     auto bytes = understudy::to_bytes(memory);
     send_frame<understudy::message::ReplyBatch>(from.reply_address(), {}, [&](auto replies) {
       replies.setSession(batch.getSession());
@@ -158,17 +165,17 @@ class fake_replica final : public understudy::node_actor {
       replies.setStalenessKnown(batch.getReads() == understudy::message::ReadMode::BOUNDED);
       replies.setStalenessMicros(1500);
       auto reply = replies.initReplies(1)[0];
-      reply.setSequence(asked.getSequence());
-      reply.setOutcome(says_->outcome);
-      reply.setReason(says_->outcome == understudy::message::Outcome::DONE
+      reply.setSequence(request.getSequence());
+      reply.setOutcome(script_->outcome);
+      reply.setReason(script_->outcome == understudy::message::Outcome::DONE
                           ? understudy::message::Reason::NONE
-                          : says_->reason);
-      reply.setText(says_->outcome == understudy::message::Outcome::DONE ? "" : "no space left");
+                          : script_->reason);
+      reply.setText(script_->outcome == understudy::message::Outcome::DONE ? "" : "no space left");
       reply.setBody({reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()});
     });
   }
 
-  std::shared_ptr<script> says_;
+  std::shared_ptr<replica_script> script_;
 };
 
 inline understudy::service things() {
@@ -184,31 +191,31 @@ struct AdminApi : testing::Test {
   caf::actor_system system{config};
   std::shared_ptr<understudy::node_status_table> members =
       std::make_shared<understudy::node_status_table>();
-  std::shared_ptr<script> says = std::make_shared<script>();
+  std::shared_ptr<replica_script> script = std::make_shared<replica_script>();
   understudy::node_ptr node = make_node();
   std::vector<caf::actor> actors{
-      system.spawn<fake_replica>(node, says), understudy::spawn_gateway(system, node, "things"),
+      system.spawn<fake_replica>(node, script), understudy::spawn_gateway(system, node, "things"),
       understudy::spawn_admin(system, node, {understudy::reported_service{"things"}}, members)};
   understudy::admin_api api{node, {things()}, {understudy::service_config{.name = "things"}}};
   std::unique_ptr<understudy::http_server> server;
-  understudy::endpoint where{"127.0.0.1", 0};
+  understudy::endpoint server_address{"127.0.0.1", 0};
 
   understudy::node_ptr make_node() {
-    auto made = std::make_shared<understudy::node_context>();
-    made->cluster = "demo";
-    made->name = "a";
-    made->id = understudy::node_id_of("a");
-    made->nodes = {{understudy::node_id_of("a"), "a"}, {understudy::node_id_of("b"), "b"}};
-    made->timing.request_timeout = std::chrono::milliseconds{200};
-    made->ports.clock = std::make_shared<understudy::live_clock>(system);
-    made->ports.random = std::make_shared<understudy::live_random>();
-    made->ports.log = std::make_shared<silent_log>();
-    made->metrics = std::make_shared<understudy::metrics>();
-    made->registry = std::make_shared<understudy::actor_registry>();
-    return made;
+    auto created = std::make_shared<understudy::node_context>();
+    created->cluster = "demo";
+    created->name = "a";
+    created->id = understudy::node_id_of("a");
+    created->nodes = {{understudy::node_id_of("a"), "a"}, {understudy::node_id_of("b"), "b"}};
+    created->timing.request_timeout = std::chrono::milliseconds{200};
+    created->ports.clock = std::make_shared<understudy::live_clock>(system);
+    created->ports.random = std::make_shared<understudy::live_random>();
+    created->ports.log = std::make_shared<silent_log>();
+    created->metrics = std::make_shared<understudy::metrics>();
+    created->registry = std::make_shared<understudy::actor_registry>();
+    return created;
   }
 
-  // An actor is listed in its first turn.
+  // Starts the HTTP server and waits for the actors, which register asynchronously after spawning.
   void SetUp() override {
     serve(api);
     for (auto key : {understudy::replica_key("things"), understudy::gateway_key("things"),
@@ -220,7 +227,7 @@ struct AdminApi : testing::Test {
     auto bound = understudy::http_server::bind({"127.0.0.1", 0});
     ASSERT_TRUE(bound) << bound.error().text;
     server = std::move(*bound);
-    where.port = server->port();
+    server_address.port = server->port();
     server->serve([&with](understudy::http_request request, const understudy::http_reply& reply) {
       with.handle(std::move(request), reply);
     });
@@ -232,13 +239,15 @@ struct AdminApi : testing::Test {
     actors.clear();
   }
 
-  understudy::http_response ask(const understudy::http_request& request) {
-    auto answer = understudy::http_call(where, request, std::chrono::seconds{30});
+  understudy::http_response send_request(const understudy::http_request& request) {
+    auto answer = understudy::http_call(server_address, request, std::chrono::seconds{30});
     return answer ? *answer : understudy::http_response{0, answer.error().text};
   }
-  understudy::http_response get(std::string path) { return ask({"GET", std::move(path), ""}); }
+  understudy::http_response get(std::string path) {
+    return send_request({"GET", std::move(path), ""});
+  }
   understudy::http_response post(std::string path, std::string body) {
-    return ask({"POST", "/api/v1/services/" + std::move(path), std::move(body)});
+    return send_request({"POST", "/api/v1/services/" + std::move(path), std::move(body)});
   }
 };
 

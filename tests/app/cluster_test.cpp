@@ -1,4 +1,5 @@
-// The command line of a program, over real processes on loopback.
+// Tests the command line of an application (the counter example) with real processes on loopback:
+// launching and stopping nodes, signals, operator commands, error messages and exit codes.
 #include "tests/app/program.hpp"
 
 #include <gmock/gmock.h>
@@ -23,11 +24,12 @@ struct Cluster : testing::Test {
   std::string file = directory.path() + "/counter.toml";
   std::vector<std::uint16_t> ports = test::free_ports(6);
 
-  Cluster() { write("demo"); }
+  Cluster() { write_config("demo"); }
 
-  /// `admin`: of all nodes; empty: one for each. `service`: lines about it.
-  void write(const std::string& cluster, const std::string& admin = "",
-             const std::string& service = "") {
+  /// Writes the configuration file. `admin` is an admin address for all nodes; if empty, each node
+  /// gets a separate port. `service` holds extra lines for the service's table.
+  void write_config(const std::string& cluster, const std::string& admin = "",
+                    const std::string& service = "") {
     std::ofstream out{file};
     out << "[cluster]\ninsecure = true\nname = \"" << cluster << "\"\n[service.counter]\n"
         << service;
@@ -40,19 +42,21 @@ struct Cluster : testing::Test {
     }
   }
 
-  std::vector<std::string> words(const std::string& command, std::vector<std::string> more = {}) {
+  std::vector<std::string> command_line(const std::string& command,
+                                        std::vector<std::string> more = {}) {
     std::vector<std::string> all{command, "--config", file};
     all.insert(all.end(), more.begin(), more.end());
     return all;
   }
-  test::ended run(const std::string& command, std::vector<std::string> more = {}) {
-    return test::run(counter, words(command, std::move(more)));
+  test::run_result run(const std::string& command, std::vector<std::string> more = {}) {
+    return test::run(counter, command_line(command, std::move(more)));
   }
-  test::ended add(const std::string& amount) {
+  test::run_result add(const std::string& amount) {
     return run("call", {"Add", R"({"name":"x","amount":)" + amount + "}"});
   }
 
-  // The pid of a node, from the line that it writes when it is up.
+  // Waits for the startup line of `node` and returns the pid in that line. An empty `node` matches
+  // any node. Throws if the line does not appear.
   static pid_t pid_of(program& cluster, const std::string& node) {
     auto line = cluster.line_with(node + " is up, process ");
     std::smatch found;
@@ -62,8 +66,8 @@ struct Cluster : testing::Test {
   }
 };
 
-TEST_F(Cluster, AnswersWhileItRunsAndStopsInOrder) {
-  program cluster{counter, words("cluster")};
+TEST_F(Cluster, ServesRequestsAndShutsDownGracefully) {
+  program cluster{counter, command_line("cluster")};
   ASSERT_TRUE(cluster.line_with("every node is up")) << cluster.output();
   auto added = add("2");
   EXPECT_EQ(added.code, 0) << added.output;
@@ -74,10 +78,11 @@ TEST_F(Cluster, AnswersWhileItRunsAndStopsInOrder) {
   }
   auto read = run("call", {"--node", "c", "--reads", "0ms", "Get", R"({"name":"x"})"});
   EXPECT_THAT(read.output, HasSubstr("{\"value\":2}\n"));
-  EXPECT_THAT(read.output, HasSubstr("not older than ")) << "answered by c, which tells the age";
+  EXPECT_THAT(read.output, HasSubstr("staleness at most "))
+      << "c serves the read and reports the staleness";
   auto changes = run("call", {"--reads", "local", "Add", R"({"name":"x","amount":1})"});
   EXPECT_EQ(changes.code, 2);
-  EXPECT_THAT(changes.output, HasSubstr("notARead"));
+  EXPECT_THAT(changes.output, HasSubstr("notReadOnly"));
   auto status = run("status");
   EXPECT_EQ(status.code, 0) << status.output;
   EXPECT_THAT(status.output, ContainsRegex("a +up +counter +(leader|follower)"));
@@ -88,8 +93,8 @@ TEST_F(Cluster, AnswersWhileItRunsAndStopsInOrder) {
   EXPECT_EQ(add("1").code, 1);
 }
 
-TEST_F(Cluster, LetsTheNodeLeadThatIsWanted) {
-  program cluster{counter, words("cluster")};
+TEST_F(Cluster, TransfersLeadershipToTheRequestedNode) {
+  program cluster{counter, command_line("cluster")};
   const auto stopped = pid_of(cluster, "a");
   ASSERT_TRUE(cluster.line_with("every node is up")) << cluster.output();
   ASSERT_EQ(add("2").code, 0);
@@ -101,44 +106,44 @@ TEST_F(Cluster, LetsTheNodeLeadThatIsWanted) {
   }
   EXPECT_THAT(run("lead", {"--node", "b"}).output, HasSubstr("b leads counter already"));
   EXPECT_EQ(add("1").output, "{\"value\":3}\n");
-  auto nobody = run("lead", {"--node", "x"});
-  EXPECT_EQ(nobody.code, 2);
-  EXPECT_THAT(nobody.output, HasSubstr("there is no node x"));
+  auto unknown_node = run("lead", {"--node", "x"});
+  EXPECT_EQ(unknown_node.code, 2);
+  EXPECT_THAT(unknown_node.output, HasSubstr("there is no node x"));
   EXPECT_THAT(run("lead", {"--node", "a", "--service", "kv"}).output,
               HasSubstr("there is no service kv; it has counter"));
   EXPECT_EQ(run("lead").code, 2);
   ASSERT_EQ(kill(stopped, SIGSTOP), 0);
   auto silent = run("lead", {"--node", "a"});
   EXPECT_EQ(silent.code, 1);
-  EXPECT_THAT(silent.output, HasSubstr("a is not heard"));
+  EXPECT_THAT(silent.output, HasSubstr("a is unreachable"));
   kill(stopped, SIGCONT);
   cluster.signal(SIGTERM);
   EXPECT_EQ(cluster.wait(), 0) << cluster.output();
 }
 
-TEST_F(Cluster, StartsANodeAgainThatWasKilled) {
-  program cluster{counter, words("cluster")};
+TEST_F(Cluster, RestartsAKilledNode) {
+  program cluster{counter, command_line("cluster")};
   auto first = pid_of(cluster, "b");
   ASSERT_EQ(add("1").output, "{\"value\":1}\n");
   kill(first, SIGKILL);
-  EXPECT_TRUE(cluster.line_with("b ended with signal 9")) << cluster.output();
+  EXPECT_TRUE(cluster.line_with("b exited with signal 9")) << cluster.output();
   EXPECT_NE(pid_of(cluster, "b"), first);
   EXPECT_EQ(add("1").output, "{\"value\":2}\n");
   cluster.signal(SIGINT);
   EXPECT_EQ(cluster.wait(), 0) << cluster.output();
 }
 
-TEST_F(Cluster, EndsWithItsLauncher) {
-  program cluster{counter, words("cluster")};
+TEST_F(Cluster, NodesExitWhenTheLauncherIsKilled) {
+  program cluster{counter, command_line("cluster")};
   std::vector<pid_t> nodes;
   for (int i = 0; i < 3; ++i) nodes.push_back(pid_of(cluster, ""));
   cluster.signal(SIGKILL);
-  for (auto node : nodes) EXPECT_TRUE(test::gone(node));
+  for (auto node : nodes) EXPECT_TRUE(test::wait_for_process_exit(node));
 }
 
-TEST_F(Cluster, KeepsWhatWasAnsweredOverAStop) {
+TEST_F(Cluster, KeepsAcknowledgedWritesAcrossARestart) {
   for (auto expected : {"{\"value\":5}\n", "{\"value\":10}\n"}) {
-    program cluster{counter, words("cluster")};
+    program cluster{counter, command_line("cluster")};
     ASSERT_TRUE(cluster.line_with("every node is up")) << cluster.output();
     EXPECT_EQ(add("5").output, expected);
     cluster.signal(SIGTERM);
@@ -146,29 +151,30 @@ TEST_F(Cluster, KeepsWhatWasAnsweredOverAStop) {
   }
 }
 
-// As systemd and timeout(1) do it.
-TEST_F(Cluster, TakesTheSameSignalTwiceForOne) {
-  program cluster{counter, words("cluster")};
+// systemd and timeout(1) can deliver SIGTERM twice. The duplicate must not abort the graceful
+// shutdown.
+TEST_F(Cluster, TreatsADuplicateSigtermAsOne) {
+  program cluster{counter, command_line("cluster")};
   ASSERT_TRUE(cluster.line_with("every node is up")) << cluster.output();
   cluster.signal(SIGTERM);
   ASSERT_TRUE(cluster.line_with("stopping")) << cluster.output();
   cluster.signal(SIGTERM);
   EXPECT_EQ(cluster.wait(), 0) << cluster.output();
-  EXPECT_THAT(cluster.output(), HasSubstr("a stops"));
+  EXPECT_THAT(cluster.output(), HasSubstr("a is shutting down"));
 }
 
 TEST_F(Cluster, RunsAllNodesInOneProcess) {
-  program process{counter, words("run")};
+  program process{counter, command_line("run")};
   ASSERT_TRUE(process.line_with("c is up")) << process.output();
   EXPECT_EQ(add("3").output, "{\"value\":3}\n");
   process.signal(SIGTERM);
   EXPECT_EQ(process.wait(), 0) << process.output();
 }
 
-// Each that ends a process unless it does something about it.
-TEST_F(Cluster, GoesOnAfterSignalsThatDoNotAskForItsEnd) {
+// By default, each of these signals terminates a process.
+TEST_F(Cluster, IgnoresSignalsThatDoNotRequestShutdown) {
   for (auto command : {"run", "cluster"}) {
-    program process{counter, words(command)};
+    program process{counter, command_line(command)};
     ASSERT_TRUE(process.line_with("c is up")) << process.output();
     for (int signal : {SIGHUP, SIGPIPE, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF, SIGIO,
                        SIGXCPU, SIGXFSZ, SIGSTKFLT, SIGRTMIN, SIGRTMAX})
@@ -181,9 +187,9 @@ TEST_F(Cluster, GoesOnAfterSignalsThatDoNotAskForItsEnd) {
   }
 }
 
-TEST_F(Cluster, EndsInOrderWhenItsTerminalIsClosed) {
+TEST_F(Cluster, ShutsDownGracefullyWhenTheTerminalCloses) {
   for (auto command : {"run", "cluster"}) {
-    program process{counter, words(command), test::place::terminal};
+    program process{counter, command_line(command), test::output_mode::terminal};
     ASSERT_TRUE(process.line_with("c is up")) << process.output();
     process.signal(SIGHUP);
     ASSERT_TRUE(process.line_with("signal 1 (Hangup) is ignored")) << process.output();
@@ -192,8 +198,8 @@ TEST_F(Cluster, EndsInOrderWhenItsTerminalIsClosed) {
   }
 }
 
-TEST_F(Cluster, SaysWhatIsWrongWithARequest) {
-  program process{counter, words("run")};
+TEST_F(Cluster, ReportsInvalidRequests) {
+  program process{counter, command_line("run")};
   ASSERT_TRUE(process.line_with("c is up")) << process.output();
   EXPECT_EQ(run("call", {"Add", R"({"nam":"x"})"}).code, 2);
   EXPECT_EQ(run("call", {"Sub", "{}"}).output,
@@ -201,8 +207,8 @@ TEST_F(Cluster, SaysWhatIsWrongWithARequest) {
   EXPECT_EQ(run("call", {"--node", "z", "Add", "{}"}).code, 2);
 }
 
-TEST_F(Cluster, StopsWhenAPortIsTaken) {
-  program process{counter, words("run", {"--node", "b"})};
+TEST_F(Cluster, FailsToStartWhenAPortIsInUse) {
+  program process{counter, command_line("run", {"--node", "b"})};
   ASSERT_TRUE(process.line_with("b is up")) << process.output();
   auto second = run("run", {"--node", "b"});
   EXPECT_EQ(second.code, 1);
@@ -213,60 +219,63 @@ TEST_F(Cluster, StopsWhenAPortIsTaken) {
   EXPECT_THAT(all.output, HasSubstr("b cannot start"));
 }
 
-TEST_F(Cluster, RefusesTheDataDirectoryOfAnotherCluster) {
+TEST_F(Cluster, RejectsTheDataDirectoryOfAnotherCluster) {
   {
-    program process{counter, words("run", {"--node", "a"})};
+    program process{counter, command_line("run", {"--node", "a"})};
     ASSERT_TRUE(process.line_with("a is up")) << process.output();
     process.signal(SIGTERM);
     EXPECT_EQ(process.wait(), 0) << process.output();
   }
-  write("other");
+  write_config("other");
   auto refused = run("run", {"--node", "a"});
   EXPECT_EQ(refused.code, 1);
   EXPECT_THAT(refused.output, HasSubstr("belongs to node a of cluster demo"));
 }
 
-// It would begin empty, and nothing would tell where the data are.
-TEST_F(Cluster, RefusesToKeepNothingWhereThereAreData) {
+// Without this check, the unreplicated service would start empty and silently ignore the data on
+// disk.
+TEST_F(Cluster, RejectsReplicationNoneOnExistingReplicatedData) {
   {
-    program process{counter, words("run", {"--node", "a"})};
+    program process{counter, command_line("run", {"--node", "a"})};
     ASSERT_TRUE(process.line_with("a is up")) << process.output();
     process.signal(SIGTERM);
     EXPECT_EQ(process.wait(), 0) << process.output();
   }
-  write("demo", "", "replication = \"none\"\n");
+  write_config("demo", "", "replication = \"none\"\n");
   const auto refused = run("run", {"--node", "a"});
   EXPECT_EQ(refused.code, 1);
   EXPECT_THAT(refused.output, HasSubstr("holds counter of replication = \"leader-follower\""));
 }
 
-TEST_F(Cluster, RefusesADirectoryThatItCannotMake) {
+TEST_F(Cluster, FailsToStartIfTheDataDirectoryCannotBeCreated) {
   std::ofstream{directory.path() + "/a"} << "a file";
   auto refused = run("run", {"--node", "a"});
   EXPECT_EQ(refused.code, 1);
   EXPECT_EQ(std::count(refused.output.begin(), refused.output.end(), '\n'), 1) << refused.output;
 }
 
-// The wildcard is where every node listens, and where a command reaches only its own machine.
-TEST_F(Cluster, BelievesANodeOnlyWhatItSaysOfItself) {
-  write("demo", "0.0.0.0:" + std::to_string(ports[3]));
-  program process{counter, words("run", {"--node", "a"})};
+// All nodes have the same wildcard admin address, so every command reaches node a. The command must
+// not attribute the responses of node a to other nodes or to another cluster.
+TEST_F(Cluster, VerifiesTheIdentityOfTheRespondingNode) {
+  write_config("demo", "0.0.0.0:" + std::to_string(ports[3]));
+  program process{counter, command_line("run", {"--node", "a"})};
   ASSERT_TRUE(process.line_with("a is up")) << process.output();
   const auto status = run("status").output;
   EXPECT_THAT(status, ContainsRegex("a +up"));
   for (const auto* other : {"b", "c"}) {
-    EXPECT_THAT(status, ContainsRegex(std::string{other} + " +unreachable +another node answers"));
+    EXPECT_THAT(status, ContainsRegex(std::string{other} + " +unreachable +another node responds"));
     const auto called = run("call", {"--node", other, "Add", R"({"name":"x","amount":1})"});
     EXPECT_EQ(called.code, 1);
     EXPECT_THAT(called.output, HasSubstr("this is node a of cluster demo"));
   }
-  write("staging", "0.0.0.0:" + std::to_string(ports[3]));
+  write_config("staging", "0.0.0.0:" + std::to_string(ports[3]));
   EXPECT_THAT(run("status").output, ContainsRegex("a +unreachable"));
   EXPECT_EQ(run("members", {"remove", "--node", "b"}).code, 1);
 }
 
-// An operator has production in the variable and names the file of a test system.
-TEST_F(Cluster, TakesTheFileFromTheOptionThenTheVariableThenTheName) {
+// --config overrides UNDERSTUDY_CONFIG, which overrides the default file name. For example, an
+// operator has the production file in the variable and passes the file of a test system.
+TEST_F(Cluster, PrefersConfigOptionThenEnvironmentThenDefaultFile) {
   const std::vector<std::vector<std::string>> commands{
       {"run"},
       {"cluster"},
@@ -275,7 +284,7 @@ TEST_F(Cluster, TakesTheFileFromTheOptionThenTheVariableThenTheName) {
       {"members", "remove", "--node", "a"},
       {"losses", "--data", directory.path(), "--replay"},
       {"call", "Add", "{}"}};
-  const auto file_of = [](const test::ended& command) {
+  const auto file_of = [](const test::run_result& command) {
     return command.output.substr(0, command.output.find(':'));
   };
   for (auto words : commands) {
@@ -289,7 +298,7 @@ TEST_F(Cluster, TakesTheFileFromTheOptionThenTheVariableThenTheName) {
   }
 }
 
-TEST_F(Cluster, EndsWithTwoForWrongUsage) {
+TEST_F(Cluster, ExitsWithCodeTwoOnUsageErrors) {
   EXPECT_EQ(test::run(counter, {}).code, 2);
   EXPECT_EQ(test::run(counter, {"fly"}).code, 2);
   EXPECT_EQ(test::run(counter, {"--help"}).code, 0);

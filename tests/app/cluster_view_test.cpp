@@ -1,4 +1,5 @@
-// What commands make of the nodes' answers.
+// Unit tests for the cluster view that operator commands build from status responses: responses
+// from another cluster with the same name are excluded.
 #include "actors/node/status/cluster_view.hpp"
 
 #include <capnp/message.h>
@@ -16,13 +17,14 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-/// Nodes a, b, ... that answered, each with the id of its cluster; empty: it has none yet.
-struct Answers : testing::Test {
+/// Builds a cluster status from the responses of nodes a, b, ...
+struct ClusterViewTest : testing::Test {
   std::unique_ptr<capnp::MallocMessageBuilder> memory =
       std::make_unique<capnp::MallocMessageBuilder>();
   message::ClusterStatus::Builder cluster = memory->initRoot<message::ClusterStatus>();
 
-  /// Those that are not believed.
+  /// Creates one response per cluster id in `ids` and returns the names of the nodes that are
+  /// marked as foreign. An empty id stands for a node that has no cluster id yet.
   std::vector<std::string> foreign_nodes(const std::vector<std::string>& ids) {
     cluster.setCluster("demo");
     auto nodes = cluster.initNodes(static_cast<unsigned>(ids.size()));
@@ -39,18 +41,19 @@ struct Answers : testing::Test {
   }
 };
 
-// A test system's file still has production's address of one node.
-TEST_F(Answers, OfAnotherClusterOfTheSameNameAreLeftOut) {
+// The configuration file of a test system still has the production address of one node.
+TEST_F(ClusterViewTest, ExcludesNodesOfAnotherClusterWithTheSameName) {
   EXPECT_THAT(foreign_nodes({"1", "1", "2"}), ElementsAre("c"));
   const auto c = cluster.asReader().getNodes()[2];
   EXPECT_FALSE(c.getReachable());
   EXPECT_FALSE(c.hasStatus());
   EXPECT_THAT(c.getError().cStr(),
-              HasSubstr("it belongs to another cluster named demo (id 2) than a (1)"));
-  EXPECT_THAT(foreign_nodes({"1", "", "2"}), ElementsAre("a", "c")) << "nobody says which is meant";
+              HasSubstr("the node belongs to another cluster named demo (id 2) than a (1)"));
+  EXPECT_THAT(foreign_nodes({"1", "", "2"}), ElementsAre("a", "c"))
+      << "neither cluster id has a majority";
 }
 
-TEST_F(Answers, OfOneClusterAreBelieved) {
+TEST_F(ClusterViewTest, IncludesAllNodesOfOneCluster) {
   EXPECT_THAT(foreign_nodes({"1", "1", "1"}), IsEmpty());
   EXPECT_THAT(foreign_nodes({"1", "", "1"}), IsEmpty()) << "b is new";
 }

@@ -1,3 +1,5 @@
+// Unit tests for the conversion between JSON and Cap'n Proto messages: exact 64-bit integers,
+// binary data, escapes and error messages.
 #include "actors/node/admin/json.hpp"
 
 #include <capnp/message.h>
@@ -48,20 +50,20 @@ TEST(Json, ReadsIntegersFromNumbersAndStrings) {
   EXPECT_EQ(p.value().getList()[1], 9'007'199'254'740'993u);
 }
 
-TEST(Json, RefusesIntegersThatWouldBeChanged) {
+TEST(Json, RejectsIntegersThatCannotBeRepresentedExactly) {
   const std::string wanted = "signed: must be an integer (beyond 2^53 in double quotes), is ";
   EXPECT_EQ(parsed{R"({"signed":1.5})"}.error(), wanted + "1.5");
   EXPECT_EQ(parsed{R"({"signed":1e300})"}.error(), wanted + "1e300");
   EXPECT_EQ(parsed{R"({"signed":"12x"})"}.error(), wanted + "\"12x\"");
   EXPECT_EQ(parsed{R"({"unsigned":-1})"}.error(),
-            "unsigned: must be an integer from 0 on (beyond 2^53 in double quotes), is -1");
+            "unsigned: must be an integer of at least 0 (beyond 2^53 in double quotes), is -1");
   EXPECT_FALSE(parsed{R"({"unsigned":"-1"})"}.outcome);
   EXPECT_EQ(parsed{R"({"small":5e9})"}.error(),
             "small: must be an integer from -2147483648 to 2147483647, is 5000000000");
 }
 
-// Not the condition of the library that reads it, which names neither.
-TEST(Json, NamesTheFieldAndWhatItTakes) {
+// The JSON library's own error is a failed condition that names neither the field nor the type.
+TEST(Json, NamesTheFieldAndTheExpectedTypeInErrors) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {R"({"text":7})", "text: must be a string, is 7"},
       {R"({"small":"many"})",
@@ -70,31 +72,33 @@ TEST(Json, NamesTheFieldAndWhatItTakes) {
       {R"({"inner":[]})", "inner: must be an object, is []"},
       {R"({"list":{}})", "list: must be an array, is {}"},
       {R"({"list":[1,"x"]})",
-       "list[1]: must be an integer from 0 on (beyond 2^53 in double quotes), is \"x\""},
+       "list[1]: must be an integer of at least 0 (beyond 2^53 in double quotes), is \"x\""},
       {R"({"inner":{"other_name":null}})",
-       "inner.other_name: must be an integer from 0 on (beyond 2^53 in double quotes), is null"},
+       "inner.other_name: must be an integer of at least 0 (beyond 2^53 in double quotes), is "
+       "null"},
       {R"({"data":[256]})", "data: must be a string or an array of bytes (0 to 255), is [256]"},
       {"[]", "the request: must be an object, is []"},
   };
   for (const auto& [text, error] : cases) EXPECT_EQ(parsed{text}.error(), error);
 }
 
-TEST(Json, SaysWhereATextIsNoJson) {
+TEST(Json, ReportsThePositionOfSyntaxErrors) {
   const std::pair<std::string_view, std::string_view> cases[] = {
-      {"", "there is no JSON: an object was expected, {...}"},
-      {"{text:1}", "character 2: there is text instead of a name in double quotes"},
-      {"{'text':1}", "character 2: there is ' instead of a name in double quotes"},
-      {R"({"text" "x"})", "character 9: there is \" instead of the : behind a name"},
+      {"", "empty input: expected a JSON object, {...}"},
+      {"{text:1}", "character 2: found text instead of a name in double quotes"},
+      {"{'text':1}", "character 2: found ' instead of a name in double quotes"},
+      {R"({"text" "x"})", "character 9: found \" instead of the : after a name"},
       {R"({"text":x})",
-       "character 9: there is x instead of a value (a string in double quotes, a number, true, "
+       "character 9: found x instead of a value (a string in double quotes, a number, true, "
        "false, null, [...] or {...})"},
       {R"({"text":"x})",
-       "character 12: the text ends instead of the \" that ends the string from character 9 on"},
+       "character 12: found the end of the text instead of the \" that ends the string that began "
+       "at character 9"},
       {"{\"small\":1,\n \"list\":[1 2]}",
-       "line 2, character 12: there is 2 instead of , or the ] of the array that began at line 2, "
+       "line 2, character 12: found 2 instead of , or the ] of the array that began at line 2, "
        "character 9"},
-      {"{} {}", "character 4: there is { instead of the end of the text"},
-      {"{\xc3\xa9:1}", "character 2: there is \xc3\xa9 instead of a name in double quotes"},
+      {"{} {}", "character 4: found { instead of the end of the text"},
+      {"{\xc3\xa9:1}", "character 2: found \xc3\xa9 instead of a name in double quotes"},
   };
   for (const auto& [text, error] : cases) EXPECT_EQ(parsed{text}.error(), error);
 }
@@ -116,7 +120,7 @@ TEST(Json, ReadsEscapedCharactersAsUtf8) {
             "A\\u00e9\xef\xbf\xbd!");
 }
 
-TEST(Json, RefusesUnknownMembersUnlessToldToSkipThem) {
+TEST(Json, RejectsUnknownFieldsUnlessSkippingIsEnabled) {
   parsed refused{R"({"sined":1})"};
   EXPECT_NE(refused.error().find("sined"), std::string::npos) << refused.error();
   parsed skipped{R"({"sined":1,"small":2})", understudy::unknown_fields::skip};
@@ -124,7 +128,7 @@ TEST(Json, RefusesUnknownMembersUnlessToldToSkipThem) {
   EXPECT_EQ(skipped.value().getSmall(), 2);
 }
 
-TEST(Json, RefusesWhatIsNoJsonObjectInOneLine) {
+TEST(Json, RejectsInvalidInputWithAOneLineError) {
   for (auto text : {"", "{", "[]", "7", "{\"signed\":}", "{\"text\":7}", "\xff", "{} {}"}) {
     parsed p{text};
     EXPECT_FALSE(p.outcome) << text;
@@ -132,7 +136,7 @@ TEST(Json, RefusesWhatIsNoJsonObjectInOneLine) {
   }
 }
 
-TEST(Json, RefusesNestingWithoutEnd) {
+TEST(Json, RejectsExcessiveNesting) {
   EXPECT_FALSE(parsed{std::string(100'000, '[')}.outcome);
   EXPECT_FALSE(parsed{"{\"list\":" + std::string(100'000, '[')}.outcome);
 }

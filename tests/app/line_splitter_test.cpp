@@ -1,4 +1,5 @@
-// What the launcher does to its children's output.
+// Unit tests for the launcher's handling of child processes: splitting output into lines, buffering
+// terminal output, and describing exit statuses.
 #include "apps/cli/launcher/child_process.hpp"
 #include "apps/cli/launcher/terminal.hpp"
 
@@ -6,7 +7,7 @@
 
 namespace {
 
-TEST(LineSplitter, GivesWholeLinesOnly) {
+TEST(LineSplitter, ReturnsOnlyCompleteLines) {
   understudy::line_splitter lines;
   lines.buffer() += "one\ntw";
   EXPECT_EQ(lines.next(), "one");
@@ -19,7 +20,7 @@ TEST(LineSplitter, GivesWholeLinesOnly) {
   EXPECT_EQ(lines.take_remainder(), "");
 }
 
-TEST(LineSplitter, CutsALineWithoutEnd) {
+TEST(LineSplitter, SplitsALineAtTheLengthLimit) {
   understudy::line_splitter lines;
   lines.buffer().assign(understudy::line_splitter::line_max + 5, 'x');
   EXPECT_EQ(lines.next()->size(), understudy::line_splitter::line_max);
@@ -27,7 +28,7 @@ TEST(LineSplitter, CutsALineWithoutEnd) {
   EXPECT_EQ(lines.take_remainder(), "xxxxx");
 }
 
-TEST(Terminal, HoldsABoundedAmountForASlowReader) {
+TEST(Terminal, BuffersOutputForASlowReader) {
   understudy::terminal terminal;
   EXPECT_FALSE(terminal.has_pending_output());
   for (int i = 0; i < 3; ++i)
@@ -35,7 +36,7 @@ TEST(Terminal, HoldsABoundedAmountForASlowReader) {
   EXPECT_TRUE(terminal.has_pending_output());
 }
 
-TEST(ChildProcess, DescribesHowItEnded) {
+TEST(ChildProcess, DescribesTheExitStatus) {
   EXPECT_EQ(understudy::describe_exit(0x0200), "exit code 2");
   EXPECT_EQ(understudy::describe_exit(9), "signal 9 (Killed)");
 }

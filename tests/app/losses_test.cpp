@@ -1,5 +1,5 @@
-// The loss journal from outside: what an async leader acknowledged and nobody else had is listed,
-// exported and submitted again, over real processes on loopback.
+// Tests the `losses` command with real processes on loopback. Writes that an async leader
+// acknowledged but never replicated must be listed, exported and replayed from the loss journal.
 #include <understudy/record.hpp>
 
 #include "runtime/live/live_disk.hpp"
@@ -27,13 +27,14 @@ const std::string counter = COUNTER_PROGRAM;
 class Losses : public testing::Test {
  protected:
   Losses() {
-    write(file_, 3);
-    write(file_of_nobody_, 6);
+    write_config(file_, 3);
+    write_config(unreachable_config_, 6);
   }
 
-  /// `http`: where in ports_ those of the nodes' HTTP are.
-  void write(const std::string& file, std::size_t http) const {
-    // A leader without followers goes on for twice the election timeout: time to be written to.
+  /// Writes a configuration file. `http` is the index in ports_ of the first node's admin port.
+  void write_config(const std::string& file, std::size_t http) const {
+    // A leader without followers steps down after twice the election timeout. The long timeout
+    // leaves the test time to write to such a leader.
     std::ofstream out{file};
     out << "[cluster]\nname = \"demo\"\n[timing]\nelection_timeout_min_ms = 4000\n"
         << "[service.counter]\nacknowledge = \"async\"\n";
@@ -51,16 +52,16 @@ class Losses : public testing::Test {
         counter, std::vector<std::string>{"run", "--config", file_, "--node", node});
   }
   void kill(const std::string& node) { nodes_.erase(node); }
-  test::ended run(const std::string& command, std::vector<std::string> more) {
+  test::run_result run(const std::string& command, std::vector<std::string> more) {
     more.insert(more.begin(), {command, "--config", file_});
     return test::run(counter, more);
   }
-  /// Exit code 0, once the cluster has a leader.
-  test::ended add(int amount, const std::string& node, const std::string& name = "x") {
+  /// Adds `amount` to the counter `name` through `node`. Exits with 0 if the cluster has a leader.
+  test::run_result add(int amount, const std::string& node, const std::string& name = "x") {
     return run("call", {"--node", node, "Add",
                         R"({"name":")" + name + R"(","amount":)" + std::to_string(amount) + "}"});
   }
-  /// The counter, and that adding nothing to it went well.
+  /// Reads the counter `name` by adding 0. Fails the test and returns -1 if the request fails.
   int value(const std::string& node, const std::string& name = "x") {
     const auto read = add(0, node, name);
     std::smatch total;
@@ -71,7 +72,8 @@ class Losses : public testing::Test {
   understudy::endpoint admin(const std::string& node) const {
     return {"127.0.0.1", ports_[3 + static_cast<unsigned>(node[0] - 'a')]};
   }
-  /// The newest entry of a node's log; empty: it does not answer.
+  /// Returns the "last_index" field of the node's status as JSON text, or an empty string if the
+  /// node does not respond.
   std::string last_index(const std::string& node) const {
     const auto status =
         understudy::http_call(admin(node), {"GET", "/api/v1/status", ""}, std::chrono::seconds{30});
@@ -80,10 +82,11 @@ class Losses : public testing::Test {
       return {};
     return match[0];
   }
-  /// A request that is in the log of `node`, and is answered once a majority has it.
+  /// Starts a client that sends an Add with quorum acknowledgement. Returns the running client once
+  /// the request is in the log of `node`.
   std::unique_ptr<test::program> add_by_quorum(int amount, const std::string& node) {
     const auto before = last_index(node);
-    auto asking = std::make_unique<test::program>(
+    auto client = std::make_unique<test::program>(
         counter, std::vector<std::string>{
                      "call", "--config", file_, "--node", node, "--acknowledge", "quorum", "Add",
                      R"({"name":"x","amount":)" + std::to_string(amount) + "}"});
@@ -91,12 +94,12 @@ class Losses : public testing::Test {
       const auto now = last_index(node);
       return !now.empty() && now != before;
     }));
-    return asking;
+    return client;
   }
-  void replays_only_what_nobody_wrote_since(const std::string& node);
-  void replays_what_was_refused(const std::string& data);
-  void replays_copies_and_uncertain_ones_when_asked(const std::string& node);
-  test::ended losses(std::vector<std::string> more) {
+  void expect_replay_skips_modified_keys(const std::string& node);
+  void expect_failed_replay_can_be_retried(const std::string& data);
+  void expect_copies_and_uncertain_need_flags(const std::string& node);
+  test::run_result losses(std::vector<std::string> more) {
     more.insert(more.begin(), {"losses", "--data"});
     return test::run(counter, more);
   }
@@ -122,8 +125,8 @@ class Losses : public testing::Test {
 
   test::temporary_directory directory_;
   std::string file_ = directory_.path() + "/counter.toml";
-  /// Where nobody listens, which is as when no node can be reached.
-  std::string file_of_nobody_ = directory_.path() + "/nobody.toml";
+  /// A configuration file whose admin ports have no listener, so that every node is unreachable.
+  std::string unreachable_config_ = directory_.path() + "/nobody.toml";
   std::vector<std::uint16_t> ports_ = test::free_ports(9);
   std::map<std::string, std::unique_ptr<test::program>> nodes_;
 };
@@ -133,43 +136,46 @@ understudy::loss lost_add(std::uint64_t index, int amount, const std::string& fr
   auto request = memory.initRoot<::counter::Add>();
   request.setName("x");
   request.setAmount(amount);
-  understudy::loss what;
-  what.key = {{9}, {index}, 0};
-  what.service = "counter";
-  what.origin_node = from;
-  what.node = "a";
-  what.keys = {"x"};
-  what.type = capnp::typeId<::counter::Add>();
-  what.body = understudy::to_bytes(memory);
-  return what;
+  understudy::loss lost_write;
+  lost_write.key = {{9}, {index}, 0};
+  lost_write.service = "counter";
+  lost_write.origin_node = from;
+  lost_write.node = "a";
+  lost_write.keys = {"x"};
+  lost_write.type = capnp::typeId<::counter::Add>();
+  lost_write.body = understudy::to_bytes(memory);
+  return lost_write;
 }
 
-/// Two additions to y, which nobody else has written, and one to x, which somebody has.
-void Losses::replays_only_what_nobody_wrote_since(const std::string& node) {
+/// Replays a journal with three lost writes. The two writes to y are replayed. The write to x is
+/// skipped, because x was modified after the loss.
+void Losses::expect_replay_skips_modified_keys(const std::string& node) {
   const auto x = value(node);
   const auto replayed = losses({data(node), "--replay", "--config", file_});
   EXPECT_EQ(replayed.code, 1);
-  EXPECT_THAT(replayed.output, HasSubstr("left out (written since, as far as is known: keys x)"));
-  EXPECT_THAT(replayed.output, HasSubstr("2 replayed, 0 not\n1 left out: "));
+  EXPECT_THAT(replayed.output, HasSubstr("skipped (records may have been modified since: keys x)"));
+  EXPECT_THAT(replayed.output, HasSubstr("2 replayed, 0 failed\n1 skipped: "));
   EXPECT_EQ(value(node, "y"), 11);
   EXPECT_EQ(value(node), x);
   EXPECT_THAT(losses({data(node)}).output, HasSubstr("1 acknowledged and lost"));
 }
 
-/// The one that is left: noted as refused while nobody is reached, and submitted after that.
-void Losses::replays_what_was_refused(const std::string& data) {
-  const auto refused = losses({data, "--replay", "--overwrite", "--config", file_of_nobody_});
+/// Replays the remaining lost write with --overwrite. The replay is recorded as failed while no
+/// node is reachable, and a later replay succeeds.
+void Losses::expect_failed_replay_can_be_retried(const std::string& data) {
+  const auto refused = losses({data, "--replay", "--overwrite", "--config", unreachable_config_});
   EXPECT_EQ(refused.code, 1) << refused.output;
-  EXPECT_THAT(refused.output, HasSubstr("0 replayed, 1 not"));
-  EXPECT_THAT(losses({data}).output, HasSubstr("counter  acknowledged  replay refused"));
+  EXPECT_THAT(refused.output, HasSubstr("0 replayed, 1 failed"));
+  EXPECT_THAT(losses({data}).output, HasSubstr("counter  acknowledged  replay rejected"));
   const auto replayed = losses({data, "--replay", "--overwrite", "--config", file_});
   EXPECT_EQ(replayed.code, 0) << replayed.output;
-  EXPECT_THAT(replayed.output, HasSubstr("1 replayed, 0 not"));
+  EXPECT_THAT(replayed.output, HasSubstr("1 replayed, 0 failed"));
 }
 
-/// Of a journal that the test writes: a copy of what another node executed, and two of which the
-/// replica learnt by its log what became of them.
-void Losses::replays_copies_and_uncertain_ones_when_asked(const std::string& node) {
+/// Replays a synthetic journal with three entries: a copy of a write that another node executed, a
+/// write in state UNCERTAIN and a write in state WITHOUT_EFFECT. The copy needs --copies, and the
+/// other two entries need --uncertain.
+void Losses::expect_copies_and_uncertain_need_flags(const std::string& node) {
   const auto data = directory_.path() + "/old-disk";
   {
     const auto disk = understudy::live_disk::open_directory(data);
@@ -195,22 +201,22 @@ void Losses::replays_copies_and_uncertain_ones_when_asked(const std::string& nod
     return losses(flags).output;
   };
   EXPECT_THAT(losses({data}).output, HasSubstr("1 acknowledged and uncertain: "));
-  EXPECT_THAT(replay({}), HasSubstr("entry 2 of counter: left out (uncertain: keys x)\n"));
-  EXPECT_THAT(replay({}), HasSubstr("0 replayed, 0 not\n1 left out: "));
+  EXPECT_THAT(replay({}), HasSubstr("entry 2 of counter: skipped (uncertain: keys x)\n"));
+  EXPECT_THAT(replay({}), HasSubstr("0 replayed, 0 failed\n1 skipped: "));
   EXPECT_THAT(losses({data, "--replay", "--copies", "--config", file_}).output,
-              HasSubstr("entry 1 of counter: left out (written since"));
+              HasSubstr("entry 1 of counter: skipped (records may have been modified since"));
   EXPECT_THAT(replay({"--entry", "9/7"}), HasSubstr("there is no loss 9/7"));
-  EXPECT_THAT(replay({"--copies", "--entry", "9/2"}), HasSubstr("0 replayed, 0 not"));
-  EXPECT_THAT(replay({"--copies", "--entry", "9/1"}), HasSubstr("1 replayed, 0 not"));
+  EXPECT_THAT(replay({"--copies", "--entry", "9/2"}), HasSubstr("0 replayed, 0 failed"));
+  EXPECT_THAT(replay({"--copies", "--entry", "9/1"}), HasSubstr("1 replayed, 0 failed"));
   EXPECT_EQ(value(node), before + 1000);
-  EXPECT_THAT(replay({"--uncertain"}), HasSubstr("2 replayed, 0 not"));
+  EXPECT_THAT(replay({"--uncertain"}), HasSubstr("2 replayed, 0 failed"));
   EXPECT_EQ(value(node), before + 111'000);
-  EXPECT_THAT(replay({"--copies", "--uncertain"}), HasSubstr("0 replayed, 0 not"));
+  EXPECT_THAT(replay({"--copies", "--uncertain"}), HasSubstr("0 replayed, 0 failed"));
 }
 
-// {a, b, c}, async: the followers are killed, the leader acknowledges three requests, has another
-// one that asked for a majority, and is killed; it comes back to a cluster that went on without
-// them.
+// Three nodes use async acknowledgement, and both followers are killed. The leader acknowledges
+// three writes, logs a fourth write that waits for a quorum, and is killed. The followers restart
+// and elect a new leader. The old leader then rejoins and journals the four writes as lost.
 TEST_F(Losses, AreListedExportedAndReplayed) {
   for (const std::string node : {"a", "b", "c"}) start(node);
   const auto old = leader();
@@ -223,14 +229,14 @@ TEST_F(Losses, AreListedExportedAndReplayed) {
   ASSERT_EQ(acknowledged.code, 0) << acknowledged.output;
   ASSERT_THAT(acknowledged.output, HasSubstr("\"value\":11"));
   ASSERT_EQ(add(5, old, "y").code + add(6, old, "y").code, 0);
-  const auto asking = add_by_quorum(20, old);
+  const auto client = add_by_quorum(20, old);
   kill(old);
-  EXPECT_EQ(asking->wait(), 1) << "it was not acknowledged: " << asking->output();
+  EXPECT_EQ(client->wait(), 1) << "the quorum write must not be acknowledged: " << client->output();
 
   for (const auto& node : others) start(node);
   ASSERT_TRUE(eventually([&] { return add(100, others[0]).code == 0; }));
   start(old);
-  test::ended listed;
+  test::run_result listed;
   ASSERT_TRUE(eventually([&] {
     listed = losses({data(old)});
     return listed.output.find("3 acknowledged and lost, 1 unacknowledged and lost") !=
@@ -245,28 +251,28 @@ TEST_F(Losses, AreListedExportedAndReplayed) {
       understudy::http_call(admin(old), {"GET", "/metrics", ""}, std::chrono::seconds{30});
   ASSERT_TRUE(metrics) << metrics.error().text;
   EXPECT_THAT((*metrics).body,
-              HasSubstr("understudy_losses{kind=\"acknowledged\",service=\"counter\"} 3"));
+              HasSubstr("understudy_lost_writes{kind=\"acknowledged\",service=\"counter\"} 3"));
   const auto exported = losses({data(old), "--json"});
   EXPECT_EQ(exported.code, 0);
   EXPECT_THAT(exported.output, HasSubstr("\"state\":\"lost\""));
   EXPECT_THAT(exported.output, HasSubstr("\"request\":{\"type\":\"Add\",\"body\":{"));
   EXPECT_THAT(exported.output, HasSubstr("\"amount\":10"));
 
-  // The reported loss is the real one: 10 of what was acknowledged is not there.
+  // The journal matches the data: the acknowledged increment of 10 is missing from the counter.
   const auto before = value(old);
   EXPECT_EQ(before % 100, 1) << "1 survived, and 10 is lost";
 
-  replays_only_what_nobody_wrote_since(old);
-  replays_what_was_refused(data(old));
+  expect_replay_skips_modified_keys(old);
+  expect_failed_replay_can_be_retried(data(old));
   EXPECT_EQ(value(old), before + 10);
   const auto again = losses({data(old), "--replay", "--config", file_});
-  EXPECT_THAT(again.output, HasSubstr("0 replayed, 0 not"));
+  EXPECT_THAT(again.output, HasSubstr("0 replayed, 0 failed"));
   EXPECT_THAT(losses({data(old)}).output, HasSubstr("counter  acknowledged  replayed"));
   EXPECT_EQ(value(old), before + 10);
-  replays_copies_and_uncertain_ones_when_asked(old);
+  expect_copies_and_uncertain_need_flags(old);
 }
 
-TEST_F(Losses, OfADirectoryThatIsNotThereAreAnError) {
+TEST_F(Losses, CommandFailsForAMissingDirectory) {
   const auto listed = losses({directory_.path() + "/nobody"});
   EXPECT_EQ(listed.code, 2);
   EXPECT_EQ(listed.output, "there is no directory " + directory_.path() + "/nobody\n");
@@ -275,24 +281,26 @@ TEST_F(Losses, OfADirectoryThatIsNotThereAreAnError) {
   EXPECT_THAT(without.output, HasSubstr("--data is required"));
 }
 
-// "Nothing is lost" is no answer about a directory that is none of a node: the one above it, say.
-TEST_F(Losses, OfAWrongDirectoryAreAnError) {
+// Reporting zero losses would be misleading for a directory that is not a node's data directory,
+// such as the parent directory.
+TEST_F(Losses, CommandFailsForADirectoryThatIsNotADataDirectory) {
   for (const std::vector<std::string>& more : {std::vector<std::string>{}, {"--replay"}}) {
     std::vector<std::string> words{directory_.path(), "--config", file_};
     words.insert(words.end(), more.begin(), more.end());
     const auto listed = losses(words);
     EXPECT_EQ(listed.code, 2);
     EXPECT_THAT(listed.output,
-                testing::StartsWith(directory_.path() + " is no data directory of counter: "));
+                testing::StartsWith(directory_.path() + " is not a data directory of counter: "));
   }
 }
 
-TEST_F(Losses, AreNoneInADirectoryOfANodeThatLostNothing) {
+TEST_F(Losses, CommandReportsZeroForANodeWithoutLostWrites) {
   start("a");
-  test::ended none;
+  test::run_result none;
   EXPECT_TRUE(eventually([&] { return (none = losses({data("a")})).code == 0; })) << none.output;
-  EXPECT_EQ(none.output,
-            "0 acknowledged and lost, 0 unacknowledged and lost, 0 dropped by the bound\n");
+  EXPECT_EQ(
+      none.output,
+      "0 acknowledged and lost, 0 unacknowledged and lost, 0 dropped by the journal size limit\n");
 }
 
 }  // namespace

@@ -28,13 +28,13 @@ bool readable(int fd, milliseconds limit) {
 
 }  // namespace
 
-program::program(const std::string& path, std::vector<std::string> arguments, place where) {
+program::program(const std::string& path, std::vector<std::string> arguments, output_mode where) {
   arguments.insert(arguments.begin(), path);
   std::vector<char*> words;
   for (auto& word : arguments) words.push_back(word.data());
   words.push_back(nullptr);
   int ends[2];
-  if (where == place::terminal) {
+  if (where == output_mode::terminal) {
     if (openpty(&ends[0], &ends[1], nullptr, nullptr, nullptr) != 0)
       throw std::runtime_error{"openpty"};
     fcntl(ends[0], F_SETFD, FD_CLOEXEC);
@@ -43,7 +43,7 @@ program::program(const std::string& path, std::vector<std::string> arguments, pl
   }
   pid_ = fork();
   if (pid_ == 0) {
-    if (where == place::terminal) {
+    if (where == output_mode::terminal) {
       login_tty(ends[1]);
     } else {
       dup2(ends[1], STDOUT_FILENO);
@@ -90,13 +90,14 @@ void program::signal(int number) const {
 int program::wait(milliseconds limit) {
   while (fill(limit)) {
   }
-  if (!gone(pid_, limit)) throw std::runtime_error{"the program does not end:\n" + output_};
+  if (!wait_for_process_exit(pid_, limit))
+    throw std::runtime_error{"the program does not end:\n" + output_};
   waitpid(pid_, &status_, 0);
   pid_ = -1;
   return WIFEXITED(status_) ? WEXITSTATUS(status_) : -WTERMSIG(status_);
 }
 
-ended run(const std::string& path, std::vector<std::string> arguments) {
+run_result run(const std::string& path, std::vector<std::string> arguments) {
   program p{path, std::move(arguments)};
   auto code = p.wait();
   return {code, p.output()};
@@ -113,7 +114,7 @@ temporary_directory::~temporary_directory() {
   std::filesystem::remove_all(path_, ignored);
 }
 
-// All are bound at once, so that no port is given twice.
+// All sockets stay bound until the function returns, so the kernel cannot assign a port twice.
 std::vector<std::uint16_t> free_ports(std::size_t count) {
   std::vector<understudy::unique_fd> held;
   std::vector<std::uint16_t> ports;
@@ -132,7 +133,7 @@ std::vector<std::uint16_t> free_ports(std::size_t count) {
   return ports;
 }
 
-bool gone(pid_t pid, milliseconds limit) {
+bool wait_for_process_exit(pid_t pid, milliseconds limit) {
   understudy::unique_fd process{static_cast<int>(syscall(SYS_pidfd_open, pid, 0))};
   return !process || readable(process.get(), limit);
 }

@@ -1,5 +1,5 @@
 #pragma once
-/// A program under test as a child process: its output line by line, its exit code.
+/// Helpers for tests that run a program as a child process and check the output and the exit code.
 
 #include "apps/cli/launcher/child_process.hpp"
 #include "apps/cli/launcher/descriptors.hpp"
@@ -11,27 +11,29 @@
 
 namespace test {
 
-/// Where a program runs.
-enum class place { plain, terminal };
+/// Selects whether a child process writes to a pipe or runs on a pseudo-terminal.
+enum class output_mode { plain, terminal };
 
 class program {
  public:
-  /// `arguments` without the program's own name. It is killed when this is destroyed.
-  program(const std::string& path, std::vector<std::string> arguments, place where = place::plain);
+  /// Starts the program at `path`. `arguments` excludes argv[0]. The destructor kills the process.
+  program(const std::string& path, std::vector<std::string> arguments,
+          output_mode where = output_mode::plain);
   ~program();
   program(const program&) = delete;
   program& operator=(const program&) = delete;
 
   pid_t pid() const { return pid_; }
-  /// The first line, of those not read yet, that has `text` in it; nothing when the output ends
-  /// or the limit passes before.
+  /// Consumes output up to the next line that contains `text`, and returns that line. Returns
+  /// nullopt if the output ends first or the process writes nothing for `limit`.
   std::optional<std::string> line_with(const std::string& text,
                                        std::chrono::milliseconds limit = std::chrono::seconds{30});
   void signal(int number) const;
   void close_terminal() { output_end_.reset(); }
-  /// Reads the rest of the output and waits: the exit code, or minus the signal.
+  /// Reads the remaining output and waits for the process to exit. Returns the exit code, or the
+  /// negated signal number. Throws on timeout.
   int wait(std::chrono::milliseconds limit = std::chrono::seconds{30});
-  /// Everything that it wrote, to stdout and stderr, so far.
+  /// Returns all output (stdout and stderr) that has been read so far.
   const std::string& output() const { return output_; }
 
  private:
@@ -44,13 +46,14 @@ class program {
   std::string output_;
 };
 
-struct ended {
+struct run_result {
   int code;
   std::string output;
 };
-ended run(const std::string& path, std::vector<std::string> arguments);
+/// Runs a program to completion and returns the exit code and the output.
+run_result run(const std::string& path, std::vector<std::string> arguments);
 
-/// A directory of its own, removed at the end.
+/// A unique temporary directory that the destructor removes recursively.
 class temporary_directory {
  public:
   temporary_directory();
@@ -61,10 +64,10 @@ class temporary_directory {
   std::string path_;
 };
 
-/// Ports of this machine's loopback that were free a moment ago, all different.
+/// Returns `count` distinct loopback ports that were free at the time of the call.
 std::vector<std::uint16_t> free_ports(std::size_t count);
 
-/// Waits until the process is gone. False: the limit passed.
-bool gone(pid_t pid, std::chrono::milliseconds limit = std::chrono::seconds{30});
+/// Waits for the process `pid` to exit. Returns false on timeout.
+bool wait_for_process_exit(pid_t pid, std::chrono::milliseconds limit = std::chrono::seconds{30});
 
 }  // namespace test

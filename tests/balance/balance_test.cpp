@@ -1,4 +1,5 @@
-// Real balance processes, asked by dig.
+// Tests the DNS load balancer `balance` with real processes, queried with dig: health checks,
+// authoritative answers over UDP and TCP, truncation and the SOA serial.
 #include "tests/app/program.hpp"
 #include "tests/support/skewed_clock.hpp"
 
@@ -25,7 +26,7 @@ using namespace std::chrono_literals;
 
 const std::string balance = BALANCE_PROGRAM;
 
-/// A backend: a port of 127.0.0.x that takes connections while this lives.
+/// A fake backend that accepts TCP connections on a loopback address until destroyed.
 class listener {
  public:
   listener(const std::string& host, std::uint16_t port)
@@ -61,10 +62,10 @@ struct Balance : testing::Test {
     backends[backend] = std::make_unique<listener>(host(backend), ports[6]);
   }
 
-  void write(unsigned nodes, unsigned backends_count, const std::string& zone_keys,
-             const std::string& check, const std::string& listens = "127.0.0.1") {
+  void write_config(unsigned nodes, unsigned backends_count, const std::string& zone_keys,
+                    const std::string& check, const std::string& listens = "127.0.0.1") {
     std::ofstream out{file};
-    out << "[cluster]\nname = \"edge\"\n[zone]\nname = \"example.test\"\n"
+    out << "[cluster]\nname = \"demo\"\n[zone]\nname = \"example.test\"\n"
         << zone_keys << "\n[check]\n"
         << check << "\n";
     for (unsigned i = 0; i < nodes; ++i) {
@@ -92,8 +93,10 @@ struct Balance : testing::Test {
     for (std::string line; std::getline(lines, line);) found.insert(line);
     return found;
   }
-  /// How long until the answers are these. Fails after a minute.
-  std::chrono::milliseconds until(const std::set<std::string>& wanted, unsigned node = 0) const {
+  /// Polls `node` until the A records equal `wanted`, and returns the elapsed time. Fails the test
+  /// after one minute.
+  std::chrono::milliseconds wait_for_addresses(const std::set<std::string>& wanted,
+                                               unsigned node = 0) const {
     const auto began = std::chrono::steady_clock::now();
     while (addresses(node) != wanted)
       if (std::chrono::steady_clock::now() - began > 60s) {
@@ -111,7 +114,7 @@ struct Balance : testing::Test {
   }
 };
 
-/// Whether a connection to it is taken.
+/// Returns true if a TCP connection to the address succeeds.
 bool connects(const std::string& host, std::uint16_t port) {
   const int client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in where{};
@@ -125,54 +128,54 @@ bool connects(const std::string& host, std::uint16_t port) {
 
 const std::string fast_tcp = "interval_ms = 100\ntimeout_ms = 100\nrise = 2\nfall = 3";
 
-TEST_F(Balance, NamesTheLivingAndOnlyThem) {
+TEST_F(Balance, AnswersWithHealthyBackendsOnly) {
   for (auto name : {"web1", "web2", "web3"}) serve(name);
-  write(1, 3, "", fast_tcp);
+  write_config(1, 3, "", fast_tcp);
   auto node = start("a");
-  until({"127.0.0.1", "127.0.0.2", "127.0.0.3"});
+  wait_for_addresses({"127.0.0.1", "127.0.0.2", "127.0.0.3"});
   backends.erase("web2");
-  const auto took = until({"127.0.0.1", "127.0.0.3"});
+  const auto took = wait_for_addresses({"127.0.0.1", "127.0.0.3"});
   RecordProperty("excluded_after_ms", static_cast<int>(took.count()));
-  EXPECT_TRUE(node->line_with("backend web2 is down: 1 of 1 node says so (connection refused)"))
+  EXPECT_TRUE(node->line_with("backend web2 is down: 1 of 1 node agrees (connection refused)"))
       << node->output();
   EXPECT_THAT(dig({"_http._tcp.www.example.test", "SRV"}), Not(HasSubstr("web2")));
   serve("web2");
-  until({"127.0.0.1", "127.0.0.2", "127.0.0.3"});
-  backends.clear();  // all down: the zone fails open
+  wait_for_addresses({"127.0.0.1", "127.0.0.2", "127.0.0.3"});
+  backends.clear();  // With all backends down, the zone fails open.
   EXPECT_TRUE(node->line_with("backend web1 is down")) << node->output();
-  until({"127.0.0.1", "127.0.0.2", "127.0.0.3"});
+  wait_for_addresses({"127.0.0.1", "127.0.0.2", "127.0.0.3"});
   node->signal(SIGTERM);
   EXPECT_EQ(node->wait(), 0) << node->output();
 }
 
-// A resolver that never asks again keeps an answer that names a dead backend, but living ones too:
-// a client that tries one address after the other is served. A resolver that asks again gets an
-// answer without the dead one.
-TEST_F(Balance, AnAnswerThatIsKeptForEverStillLeadsToALivingBackend) {
+// A resolver that ignores the TTL keeps an answer with a dead backend. The answer also has healthy
+// backends, so a client that tries each address is still served. A fresh answer omits the dead
+// backend.
+TEST_F(Balance, AStaleCachedAnswerStillContainsAHealthyBackend) {
   for (auto name : {"web1", "web2", "web3"}) serve(name);
-  write(1, 3, "", fast_tcp);
+  write_config(1, 3, "", fast_tcp);
   auto node = start("a");
   const std::set<std::string> all{"127.0.0.1", "127.0.0.2", "127.0.0.3"};
-  until(all);
+  wait_for_addresses(all);
   const auto kept = addresses();
   backends.erase("web1");
-  until({"127.0.0.2", "127.0.0.3"});
+  wait_for_addresses({"127.0.0.2", "127.0.0.3"});
   EXPECT_EQ(kept, all);
   EXPECT_FALSE(connects("127.0.0.1", ports[6]));
-  for (const auto& asked_again : addresses()) EXPECT_TRUE(connects(asked_again, ports[6]));
+  for (const auto& fresh_address : addresses()) EXPECT_TRUE(connects(fresh_address, ports[6]));
   EXPECT_TRUE(std::ranges::any_of(kept, [&](auto& each) { return connects(each, ports[6]); }));
 }
 
-TEST_F(Balance, AnswersAsAnAuthorityOverUdpAndTcp) {
+TEST_F(Balance, AnswersAuthoritativelyOverUdpAndTcp) {
   serve("web1");
-  write(1, 1, "all_down = \"servfail\"", fast_tcp);
+  write_config(1, 1, "all_down = \"servfail\"", fast_tcp);
   auto node = start("a");
-  until({"127.0.0.1"});
-  for (auto how : {"+notcp", "+tcp"}) {
-    const auto got = dig({how, "wWw.eXample.test", "A"});
-    EXPECT_THAT(got, HasSubstr("status: NOERROR")) << how;
-    EXPECT_THAT(got, HasSubstr("flags: qr aa rd;")) << how;
-    EXPECT_THAT(got, HasSubstr("wWw.eXample.test.\t1\tIN\tA\t127.0.0.1")) << how;
+  wait_for_addresses({"127.0.0.1"});
+  for (auto transport : {"+notcp", "+tcp"}) {
+    const auto got = dig({transport, "wWw.eXample.test", "A"});
+    EXPECT_THAT(got, HasSubstr("status: NOERROR")) << transport;
+    EXPECT_THAT(got, HasSubstr("flags: qr aa rd;")) << transport;
+    EXPECT_THAT(got, HasSubstr("wWw.eXample.test.\t1\tIN\tA\t127.0.0.1")) << transport;
   }
   EXPECT_THAT(dig({"nobody.example.test"}), HasSubstr("status: NXDOMAIN"));
   EXPECT_THAT(dig({"www.example.test", "AAAA"}), HasSubstr("SOA"));
@@ -184,15 +187,16 @@ TEST_F(Balance, AnswersAsAnAuthorityOverUdpAndTcp) {
   EXPECT_THAT(dig({"www.example.test", "A"}), HasSubstr("status: SERVFAIL"));
 }
 
-// The answer comes from the address that was asked, or a resolver does not take it.
-TEST_F(Balance, AnswersAtEveryAddressOfAWildcard) {
+// A resolver accepts an answer only if the source address is the address that was queried.
+TEST_F(Balance, AnswersFromTheQueriedAddressOnAWildcardSocket) {
   serve("web1");
-  write(1, 1, "ns = { a = \"192.0.2.1\" }", fast_tcp, "0.0.0.0");
+  write_config(1, 1, "ns = { a = \"192.0.2.1\" }", fast_tcp, "0.0.0.0");
   auto node = start("a");
-  until({"127.0.0.1"});
-  for (const auto* how : {"+notcp", "+tcp"})
+  wait_for_addresses({"127.0.0.1"});
+  for (const auto* transport : {"+notcp", "+tcp"})
     for (const auto* at : {"127.0.0.1", "127.0.0.2"})
-      EXPECT_EQ(dig({how, "+short", "www.example.test", "A"}, 0, at), "127.0.0.1\n") << how << at;
+      EXPECT_EQ(dig({transport, "+short", "www.example.test", "A"}, 0, at), "127.0.0.1\n")
+          << transport << at;
 }
 
 TEST_F(Balance, AnswersOverIpv6) {
@@ -201,30 +205,32 @@ TEST_F(Balance, AnswersOverIpv6) {
   if (known.str().find("00000000000000000000000000000001") == std::string::npos)
     GTEST_SKIP() << "no IPv6 loopback here";
   serve("web1");
-  write(1, 1, "", fast_tcp, "[::1]");
+  write_config(1, 1, "", fast_tcp, "[::1]");
   auto node = start("a");
-  for (const auto* how : {"+notcp", "+tcp"})
-    EXPECT_EQ(dig({how, "+short", "www.example.test", "A"}, 0, "::1"), "127.0.0.1\n") << how;
+  for (const auto* transport : {"+notcp", "+tcp"})
+    EXPECT_EQ(dig({transport, "+short", "www.example.test", "A"}, 0, "::1"), "127.0.0.1\n")
+        << transport;
   EXPECT_EQ(dig({"+short", "ns-a.example.test", "AAAA"}, 0, "::1"), "::1\n");
 }
 
-TEST_F(Balance, TruncatesWhatDoesNotFitAndGivesItOverTcp) {
+TEST_F(Balance, TruncatesLargeUdpAnswersAndServesThemOverTcp) {
   for (unsigned i = 1; i <= 40; ++i) serve("web" + std::to_string(i));
-  write(1, 40, "answers_max = 40", fast_tcp);
+  write_config(1, 40, "answers_max = 40", fast_tcp);
   auto node = start("a");
   std::set<std::string> all;
   for (unsigned i = 1; i <= 40; ++i) all.insert("127.0.0." + std::to_string(i));
-  until(all);
+  wait_for_addresses(all);
   const auto cut = dig({"+noedns", "+ignore", "www.example.test"});
   EXPECT_THAT(cut, HasSubstr("flags: qr aa tc rd;"));
   EXPECT_THAT(cut, HasSubstr("ANSWER: 0"));
   EXPECT_THAT(dig({"+noedns", "www.example.test"}),
-              HasSubstr("ANSWER: 40"));  // dig asks again over TCP
-  EXPECT_THAT(dig({"+ignore", "www.example.test"}), HasSubstr("ANSWER: 40"));  // EDNS has room
+              HasSubstr("ANSWER: 40"));  // dig retries over TCP.
+  // EDNS permits a larger UDP answer.
+  EXPECT_THAT(dig({"+ignore", "www.example.test"}), HasSubstr("ANSWER: 40"));
 }
 
-// Secondaries and monitors take a zone whose serial shrinks for an old one.
-TEST_F(Balance, TheSerialGrowsAlthoughTheClockWasSetBack) {
+// Secondary servers and monitors treat a zone with a lower serial as outdated.
+TEST_F(Balance, IncreasesTheSerialWhenTheClockJumpsBack) {
   const auto serial = [this] {
     std::istringstream words{dig({"+short", "example.test", "SOA"})};
     std::string server, mail;
@@ -235,45 +241,47 @@ TEST_F(Balance, TheSerialGrowsAlthoughTheClockWasSetBack) {
   const understudy::test::skewed_clock clock{directory.path() + "/clock"};
   for (const auto& [name, value] : clock.environment()) setenv(name.c_str(), value.c_str(), 1);
   for (auto name : {"web1", "web2"}) serve(name);
-  write(1, 2, "", fast_tcp);
+  write_config(1, 2, "", fast_tcp);
   auto node = start("a");
-  until({"127.0.0.1", "127.0.0.2"});
+  wait_for_addresses({"127.0.0.1", "127.0.0.2"});
   const auto first = serial();
   EXPECT_GT(first, 1'000'000'000u);
   clock.set_offset(-24h);
   backends.erase("web2");
-  until({"127.0.0.1"});
+  wait_for_addresses({"127.0.0.1"});
   const auto second = serial();
   EXPECT_GT(second, first);
   node->signal(SIGTERM);
   EXPECT_EQ(node->wait(), 0) << node->output();
   node = start("a");
   unsetenv("LD_PRELOAD");
-  until({"127.0.0.1"});
+  wait_for_addresses({"127.0.0.1"});
   EXPECT_GT(serial(), second);
 }
 
-// {a, b, c}: the probes of c fail, those of a and b do not. Only what the majority sees counts.
-TEST_F(Balance, OneBrokenCheckerDoesNotEmptyTheZone) {
+// The health checks of node c fail, and the checks of a and b succeed. A backend is down only if a
+// majority of the nodes agrees.
+TEST_F(Balance, OneBrokenHealthCheckerDoesNotEmptyTheZone) {
   const auto script = directory.path() + "/probe";
   std::ofstream{script} << "#!/bin/sh\n[ ! -e " << directory.path()
                         << "/dead ] && [ -z \"$BROKEN\" ]\n";
   std::filesystem::permissions(script, std::filesystem::perms::owner_all);
-  write(3, 2, "",
-        "type = \"command\"\ncommand = [\"" + script +
-            "\"]\ninterval_ms = 200\ntimeout_ms = 200\nfall = 2");
+  write_config(3, 2, "",
+               "type = \"command\"\ncommand = [\"" + script +
+                   "\"]\ninterval_ms = 200\ntimeout_ms = 200\nfall = 2");
   auto a = start("a");
   auto b = start("b");
   setenv("BROKEN", "1", 1);
   auto c = start("c");
   unsetenv("BROKEN");
-  for (unsigned node = 0; node < 3; ++node) until({"127.0.0.1", "127.0.0.2"}, node);
-  b->signal(SIGKILL);  // of the two nodes left only c finds web1 dead: no majority
+  for (unsigned node = 0; node < 3; ++node) wait_for_addresses({"127.0.0.1", "127.0.0.2"}, node);
+  // Of the two remaining nodes, only c reports failures, which is not a majority.
+  b->signal(SIGKILL);
   b->wait();
-  until({"127.0.0.1", "127.0.0.2"}, 0);
-  until({"127.0.0.1", "127.0.0.2"}, 2);
+  wait_for_addresses({"127.0.0.1", "127.0.0.2"}, 0);
+  wait_for_addresses({"127.0.0.1", "127.0.0.2"}, 2);
   std::ofstream{directory.path() + "/dead"};
-  // "of 2", or "of 3" while b's last view still counts.
+  // The line continues with "2", or with "3" while the last report from b has not expired.
   EXPECT_TRUE(a->line_with("backend web1 is down: 2 of ")) << a->output();
 }
 

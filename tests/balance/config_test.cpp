@@ -1,4 +1,5 @@
-// balance's tables: what they mean, and what is refused with which line.
+// Unit tests for the configuration tables of the DNS load balancer `balance`: parsed values, and
+// the line and key in each error message.
 #include "apps/balance/balance_config.hpp"
 
 #include <gtest/gtest.h>
@@ -7,7 +8,7 @@ namespace balance {
 namespace {
 
 const std::string nodes = R"([cluster]
-name = "edge"
+name = "demo"
 [[node]]
 name = "a"
 address = "127.0.0.1:7101"
@@ -16,20 +17,20 @@ dns = "192.0.2.53:53"
 )";
 
 struct outcome {
-  config made;
+  config value;
   std::string error;
 };
 
 outcome read(const std::string& more, const std::string& begin = nodes) {
   outcome read;
-  understudy::config_schema language;
-  language.frontend_keys = language.public_frontend_keys = {"dns"};
-  language.tables = config_table_names();
-  language.read_tables = [&](const understudy::toml_reader& file,
-                             const understudy::cluster_config& cluster) {
-    read.made = read_config(file, cluster);
+  understudy::config_schema schema;
+  schema.frontend_keys = schema.public_frontend_keys = {"dns"};
+  schema.tables = config_table_names();
+  schema.read_tables = [&](const understudy::toml_reader& file,
+                           const understudy::cluster_config& cluster) {
+    read.value = read_config(file, cluster);
   };
-  auto parsed = understudy::parse_config(begin + more, "balance.toml", language);
+  auto parsed = understudy::parse_config(begin + more, "balance.toml", schema);
   if (!parsed) read.error = parsed.error().text;
   return read;
 }
@@ -46,7 +47,7 @@ TEST(BalanceConfig, ReadsZoneBackendsAndChecks) {
            "[[backend]]\nname = \"web2\"\nserves = \"www\"\naddress = \"[fd00::2]:81\"\n"
            "check = { type = \"command\", command = [\"/bin/true\", \"x\"], fall = 1 }\n");
   ASSERT_EQ(got.error, "");
-  const auto& z = got.made.zone;
+  const auto& z = got.value.zone;
   EXPECT_EQ(z.name, "example.test");
   EXPECT_EQ(z.ttl_s, 2u);
   EXPECT_EQ(z.all_down, understudy::dns::all_down_policy::servfail);
@@ -56,39 +57,39 @@ TEST(BalanceConfig, ReadsZoneBackendsAndChecks) {
   ASSERT_EQ(z.backends.size(), 2u);
   EXPECT_EQ(z.backends[0].weight, 3);
   EXPECT_EQ(z.backends[1].address, "fd00::2");
-  const auto& first = got.made.checks[0].check;
+  const auto& first = got.value.checks[0].check;
   EXPECT_EQ(first.probe.kind, understudy::probe_kind::http);
   EXPECT_EQ(first.probe.path, "/up");
   EXPECT_EQ(first.probe.address.port, 80);
   EXPECT_EQ(first.timeout.count(), 50);
-  const auto& second = got.made.checks[1].check;
+  const auto& second = got.value.checks[1].check;
   EXPECT_EQ(second.probe.kind, understudy::probe_kind::command);
   EXPECT_EQ(second.probe.command.size(), 2u);
   EXPECT_EQ(second.fall, 1u);
   EXPECT_EQ(second.interval.count(), 100);
 }
 
-struct mistake {
+struct error_case {
   std::string text;
-  std::string says;  ///< the beginning of the line, without the file
+  std::string expected_prefix;  ///< The expected prefix of the error, without the file name.
 };
 
-TEST(BalanceConfig, NamesLineAndKeyOfAMistake) {
-  const std::vector<mistake> mistakes{
+TEST(BalanceConfig, NamesTheLineAndKeyOfEachError) {
+  const std::vector<error_case> error_cases{
       {web1, "1: zone: missing"},
       {zone, "1: backend: missing"},
       {zone + "tll_s = 1\n" + web1, "10: zone.tll_s: unknown key; did you mean ttl_s?"},
       {zone + "ttl_s = \"1\"\n" + web1, "10: zone.ttl_s: must be an integer, is a string"},
       {zone + "all_down = \"close\"\n" + web1,
        "10: zone.all_down: \"close\" is not open or servfail"},
-      {"[zone]\nname = \"*.test\"\n" + web1, "9: zone.name: \"*.test\" is no name"},
+      {"[zone]\nname = \"*.test\"\n" + web1, "9: zone.name: \"*.test\" is not a valid zone name"},
       {zone + web1 + "wieght = 1\n", "14: backend.wieght: unknown key; did you mean weight?"},
       {zone + web1 + "weight = 0\n", "14: backend.weight: must be from 1 to 65535, is 0"},
       {zone + web1 + web1, "15: backend.name: \"web1\" is taken"},
       {zone + "[[backend]]\nname = \"w\"\naddress = \"host.test:80\"\n",
        "12: backend.address: \"host.test\" must be an IP"},
       {zone + "[[backend]]\nname = \"w\"\nserves = \"w\"\naddress = \"10.0.0.1:80\"\n",
-       "11: backend.name: \"w\" is the name of a backend and"},
+       "11: backend.name: \"w\" is the name of both a backend and"},
       {zone + "[[backend]]\nname = \"w.x\"\naddress = \"10.0.0.1:80\"\n",
        "11: backend.name: \"w.x\" must be one label"},
       {zone + web1 + "check = { fall = 0 }\n", "14: backend.check.fall: must be from 1"},
@@ -105,15 +106,15 @@ TEST(BalanceConfig, NamesLineAndKeyOfAMistake) {
       {zone + "ns = { b = \"10.0.0.1\" }\n" + web1, "10: zone.ns.b: unknown key"},
       {zone + web1 + "[limits]\nrate = 1\n", "15: limits.rate: unknown key"},
   };
-  for (const auto& each : mistakes) {
+  for (const auto& each : error_cases) {
     const auto got = read(each.text);
-    EXPECT_TRUE(got.error.starts_with("balance.toml:" + each.says))
-        << got.error << "\nwanted: " << each.says;
+    EXPECT_TRUE(got.error.starts_with("balance.toml:" + each.expected_prefix))
+        << got.error << "\nwanted: " << each.expected_prefix;
     EXPECT_EQ(got.error.find('\n'), std::string::npos) << got.error;
   }
 }
 
-TEST(BalanceConfig, WantsToKnowWhereClientsReachAWildcard) {
+TEST(BalanceConfig, RequiresANameServerAddressForAWildcardListener) {
   auto begin = nodes;
   begin.replace(begin.find("192.0.2.53"), 10, "0.0.0.0");
   EXPECT_TRUE(read(zone + web1, begin)

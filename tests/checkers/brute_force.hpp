@@ -1,5 +1,6 @@
 #pragma once
-/// Linearizability by its definition, for tiny histories: tries every order.
+/// Checks linearizability directly from the definition, by trying every order of the operations.
+/// Suitable only for tiny histories.
 
 #include "runtime/checkers/models/object_model.hpp"
 
@@ -13,36 +14,36 @@ class brute_force {
  public:
   brute_force(const history& h, const Model& model) : model_(model) {
     for (const auto& o : h.operations())
-      if (o.outcome != operation_outcome::failed || o.f == "cas") rest_.push_back(&o);
+      if (o.outcome != operation_outcome::failed || o.f == "cas") remaining_.push_back(&o);
   }
 
-  bool linearizable() { return from(model_.initial()); }
+  bool linearizable() { return search_from(model_.initial()); }
 
  private:
-  /// Whether `o` may come next: nothing that is left ended before it began.
+  /// Returns true if no remaining operation completed before `o` was invoked.
   bool may_be_next(const operation& o) const {
     return std::ranges::none_of(
-        rest_, [&](const operation* other) { return other->completed_at < o.invoked_at; });
+        remaining_, [&](const operation* other) { return other->completed_at < o.invoked_at; });
   }
 
-  bool from(const typename Model::state& now) {
-    if (std::ranges::all_of(rest_,
+  bool search_from(const typename Model::state& now) {
+    if (std::ranges::all_of(remaining_,
                             [](const operation* o) { return o->completed_at == operation::never; }))
       return true;
-    for (std::size_t at = 0; at < rest_.size(); ++at) {
-      const auto* o = rest_[at];
+    for (std::size_t at = 0; at < remaining_.size(); ++at) {
+      const auto* o = remaining_[at];
       const auto next = may_be_next(*o) ? model_.step(now, *o) : std::nullopt;
       if (!next) continue;
-      rest_.erase(rest_.begin() + static_cast<std::ptrdiff_t>(at));
-      const bool found = from(*next);
-      rest_.insert(rest_.begin() + static_cast<std::ptrdiff_t>(at), o);
+      remaining_.erase(remaining_.begin() + static_cast<std::ptrdiff_t>(at));
+      const bool found = search_from(*next);
+      remaining_.insert(remaining_.begin() + static_cast<std::ptrdiff_t>(at), o);
       if (found) return true;
     }
     return false;
   }
 
   const Model& model_;
-  std::vector<const operation*> rest_;
+  std::vector<const operation*> remaining_;
 };
 
 }  // namespace understudy::checkers::test

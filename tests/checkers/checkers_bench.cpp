@@ -1,6 +1,9 @@
-// How long it takes to decide histories of many clients: checkers_bench [OPERATIONS [CLIENTS
-// [SECONDS]]]. Each line: a shape, as it was made and with one read changed, and what became of it
-// within SECONDS each.
+// Measures how long the linearizability checker takes on histories of many clients.
+//
+// Usage: checkers_bench [OPERATIONS [CLIENTS [SECONDS]]]
+//
+// Each line shows one history shape and two verdicts: for the generated history, and for the
+// history with one altered read. Each check is limited to SECONDS.
 #include "runtime/checkers/linearizability.hpp"
 #include "tests/checkers/random_history.hpp"
 
@@ -57,7 +60,7 @@ int main(int argc, char** argv) {
   shape.operations = argc > 1 ? std::strtoul(argv[1], nullptr, 10) : 4000;
   shape.clients = argc > 2 ? std::strtoul(argv[2], nullptr, 10) : 50;
   const double seconds_max = argc > 3 ? std::strtod(argv[3], nullptr) : 10;
-  std::printf("%zu operations of %zu clients, as made and with one read changed\n",
+  std::printf("%zu operations of %zu clients, as generated and with one read changed\n",
               shape.operations, shape.clients);
   for (const std::size_t keys : {1, 10})
     for (const std::uint64_t values : {5, 0})

@@ -1,3 +1,5 @@
+// Unit tests of the reconciliation checker (lost, duplicated and unexpected writes) and of the
+// replica convergence checker.
 #include "runtime/checkers/reconciliation.hpp"
 
 #include <gmock/gmock.h>
@@ -8,11 +10,11 @@ namespace {
 
 using testing::ElementsAre;
 
-TEST(Reconciliation, HoldsWhenAllThatWasAcknowledgedIsThereOnce) {
+TEST(Reconciliation, PassesWhenEveryAcknowledgedWriteIsAppliedOnce) {
   EXPECT_TRUE(reconcile({.acknowledged = {"a", "b"}, .unknown = {"c", "d"}}, {"b", "c", "a"}).ok());
 }
 
-TEST(Reconciliation, ListsWhatIsLostDuplicatedAndUnasked) {
+TEST(Reconciliation, ListsLostDuplicatedAndUnexpectedWrites) {
   const auto found =
       reconcile({.acknowledged = {"a", "b"}, .unknown = {"c"}}, {"b", "b", "c", "c", "z"});
   EXPECT_FALSE(found.ok());
@@ -36,7 +38,7 @@ TEST(Convergence, HoldsForEqualReplicas) {
       check_convergence(std::map<std::string, std::string>{{"a", "ff"}, {"b", "ff"}}).converged);
 }
 
-TEST(Convergence, NamesTheFirstDifference) {
+TEST(Convergence, ReportsTheFirstDifference) {
   const auto value = check_convergence(two({{"k", "1"}, {"l", "2"}}, {{"k", "1"}, {"l", "3"}}));
   EXPECT_EQ(value.explanation, "key \"l\": replica a has \"2\", replica b has \"3\"\n");
   const auto missing = check_convergence(two({{"k", "1"}, {"l", "2"}}, {{"l", "2"}}));

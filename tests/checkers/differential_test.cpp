@@ -1,5 +1,6 @@
-// Three searches that share nothing but the models must agree: every order, Wing and Gong's, and
-// the frontier.
+// Differential tests of the linearizability checker on random histories. Three searches that share
+// only the object models must agree: brute force, the Wing and Gong search, and the frontier
+// search.
 #include "runtime/checkers/history/history_file.hpp"
 #include "runtime/checkers/linearizability.hpp"
 #include "tests/checkers/brute_force.hpp"

@@ -1,3 +1,5 @@
+// Unit tests of the linearizability checker with the register model, the key-value model and a
+// custom model, on hand-written, recorded and large random histories.
 #include "runtime/checkers/history/history_file.hpp"
 #include "runtime/checkers/linearizability.hpp"
 #include "tests/checkers/random_history.hpp"
@@ -14,7 +16,7 @@ namespace {
 
 using testing::HasSubstr;
 
-/// A history in short: each word is "process:what" and begins an operation, or "process=outcome".
+/// Builds a history of operations on the key "x" in JSON lines format, and checks the history.
 class script {
  public:
   explicit script(object_model model) : model_(model) {}
@@ -24,7 +26,8 @@ class script {
              "\",\"key\":\"x\",\"value\":" + value + "}\n";
     return *this;
   }
-  script& at_once(int process, const std::string& f, const std::string& value) {
+  // Adds an invocation and, directly afterwards, the successful completion.
+  script& completed(int process, const std::string& f, const std::string& value) {
     return line(process, "invoke", f, value).line(process, "ok", f, value);
   }
   linearizability_result check() const {
@@ -33,105 +36,122 @@ class script {
     return h ? check_linearizable(*h, model_)
              : linearizability_result{verdict::undecided, "", h.error().text, {}};
   }
-  bool holds() const { return check().verdict == verdict::linearizable; }
+  bool is_linearizable() const { return check().verdict == verdict::linearizable; }
 
  private:
   object_model model_;
   std::string text_;
 };
 
-script of_register() {
+script register_script() {
   return script{object_model::cas_register};
 }
-script of_kv() {
+script kv_script() {
   return script{object_model::key_value};
 }
 
-TEST(Register, BeginsAsNull) {
-  EXPECT_TRUE(of_register().at_once(0, "read", "null").holds());
-  EXPECT_FALSE(of_register().at_once(0, "read", "0").holds());
-  EXPECT_TRUE(of_register().at_once(0, "cas", "[null,1]").at_once(0, "read", "1").holds());
+TEST(Register, IsInitiallyNull) {
+  EXPECT_TRUE(register_script().completed(0, "read", "null").is_linearizable());
+  EXPECT_FALSE(register_script().completed(0, "read", "0").is_linearizable());
+  EXPECT_TRUE(register_script()
+                  .completed(0, "cas", "[null,1]")
+                  .completed(0, "read", "1")
+                  .is_linearizable());
 }
 
 TEST(Register, ReadsTheLastWrite) {
-  EXPECT_TRUE(of_register().at_once(0, "write", "1").at_once(1, "read", "1").holds());
-  EXPECT_FALSE(of_register().at_once(0, "write", "1").at_once(1, "read", "null").holds());
-  EXPECT_FALSE(of_register().at_once(0, "write", "1").at_once(1, "read", "\"1\"").holds());
-  EXPECT_TRUE(of_register().at_once(0, "write", "1").at_once(1, "read", "1.0").holds());
+  EXPECT_TRUE(
+      register_script().completed(0, "write", "1").completed(1, "read", "1").is_linearizable());
+  EXPECT_FALSE(
+      register_script().completed(0, "write", "1").completed(1, "read", "null").is_linearizable());
+  EXPECT_FALSE(
+      register_script().completed(0, "write", "1").completed(1, "read", "\"1\"").is_linearizable());
+  EXPECT_TRUE(
+      register_script().completed(0, "write", "1").completed(1, "read", "1.0").is_linearizable());
 }
 
 TEST(Register, ConcurrentReadsSeeOldOrNewButNotNewThenOld) {
-  auto h = of_register().at_once(0, "write", "1").line(0, "invoke", "write", "2");
-  EXPECT_TRUE(script{h}.at_once(1, "read", "1").at_once(2, "read", "2").holds());
-  EXPECT_FALSE(script{h}.at_once(1, "read", "2").at_once(2, "read", "1").holds());
+  auto h = register_script().completed(0, "write", "1").line(0, "invoke", "write", "2");
+  EXPECT_TRUE(script{h}.completed(1, "read", "1").completed(2, "read", "2").is_linearizable());
+  EXPECT_FALSE(script{h}.completed(1, "read", "2").completed(2, "read", "1").is_linearizable());
 }
 
-TEST(Register, AFailedCasIsAnObservation) {
-  auto h = of_register().at_once(0, "write", "1").line(0, "invoke", "cas", "[1,2]");
-  EXPECT_FALSE(script{h}.line(0, "fail", "cas", "[1,2]").holds());
-  auto other = of_register().at_once(0, "write", "1").line(0, "invoke", "cas", "[2,3]");
-  EXPECT_TRUE(script{other}.line(0, "fail", "cas", "[2,3]").at_once(0, "read", "1").holds());
-  EXPECT_FALSE(script{other}.line(0, "ok", "cas", "[2,3]").holds());
+TEST(Register, FailedCasObservesTheValue) {
+  auto h = register_script().completed(0, "write", "1").line(0, "invoke", "cas", "[1,2]");
+  EXPECT_FALSE(script{h}.line(0, "fail", "cas", "[1,2]").is_linearizable());
+  auto other = register_script().completed(0, "write", "1").line(0, "invoke", "cas", "[2,3]");
+  EXPECT_TRUE(
+      script{other}.line(0, "fail", "cas", "[2,3]").completed(0, "read", "1").is_linearizable());
+  EXPECT_FALSE(script{other}.line(0, "ok", "cas", "[2,3]").is_linearizable());
 }
 
-TEST(Register, AnOpenWriteMayHappenLateOrNever) {
-  auto h = of_register()
-               .at_once(0, "write", "1")
+TEST(Register, OpenWriteMayTakeEffectLateOrNever) {
+  auto h = register_script()
+               .completed(0, "write", "1")
                .line(1, "invoke", "write", "2")
                .line(1, "info", "write", "2");
-  EXPECT_TRUE(script{h}.at_once(0, "read", "1").at_once(0, "read", "1").holds());
-  EXPECT_TRUE(script{h}.at_once(0, "read", "1").at_once(1, "read", "2").holds());
-  EXPECT_FALSE(script{h}.at_once(0, "read", "2").at_once(1, "read", "1").holds());
+  EXPECT_TRUE(script{h}.completed(0, "read", "1").completed(0, "read", "1").is_linearizable());
+  EXPECT_TRUE(script{h}.completed(0, "read", "1").completed(1, "read", "2").is_linearizable());
+  EXPECT_FALSE(script{h}.completed(0, "read", "2").completed(1, "read", "1").is_linearizable());
 }
 
-TEST(Register, AFailedWriteNeverHappened) {
-  auto h = of_register().line(1, "invoke", "write", "2").line(1, "fail", "write", "2");
-  EXPECT_TRUE(script{h}.at_once(0, "read", "null").holds());
-  EXPECT_FALSE(script{h}.at_once(0, "read", "2").holds());
+TEST(Register, FailedWriteHasNoEffect) {
+  auto h = register_script().line(1, "invoke", "write", "2").line(1, "fail", "write", "2");
+  EXPECT_TRUE(script{h}.completed(0, "read", "null").is_linearizable());
+  EXPECT_FALSE(script{h}.completed(0, "read", "2").is_linearizable());
 }
 
-TEST(KeyValue, AnAbsentKeyReadsAsNullOrEmpty) {
-  EXPECT_TRUE(of_kv().at_once(0, "get", "null").at_once(0, "get", "\"\"").holds());
-  EXPECT_FALSE(of_kv().at_once(0, "put", "\"\"").at_once(0, "get", "null").holds());
-  EXPECT_TRUE(of_kv()
-                  .at_once(0, "put", "\"a\"")
-                  .at_once(0, "put", "null")
-                  .at_once(0, "get", "null")
-                  .holds());
-}
-
-TEST(KeyValue, AppendsGrowWhatIsThere) {
-  EXPECT_TRUE(of_kv()
-                  .at_once(0, "append", "\"a\"")
-                  .at_once(0, "append", "7")
-                  .at_once(0, "get", "\"a7\"")
-                  .holds());
-  EXPECT_FALSE(of_kv()
-                   .at_once(0, "append", "\"a\"")
-                   .at_once(0, "append", "\"b\"")
-                   .at_once(0, "get", "\"ba\"")
-                   .holds());
+TEST(KeyValue, AbsentKeyReadsAsNullOrEmpty) {
   EXPECT_TRUE(
-      of_kv().at_once(0, "append", "\"a\"").at_once(0, "put", "5").at_once(0, "get", "5").holds());
+      kv_script().completed(0, "get", "null").completed(0, "get", "\"\"").is_linearizable());
+  EXPECT_FALSE(
+      kv_script().completed(0, "put", "\"\"").completed(0, "get", "null").is_linearizable());
+  EXPECT_TRUE(kv_script()
+                  .completed(0, "put", "\"a\"")
+                  .completed(0, "put", "null")
+                  .completed(0, "get", "null")
+                  .is_linearizable());
 }
 
-TEST(Explanation, NamesTheKeyTheShortestBeginningAndWhatDidNotFit) {
-  auto h = of_register().at_once(0, "write", "1").at_once(1, "read", "1").at_once(1, "read", "7");
-  const auto checked = h.at_once(0, "read", "8").check();
+TEST(KeyValue, AppendExtendsTheCurrentValue) {
+  EXPECT_TRUE(kv_script()
+                  .completed(0, "append", "\"a\"")
+                  .completed(0, "append", "7")
+                  .completed(0, "get", "\"a7\"")
+                  .is_linearizable());
+  EXPECT_FALSE(kv_script()
+                   .completed(0, "append", "\"a\"")
+                   .completed(0, "append", "\"b\"")
+                   .completed(0, "get", "\"ba\"")
+                   .is_linearizable());
+  EXPECT_TRUE(kv_script()
+                  .completed(0, "append", "\"a\"")
+                  .completed(0, "put", "5")
+                  .completed(0, "get", "5")
+                  .is_linearizable());
+}
+
+TEST(Explanation, NamesTheKeyAndTheShortestViolatingPrefix) {
+  auto h = register_script()
+               .completed(0, "write", "1")
+               .completed(1, "read", "1")
+               .completed(1, "read", "7");
+  const auto checked = h.completed(0, "read", "8").check();
   EXPECT_EQ(checked.key, "x");
-  EXPECT_THAT(checked.explanation, HasSubstr("key \"x\": no order of its operations"));
+  EXPECT_THAT(checked.explanation, HasSubstr("key \"x\": no sequential order of the operations"));
   EXPECT_THAT(checked.explanation, HasSubstr("process 1, lines 3-4: read() -> 1\n"));
   EXPECT_THAT(checked.explanation, HasSubstr("process 1, lines 5-6: read() -> 7\n"));
   EXPECT_THAT(checked.explanation, testing::Not(HasSubstr("lines 7-8")));
 }
 
-TEST(Limits, EndAsUndecided) {
+TEST(Limits, ReachingALimitGivesUndecided) {
   const auto h = random_history({.clients = 10, .operations = 400}, 1);
   search_limits limits;
   limits.should_stop = [] { return true; };
   const auto checked = check_linearizable(h, register_model{}, limits);
   EXPECT_TRUE(checked.verdict == verdict::linearizable || checked.verdict == verdict::undecided);
-  // Appends of one text in any order, and a get of what they cannot make: everything must be tried.
+  // 24 concurrent puts and a get of a value that no put wrote. The generic search must try every
+  // order.
   history hard;
   for (int process = 0; process < 24; ++process)
     hard.invoke({.process = process,
@@ -153,7 +173,7 @@ TEST(Limits, EndAsUndecided) {
             verdict::not_linearizable);
 }
 
-/// A model of a user's own: a counter that tells its value after each addition.
+/// A custom model: a counter that returns the new value after each addition.
 struct counter_model {
   using state = std::int64_t;
   state initial() const { return 0; }
@@ -165,7 +185,7 @@ struct counter_model {
   std::size_t hash(state s) const { return static_cast<std::size_t>(s); }
 };
 
-TEST(UserModel, IsSearchedLikeOurs) {
+TEST(UserModel, IsCheckedLikeABuiltInModel) {
   history h;
   const auto add = [&](std::int64_t process) {
     return h.invoke(
@@ -182,7 +202,7 @@ TEST(UserModel, IsSearchedLikeOurs) {
   EXPECT_THAT(checked.explanation, HasSubstr("process 1: add(1) -> 2"));
 }
 
-TEST(RecordedHistories, OfAKeyValueStoreAreDecidedAsTheirNamesSay) {
+TEST(RecordedHistories, PorcupineHistoriesGetTheExpectedVerdicts) {
   const std::string folder =
       std::string{std::getenv("UNDERSTUDY_SOURCE_DIR")} + "/tests/data/porcupine-kv/";
   for (const std::string name : {"c01-ok", "c01-bad", "c10-ok", "c10-bad", "c50-ok", "c50-bad"}) {
@@ -195,7 +215,7 @@ TEST(RecordedHistories, OfAKeyValueStoreAreDecidedAsTheirNamesSay) {
   }
 }
 
-TEST(LargeHistories, OfFiftyClientsOnOneRegisterAreDecided) {
+TEST(LargeHistories, DecidesFiftyClientsOnOneRegister) {
   for (const std::uint64_t values : {5, 0}) {
     const auto h = random_history(
         {.clients = 50, .operations = 4000, .values = values, .open_percent = 5, .cas_percent = 0},
@@ -204,7 +224,7 @@ TEST(LargeHistories, OfFiftyClientsOnOneRegisterAreDecided) {
   }
 }
 
-TEST(LargeHistories, OfFiftyClientsWithOneWrongReadAreDecided) {
+TEST(LargeHistories, FindsOneWrongReadAmongFiftyClients) {
   const history_shape shape{
       .clients = 50, .operations = 4000, .keys = 10, .values = 0, .open_percent = 5};
   const auto h = with_one_wrong_read(random_history(shape, 7), 7);

@@ -8,36 +8,37 @@ namespace understudy::checkers::test {
 
 namespace {
 
-/// One client at work: its operation begins, happens, ends, each after a chance.
+/// A simulated client. An operation is invoked, takes effect and completes in three randomly
+/// scheduled steps.
 struct client {
-  enum class stage { idle, begun, happened } stage = stage::idle;
+  enum class stage { idle, invoked, applied } stage = stage::idle;
   history::index operation = 0;
   completion end;
 };
 
-class world {
+class history_generator {
  public:
-  world(const history_shape& shape, std::uint64_t seed)
+  history_generator(const history_shape& shape, std::uint64_t seed)
       : shape_(shape), random_(seed), clients_(shape.clients) {}
 
   history run() {
     while (history_.size() < shape_.operations || busy_ > 0) {
-      const auto who = below(clients_.size());
-      step(clients_[who], static_cast<std::int64_t>(who));
+      const auto process = below(clients_.size());
+      step(clients_[process], static_cast<std::int64_t>(process));
     }
     return std::move(history_);
   }
 
  private:
   std::uint64_t below(std::uint64_t bound) { return random_() % bound; }
-  bool chance(std::uint64_t percent) { return below(100) < percent; }
+  bool with_probability(std::uint64_t percent) { return below(100) < percent; }
 
-  void step(client& c, std::int64_t who) {
+  void step(client& c, std::int64_t process) {
     now_ += 1 + static_cast<std::int64_t>(below(50));
     switch (c.stage) {
-      case client::stage::idle: return begin(c, who);
-      case client::stage::begun: return happen(c);
-      case client::stage::happened: break;
+      case client::stage::idle: return begin(c, process);
+      case client::stage::invoked: return take_effect(c);
+      case client::stage::applied: break;
     }
     c.end.time_ns = now_;
     history_.complete(c.operation, c.end);
@@ -45,30 +46,30 @@ class world {
     --busy_;
   }
 
-  void begin(client& c, std::int64_t who) {
+  void begin(client& c, std::int64_t process) {
     if (history_.size() == shape_.operations) return;
-    invocation call{.process = who,
+    invocation call{.process = process,
                     .f = verb(),
                     .key = "k" + std::to_string(below(shape_.keys)),
                     .input = {},
                     .expected = {},
                     .time_ns = now_};
     if (call.f == "cas") call.expected = states_[call.key];
-    if (call.f == "cas" && chance(40)) call.expected = value();
+    if (call.f == "cas" && with_probability(40)) call.expected = value();
     if (call.f != "read" && call.f != "get") call.input = value();
     c.operation = history_.invoke(call);
-    c.stage = client::stage::begun;
+    c.stage = client::stage::invoked;
     ++busy_;
   }
 
-  void happen(client& c) {
+  void take_effect(client& c) {
     const auto& o = history_[c.operation];
     auto& state = states_[o.key];
     c.end = {};
-    c.stage = client::stage::happened;
-    const bool open = chance(shape_.open_percent);
+    c.stage = client::stage::applied;
+    const bool open = with_probability(shape_.open_percent);
     if (open) c.end.outcome = operation_outcome::open;
-    if (open && chance(50)) return;  // it never happens
+    if (open && with_probability(50)) return;  // The operation never takes effect.
     if (o.f == "read" || o.f == "get") c.end.output = state;
     if (o.f == "write" || o.f == "put") state = o.input;
     if (o.f == "append") state = kv_bytes(state).value_or("") + kv_bytes(o.input).value_or("");
@@ -80,9 +81,9 @@ class world {
 
   std::string verb() {
     if (shape_.model == object_model::key_value)
-      return chance(45) ? "get" : chance(60) ? "append" : "put";
-    if (chance(shape_.cas_percent)) return "cas";
-    return chance(50) ? "read" : "write";
+      return with_probability(45) ? "get" : with_probability(60) ? "append" : "put";
+    if (with_probability(shape_.cas_percent)) return "cas";
+    return with_probability(50) ? "read" : "write";
   }
   history_value value() {
     const auto number = shape_.values == 0 ? ++unique_ : below(shape_.values);
@@ -109,7 +110,7 @@ struct event {
   bool begins;
 };
 
-/// The same events, with other outputs.
+/// Returns a copy of `h` in which the operation `changed` returns `output`.
 history copy_with(const history& h, history::index changed, const history_value& output) {
   std::map<std::size_t, event> events;
   for (history::index i = 0; i < h.size(); ++i) {
@@ -137,7 +138,7 @@ history copy_with(const history& h, history::index changed, const history_value&
 }  // namespace
 
 history random_history(const history_shape& shape, std::uint64_t seed) {
-  return world{shape, seed}.run();
+  return history_generator{shape, seed}.run();
 }
 
 history with_one_wrong_read(const history& h, std::uint64_t seed) {

@@ -1,3 +1,4 @@
+// Unit tests of the checker for the session guarantees monotonic reads and read-your-writes.
 #include "runtime/checkers/sessions.hpp"
 
 #include <gtest/gtest.h>
@@ -20,12 +21,12 @@ class session_history {
   history h_;
 };
 
-TEST(Sessions, HoldWhereVersionsGrow) {
+TEST(Sessions, HoldWhenVersionsNeverDecrease) {
   EXPECT_TRUE(
       session_history{}.add(1, "write", 1).add(1, "read", 1).add(1, "read", 3).check().ok());
 }
 
-TEST(Sessions, FindAReadThatIsOlderThanTheLast) {
+TEST(Sessions, DetectAMonotonicReadsViolation) {
   const auto checked =
       session_history{}.add(1, "read", 5).add(2, "read", 4).add(1, "read", 4).check();
   ASSERT_EQ(checked.violations.size(), 1u);
@@ -37,13 +38,13 @@ TEST(Sessions, FindAReadThatIsOlderThanTheLast) {
             "after read() -> null of version 5\n");
 }
 
-TEST(Sessions, FindAReadThatIsOlderThanTheOwnWrite) {
+TEST(Sessions, DetectAReadYourWritesViolation) {
   const auto checked = session_history{}.add(1, "put", 5).add(1, "get", 4).check();
   ASSERT_EQ(checked.violations.size(), 1u);
   EXPECT_EQ(checked.violations[0].guarantee, session_violation::guarantee::read_your_writes);
 }
 
-TEST(Sessions, KeepKeysAndSessionsApartAndPassOverWhatHasNoVersion) {
+TEST(Sessions, AreCheckedPerKeyAndProcessAndIgnoreUnversionedReads) {
   EXPECT_TRUE(session_history{}
                   .add(1, "read", 5)
                   .add(1, "read", 4, "y")

@@ -1,3 +1,5 @@
+// Unit tests for `reply_cache`, which deduplicates the requests of client sessions: request states,
+// eviction and limits.
 #include "actors/replica/reply_cache.hpp"
 
 #include <gtest/gtest.h>
@@ -5,93 +7,95 @@
 namespace understudy {
 namespace {
 
-using standing = reply_cache::request_state;
+using request_state = reply_cache::request_state;
 
 reply_cache::cached_reply reply(std::string text) {
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(text)};
 }
 
-TEST(AnswerTable, KeepsAnAnswerUntilItsClientHasIt) {
-  reply_cache table{100};
-  const auto session = table.open();
-  EXPECT_EQ(table.state_of(session, {1}), standing::fresh);
-  table.complete(session, {1}, reply("one"));
-  EXPECT_EQ(table.state_of(session, {1}), standing::completed);
-  EXPECT_EQ(table.find(session, {1})->body, "one");
-  table.advance(session, {2});
-  EXPECT_EQ(table.state_of(session, {1}), standing::stale);
-  EXPECT_EQ(table.find(session, {1}), nullptr);
-  EXPECT_EQ(table.bytes(), 0u);
+TEST(ReplyCache, KeepsReplyUntilClientAcknowledges) {
+  reply_cache cache{100};
+  const auto session = cache.open();
+  EXPECT_EQ(cache.state_of(session, {1}), request_state::fresh);
+  cache.complete(session, {1}, reply("one"));
+  EXPECT_EQ(cache.state_of(session, {1}), request_state::completed);
+  EXPECT_EQ(cache.find(session, {1})->body, "one");
+  cache.advance(session, {2});
+  EXPECT_EQ(cache.state_of(session, {1}), request_state::stale);
+  EXPECT_EQ(cache.find(session, {1}), nullptr);
+  EXPECT_EQ(cache.bytes(), 0u);
 }
 
-TEST(AnswerTable, KnowsWhatIsUnderWay) {
-  reply_cache table{100};
-  const auto session = table.open();
-  table.start(session, {1});
-  EXPECT_EQ(table.state_of(session, {1}), standing::in_flight);
-  EXPECT_EQ(table.find(session, {1}), nullptr);
-  table.drop(session, {1});
-  EXPECT_EQ(table.state_of(session, {1}), standing::fresh);
-  EXPECT_EQ(table.bytes(), 0u);
+TEST(ReplyCache, TracksInFlightRequests) {
+  reply_cache cache{100};
+  const auto session = cache.open();
+  cache.start(session, {1});
+  EXPECT_EQ(cache.state_of(session, {1}), request_state::in_flight);
+  EXPECT_EQ(cache.find(session, {1}), nullptr);
+  cache.drop(session, {1});
+  EXPECT_EQ(cache.state_of(session, {1}), request_state::fresh);
+  EXPECT_EQ(cache.bytes(), 0u);
 }
 
-TEST(AnswerTable, RefusesSessionsThatItDidNotOpen) {
-  reply_cache table{100};
-  EXPECT_EQ(table.state_of({7}, {1}), standing::unknown_session);
-  table.complete({7}, {1}, reply("x"));
-  EXPECT_EQ(table.sessions(), 0u);
+TEST(ReplyCache, RejectsUnknownSessions) {
+  reply_cache cache{100};
+  EXPECT_EQ(cache.state_of({7}, {1}), request_state::unknown_session);
+  cache.complete({7}, {1}, reply("x"));
+  EXPECT_EQ(cache.sessions(), 0u);
 }
 
-TEST(AnswerTable, ForgetsTheSessionUsedLongestAgo) {
-  reply_cache table{100, {.sessions_max = 2}};
-  const auto one = table.open();
-  const auto two = table.open();
-  table.advance(one, {1});
-  const auto three = table.open();
-  EXPECT_TRUE(table.contains(one));
-  EXPECT_FALSE(table.contains(two));
-  EXPECT_TRUE(table.contains(three));
+TEST(ReplyCache, EvictsLeastRecentlyUsedSession) {
+  reply_cache cache{100, {.sessions_max = 2}};
+  const auto one = cache.open();
+  const auto two = cache.open();
+  cache.advance(one, {1});
+  const auto three = cache.open();
+  EXPECT_TRUE(cache.contains(one));
+  EXPECT_FALSE(cache.contains(two));
+  EXPECT_TRUE(cache.contains(three));
 }
 
-TEST(AnswerTable, ForgetsWholeSessionsForWantOfRoom) {
-  reply_cache table{100, {.bytes_max = 1000}};
-  const auto one = table.open();
-  const auto two = table.open();
-  table.complete(one, {1}, reply(std::string(400, 'x')));
-  table.complete(two, {1}, reply(std::string(400, 'x')));
-  EXPECT_FALSE(table.contains(one)) << "better refused than executed twice";
-  EXPECT_TRUE(table.contains(two));
-  table.complete(two, {2}, reply(std::string(900, 'x')));
-  EXPECT_FALSE(table.contains(two));
-  EXPECT_EQ(table.bytes(), 0u);
+TEST(ReplyCache, EvictsWholeSessionsAtByteLimit) {
+  reply_cache cache{100, {.bytes_max = 1000}};
+  const auto one = cache.open();
+  const auto two = cache.open();
+  cache.complete(one, {1}, reply(std::string(400, 'x')));
+  cache.complete(two, {1}, reply(std::string(400, 'x')));
+  EXPECT_FALSE(cache.contains(one))
+      << "the whole session must be evicted, so that a retry is rejected and not executed twice";
+  EXPECT_TRUE(cache.contains(two));
+  cache.complete(two, {2}, reply(std::string(900, 'x')));
+  EXPECT_FALSE(cache.contains(two));
+  EXPECT_EQ(cache.bytes(), 0u);
 }
 
-TEST(AnswerTable, BoundsTheRequestsOfASession) {
-  reply_cache table{100, {.requests_max = 2}};
-  const auto session = table.open();
-  table.start(session, {1});
-  table.start(session, {2});
-  EXPECT_EQ(table.state_of(session, {3}), standing::session_full);
-  EXPECT_EQ(table.state_of(session, {2}), standing::in_flight);
+TEST(ReplyCache, LimitsRequestsPerSession) {
+  reply_cache cache{100, {.requests_max = 2}};
+  const auto session = cache.open();
+  cache.start(session, {1});
+  cache.start(session, {2});
+  EXPECT_EQ(cache.state_of(session, {3}), request_state::session_full);
+  EXPECT_EQ(cache.state_of(session, {2}), request_state::in_flight);
 }
 
-TEST(AnswerTable, SaysWhetherToExecuteOrWhatToAnswer) {
-  reply_cache table{100, {.requests_max = 2}};
-  const auto session = table.open();
-  EXPECT_TRUE(table.check(session, {1}).should_execute);
-  table.complete(session, {1}, reply("one"));
-  EXPECT_FALSE(table.check(session, {1}).should_execute);
-  EXPECT_EQ(table.check(session, {1}).cached->body, "one");
-  EXPECT_EQ(table.check({7}, {1}).cached->reason, message::Reason::SESSION_EXPIRED);
-  table.start(session, {2});
-  const auto crowded = table.check(session, {3});
+TEST(ReplyCache, CheckDecidesBetweenExecutionAndCachedReply) {
+  reply_cache cache{100, {.requests_max = 2}};
+  const auto session = cache.open();
+  EXPECT_TRUE(cache.check(session, {1}).should_execute);
+  cache.complete(session, {1}, reply("one"));
+  EXPECT_FALSE(cache.check(session, {1}).should_execute);
+  EXPECT_EQ(cache.check(session, {1}).cached->body, "one");
+  EXPECT_EQ(cache.check({7}, {1}).cached->reason, message::Reason::SESSION_EXPIRED);
+  cache.start(session, {2});
+  const auto crowded = cache.check(session, {3});
   EXPECT_FALSE(crowded.should_execute);
-  EXPECT_EQ(crowded.cached, nullptr) << "refused now, a copy could be executed later";
+  EXPECT_EQ(crowded.cached, nullptr)
+      << "the request must not be rejected, because a duplicate could still be executed";
 }
 
-TEST(AnswerTable, NeverGivesOutSessionZero) {
-  reply_cache table{0};
-  EXPECT_FALSE(table.open().is_none());
+TEST(ReplyCache, NeverAssignsSessionZero) {
+  reply_cache cache{0};
+  EXPECT_FALSE(cache.open().is_none());
 }
 
 }  // namespace

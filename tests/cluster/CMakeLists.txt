@@ -15,11 +15,11 @@ if(TARGET kv)
   understudy_test(cluster_leader_leader_test LABEL cluster
                   SOURCES leader_leader_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_leader_leader_test kv)
-  understudy_test(cluster_owners_test LABEL cluster
+  understudy_test(cluster_leaderless_test LABEL cluster
                   SOURCES leaderless_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
-  add_dependencies(cluster_owners_test kv)
-  # The same with coordinator = "client".
-  understudy_same_test(cluster_owners_clients_test OF cluster_owners_test LABEL cluster ENVIRONMENT UNDERSTUDY_COORDINATOR=client)
+  add_dependencies(cluster_leaderless_test kv)
+  # Runs the leaderless tests again with coordinator = "client".
+  understudy_same_test(cluster_leaderless_clients_test OF cluster_leaderless_test LABEL cluster ENVIRONMENT UNDERSTUDY_COORDINATOR=client)
   understudy_test(cluster_partitions_test LABEL cluster
                   SOURCES partitions_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_partitions_test kv)
@@ -33,7 +33,8 @@ if(TARGET kv)
                   SOURCES slow_handler_test.cpp process_cluster.cpp LINK Threads::Threads)
   target_compile_definitions(cluster_slow_handler_test PRIVATE SLOW_SERVICE="$<TARGET_FILE:slow_service>")
   add_dependencies(cluster_slow_handler_test slow_service)
-  # Never instrumented: it is called before a sanitizer's own library is ready.
+  # This library is never built with sanitizers, because the library is called before the sanitizer
+  # runtime is initialized.
   add_library(failing_files MODULE failing_files.cpp)
   target_compile_options(failing_files PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Werror)
   target_link_libraries(failing_files PRIVATE ${CMAKE_DL_LIBS})

@@ -1,4 +1,5 @@
-// Real processes: a machine is replaced while clients write.
+// Tests membership changes with real kv processes: replacing a node under load, removing a member,
+// and running with a witness.
 #include "tests/cluster/list_writer.hpp"
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
@@ -17,35 +18,39 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// By the file of the first three, which does not name d: the group knows it. d is a voter when
-/// this begins, and `first` leads when it ends. All is asked until it is so, as any leader may be
-/// replaced on a machine that is busy.
-void leads_by_the_file_without_it(const process_cluster& cluster, const std::string& first) {
-  const auto tells = [&](const std::string& by, const std::vector<std::string>& all, int code,
-                         const std::string& text) {
-    process_cluster::ended last{};
-    const bool told = eventually([&] {
+/// Checks the operator commands when d is leader but is missing from the configuration file of the
+/// first three nodes. Requires d to be a voter, and makes `first` the leader at the end. Each check
+/// is retried, because any leader may be replaced on a busy machine.
+void expect_commands_handle_unlisted_leader(const process_cluster& cluster,
+                                            const std::string& first) {
+  const auto prints = [&](const std::string& by, const std::vector<std::string>& all, int code,
+                          const std::string& text) {
+    process_cluster::command_result last{};
+    const bool matched = eventually([&] {
       for (const auto& words : all) last = cluster.command(by, words);
       return last.code == code && last.output.find(text) != std::string::npos;
     });
-    return told ? testing::AssertionSuccess()
-                : testing::AssertionFailure() << all.back() << ": " << last.output;
+    return matched ? testing::AssertionSuccess()
+                   : testing::AssertionFailure() << all.back() << ": " << last.output;
   };
-  ASSERT_TRUE(tells("a", {"lead --node d"}, 0, "d leads kv"));
-  EXPECT_TRUE(tells("a", {"lead --node d"}, 0, "d leads kv already, in epoch"));
-  EXPECT_TRUE(tells("a", {"lead --node d", "status"}, 0, "follower")) << "somebody leads";
-  EXPECT_TRUE(tells("a", {"lead --node d", "members list"}, 0,
-                    "d leads, but is not in this configuration file"));
-  EXPECT_TRUE(tells("a", {"lead --node d", "lead --node " + first}, 1, "d leads, which "));
-  const auto nobody = cluster.command("a", "lead --node x");
-  EXPECT_EQ(nobody.code, 2);
-  EXPECT_NE(nobody.output.find("there is no node x"), std::string::npos) << nobody.output;
-  ASSERT_TRUE(tells("d", {"lead --node " + first}, 0, first + " leads kv"));
+  ASSERT_TRUE(prints("a", {"lead --node d"}, 0, "d leads kv"));
+  EXPECT_TRUE(prints("a", {"lead --node d"}, 0, "d leads kv already, in epoch"));
+  EXPECT_TRUE(prints("a", {"lead --node d", "status"}, 0, "follower")) << "the group has a leader";
+  EXPECT_TRUE(prints("a", {"lead --node d", "members list"}, 0,
+                     "d leads, but is not in this configuration file"));
+  EXPECT_TRUE(prints("a", {"lead --node d", "lead --node " + first}, 1,
+                     "d is the leader but is not listed in "));
+  const auto unknown_node = cluster.command("a", "lead --node x");
+  EXPECT_EQ(unknown_node.code, 2);
+  EXPECT_NE(unknown_node.output.find("there is no node x"), std::string::npos)
+      << unknown_node.output;
+  ASSERT_TRUE(prints("d", {"lead --node " + first}, 0, first + " leads kv"));
 }
 
-// {a, b, c}; d, which their configuration files do not name, is added, promoted, and leads for a
-// while; the leader is killed and removed; then another one of the first three is killed.
-TEST(Members, AMachineIsReplacedUnderLoad) {
+// Node d, which is missing from the configuration file of a, b and c, is added, promoted and
+// temporarily made leader. Then the leader is killed and removed, and a second original node is
+// killed.
+TEST(Members, ReplacesANodeUnderLoad) {
   process_cluster cluster;
   cluster.add_node("d");
   for (const auto* node : {"a", "b", "c"}) cluster.start(node);
@@ -58,12 +63,12 @@ TEST(Members, AMachineIsReplacedUnderLoad) {
     for (const auto& w : writers) sum += w->acknowledged();
     return sum;
   };
-  const auto goes_on = [&] {
+  const auto makes_progress = [&] {
     const auto enough = acknowledged() + 100;
     return eventually([&] { return acknowledged() > enough; });
   };
-  const auto does = [&](const std::string& words) {
-    process_cluster::ended last{};
+  const auto succeeds = [&](const std::string& words) {
+    process_cluster::command_result last{};
     const bool done = eventually([&] {
       last = cluster.command("d", words);
       return last.code == 0;
@@ -71,36 +76,37 @@ TEST(Members, AMachineIsReplacedUnderLoad) {
     return done ? testing::AssertionSuccess()
                 : testing::AssertionFailure() << words << ": " << last.output;
   };
-  ASSERT_TRUE(goes_on());
+  ASSERT_TRUE(makes_progress());
   EXPECT_EQ(cluster.command("a", "members promote --node d").code, 1);
-  EXPECT_EQ(cluster.command("a", "members add --node d").code, 1) << "nobody knows where it is";
+  EXPECT_EQ(cluster.command("a", "members add --node d").code, 1) << "the address of d is unknown";
   cluster.start("d");
-  ASSERT_TRUE(does("members add --node d"));
-  ASSERT_TRUE(does("members promote --node d")) << cluster.output("d");
+  ASSERT_TRUE(succeeds("members add --node d"));
+  ASSERT_TRUE(succeeds("members promote --node d")) << cluster.output("d");
   const auto list = cluster.command("a", "members list");
   EXPECT_EQ(list.code, 0) << list.output;
   EXPECT_NE(list.output.find("127.0.0.1:" + std::to_string(cluster.link_port("d"))),
             std::string::npos)
       << list.output;
-  ASSERT_NO_FATAL_FAILURE(leads_by_the_file_without_it(cluster, first));
+  ASSERT_NO_FATAL_FAILURE(expect_commands_handle_unlisted_leader(cluster, first));
 
   const auto leader = cluster.wait_for_leader();
   ASSERT_FALSE(leader.empty());
   cluster.kill_hard(leader);
-  ASSERT_TRUE(does("members remove --node " + leader));
-  ASSERT_TRUE(goes_on()) << "without " << leader;
-  // Two of the three that are members now; of a, b and c, one alone is left.
+  ASSERT_TRUE(succeeds("members remove --node " + leader));
+  ASSERT_TRUE(makes_progress()) << "without " << leader;
+  // This leaves a quorum of two out of three members, with only one of the original nodes.
   const std::string other = leader == "a" ? "b" : "a";
   cluster.kill_hard(other);
-  ASSERT_TRUE(goes_on()) << "without " << leader << " and " << other << ": " << cluster.output("d");
+  ASSERT_TRUE(makes_progress()) << "without " << leader << " and " << other << ": "
+                                << cluster.output("d");
 
   for (auto& w : writers) w->stop();
   redis_client client{cluster.redis_port("d"), 10'000};
   for (const auto& w : writers) w->reconcile(client);
 }
 
-// It no longer gets what is written: whoever asked it would read what once was.
-TEST(Members, ARemovedOneSaysSoAndRefuses) {
+// A removed member receives no more writes, so local reads on that member would return stale data.
+TEST(Members, ARemovedMemberReportsRemovalAndRejectsRequests) {
   process_cluster cluster;
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();
@@ -112,22 +118,23 @@ TEST(Members, ARemovedOneSaysSoAndRefuses) {
   ASSERT_TRUE(eventually([&] { return client.run({"GET", "key"}).text == "old"; }));
   ASSERT_TRUE(eventually(
       [&] { return cluster.command(leader, "members remove --node " + removed).code == 0; }));
-  const std::string said = removed + " was removed from kv";
+  const std::string message = removed + " was removed from kv";
   EXPECT_TRUE(eventually([&] {
     const auto ready = cluster.http_get(removed, "/readyz");
-    return ready.find(" 503 ") != std::string::npos && ready.find(said) != std::string::npos;
+    return ready.find(" 503 ") != std::string::npos && ready.find(message) != std::string::npos;
   })) << cluster.http_get(removed, "/readyz");
-  EXPECT_NE(client.run({"GET", "key"}).text.find(said), std::string::npos);
-  EXPECT_NE(client.run({"SET", "key", "new"}).text.find(said), std::string::npos);
+  EXPECT_NE(client.run({"GET", "key"}).text.find(message), std::string::npos);
+  EXPECT_NE(client.run({"SET", "key", "new"}).text.find(message), std::string::npos);
   EXPECT_TRUE(std::regex_search(cluster.command(leader, "status").output,
                                 std::regex{removed + " +up +kv +removed"}));
-  const auto nobody = cluster.command(leader, "members remove --node x");
-  EXPECT_EQ(nobody.code, 2);
-  EXPECT_NE(nobody.output.find("there is no node x"), std::string::npos) << nobody.output;
+  const auto unknown_node = cluster.command(leader, "members remove --node x");
+  EXPECT_EQ(unknown_node.code, 2);
+  EXPECT_NE(unknown_node.output.find("there is no node x"), std::string::npos)
+      << unknown_node.output;
 }
 
-/// Whether a file below the directory has the text in it.
-bool holds(const std::string& directory, const std::string& text) {
+/// Returns true if any file under `directory` contains `text`.
+bool any_file_contains(const std::string& directory, const std::string& text) {
   for (const auto& each : std::filesystem::recursive_directory_iterator{directory}) {
     if (!each.is_regular_file()) continue;
     std::ifstream in{each.path(), std::ios::binary};
@@ -137,9 +144,9 @@ bool holds(const std::string& directory, const std::string& text) {
   return false;
 }
 
-// {leader} | {the other, witness c}: the other goes on with every write, and no byte of one was on
-// c.
-TEST(Members, AWitnessDecidesAndKeepsNothing) {
+// The group has two full replicas and the witness c. After the leader is killed, the other replica
+// takes over with all writes. No value ever reaches the disk of the witness.
+TEST(Members, AWitnessVotesButStoresNoData) {
   process_cluster cluster{{"a", "b", "c"}, "", "witnesses = [\"c\"]\n"};
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();
@@ -158,7 +165,7 @@ TEST(Members, AWitnessDecidesAndKeepsNothing) {
   const auto refused = cluster.command("a", "lead --node c");
   EXPECT_EQ(refused.code, 1);
   EXPECT_NE(refused.output.find("c is a witness"), std::string::npos) << refused.output;
-  // One that no file names and nobody reaches: a learner changes nothing for the others.
+  // Node w is unreachable and is in no configuration file. A learner does not affect the quorum.
   const auto added = cluster.command("a", "members add --node w --witness --address 127.0.0.1:1");
   EXPECT_EQ(added.code, 0) << added.output;
   const auto with_w = cluster.command("a", "members list").output;
@@ -170,8 +177,9 @@ TEST(Members, AWitnessDecidesAndKeepsNothing) {
   for (int i = 0; i < 100; ++i)
     EXPECT_EQ(after.run({"GET", "key-" + std::to_string(i)}).text, value + std::to_string(i));
   cluster.kill_hard("c");
-  EXPECT_FALSE(holds(cluster.directory() + "/c", value));
-  EXPECT_TRUE(holds(cluster.directory() + "/" + other, value)) << "or this test finds nothing";
+  EXPECT_FALSE(any_file_contains(cluster.directory() + "/c", value));
+  EXPECT_TRUE(any_file_contains(cluster.directory() + "/" + other, value))
+      << "the search must find the value on a full replica";
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #pragma once
-/// Three real nodes whose disks fail as a test says, and what it looks at there.
+/// Test fixture for a cluster of three real kv processes with disk fault injection, and helpers to
+/// inspect and corrupt the nodes' files.
 
 #include "tests/cluster/failing_disk.hpp"
 #include "tests/cluster/process_cluster.hpp"
@@ -20,10 +21,10 @@ namespace understudy::test {
 class disk_cluster : public testing::Test {
  protected:
   static constexpr auto in_rocksdb = "state = \"rocksdb\"\n";
-  /// A few hundred writes leave a log that is cut.
+  /// Configuration that triggers log compaction after a few hundred writes.
   static constexpr auto small_logs =
       "[log]\nsegment_bytes = 65536\nsnapshot_bytes = 65536\nretain_bytes = 0\n";
-  /// What nobody commits is soon told to be unknown.
+  /// Configuration that makes an uncommitted write time out quickly, with an unknown outcome.
   static constexpr auto short_timeout = "[timing]\nrequest_timeout_ms = 1500\n";
 
   explicit disk_cluster(const std::string& extra = short_timeout, const std::string& service = "",
@@ -33,55 +34,59 @@ class disk_cluster : public testing::Test {
   }
 
   process_cluster cluster_;
-  noted_writes writes_;
+  recorded_writes writes_;
 
   const failing_disk& disk(const std::string& node) const { return disks_.at(node); }
 
-  /// The leader, once there is one.
+  /// Waits for a leader and returns the leader's name. Fails the test on timeout.
   std::string leader() {
     auto found = cluster_.wait_for_leader();
     if (found.empty()) ADD_FAILURE() << "no leader" << cluster_.output("a") << cluster_.output("b");
     return found;
   }
-  std::vector<std::string> others_than(const std::string& node) const {
+  std::vector<std::string> nodes_except(const std::string& node) const {
     auto others = cluster_.nodes();
     std::erase(others, node);
     return others;
   }
-  /// Of a new cluster, once so many writes are acknowledged; which one.
+  /// Starts the cluster, waits for `writes` acknowledged writes, and kills one follower. Returns
+  /// the follower's name.
   std::string kill_a_follower_after(std::size_t writes) {
     cluster_.start_all();
-    const auto leads = leader();
-    const auto hurt = others_than(leads)[0];
-    EXPECT_TRUE(writes_.write_until_acknowledged(leads, writes));
-    cluster_.kill_hard(hurt);
-    return hurt;
+    const auto leader_node = leader();
+    const auto victim = nodes_except(leader_node)[0];
+    EXPECT_TRUE(writes_.write_until_acknowledged(leader_node, writes));
+    cluster_.kill_hard(victim);
+    return victim;
   }
   void kill_all() {
     for (const auto& node : cluster_.nodes())
       if (cluster_.running(node)) cluster_.kill_hard(node);
   }
-  bool says(const std::string& node, const std::string& text) const {
+  /// Returns true if the output of `node` contains `text`.
+  bool has_logged(const std::string& node, const std::string& text) const {
     return cluster_.output(node).find(text) != std::string::npos;
   }
-  bool says_soon(const std::string& node, const std::string& text) const {
-    return eventually([&] { return says(node, text); });
+  /// Waits until the output of `node` contains `text`. Returns false on timeout.
+  bool wait_for_log(const std::string& node, const std::string& text) const {
+    return eventually([&] { return has_logged(node, text); });
   }
-  /// So many of its calls were struck so far; to be waited for, as nodes do these at their own
-  /// time.
-  bool struck_soon(const std::string& node, std::size_t times) const {
+  /// Waits until at least `times` faults have been injected into the file system calls of `node`.
+  /// Returns false on timeout.
+  bool wait_for_faults(const std::string& node, std::size_t times) const {
     return eventually([&] { return disk(node).hits() >= times; });
   }
-  /// Its replica ends for good, and says why; then its process gets a disk that works.
+  /// Expects the replica on `node` to fail permanently and to log the I/O error. Then restarts the
+  /// node with a healthy disk.
   void expect_failed_and_restart(const std::string& node) {
-    EXPECT_TRUE(says_soon(node, "cannot use its change log of kv")) << cluster_.output(node);
-    EXPECT_TRUE(says(node, ".log: Input/output error")) << cluster_.output(node);
+    EXPECT_TRUE(wait_for_log(node, "cannot use its change log of kv")) << cluster_.output(node);
+    EXPECT_TRUE(has_logged(node, ".log: Input/output error")) << cluster_.output(node);
     cluster_.kill_hard(node);
     disk(node).heal();
     cluster_.start(node);
   }
-  /// Its own records answer, then.
-  void lead(const std::string& node) {
+  /// Transfers leadership to `node`, so that subsequent reads check the data of that node.
+  void make_leader(const std::string& node) {
     EXPECT_TRUE(eventually([&] {
       (void)cluster_.command(node, "lead --node " + node);
       return cluster_.wait_for_leader(std::chrono::seconds{1}) == node;
@@ -92,7 +97,7 @@ class disk_cluster : public testing::Test {
   std::string directory_of(const std::string& node, const std::string& name) const {
     return cluster_.directory() + "/" + node + "/kv/" + name;
   }
-  /// Below that folder, by name; `ending`: of their names.
+  /// Returns the sorted paths of the files under the node's `folder` whose names end with `ending`.
   std::vector<std::string> files(const std::string& node, const std::string& folder,
                                  const std::string& ending) const {
     std::vector<std::string> found;
@@ -114,7 +119,7 @@ class disk_cluster : public testing::Test {
     ASSERT_FALSE(paths.empty());
     for (const auto& each : paths) flip_bit(each, offset);
   }
-  /// The bytes of a file before the zeros that it may end with.
+  /// Returns the size of a file without trailing zero bytes.
   static std::size_t used_bytes(const std::string& path) {
     std::ifstream in{path, std::ios::binary};
     const std::string bytes{std::istreambuf_iterator<char>{in}, {}};

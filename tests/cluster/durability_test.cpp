@@ -1,5 +1,5 @@
-// Entries that are synced at intervals are in the kernel once they are acknowledged: processes may
-// die.
+// Tests `durability = "interval"` with real kv processes. An acknowledged entry is in the kernel's
+// page cache, so the entry survives a process crash.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 
@@ -8,10 +8,10 @@
 namespace understudy::test {
 namespace {
 
-using kind = redis_client::answer::kind;
+using kind = redis_client::response::kind;
 
-// kill -9 of all nodes right after the last answer; the next sync would be a minute away.
-TEST(Durability, AtIntervalsKeepsWhatDeadProcessesAcknowledged) {
+// All nodes are killed right after the last acknowledgement, up to a minute before the next sync.
+TEST(Durability, IntervalSyncKeepsAcknowledgedWritesAfterProcessCrashes) {
   process_cluster cluster{
       {"a", "b", "c"}, "", "durability = \"interval\"\nsync_interval_ms = 60000\n"};
   cluster.start_all();
@@ -20,7 +20,7 @@ TEST(Durability, AtIntervalsKeepsWhatDeadProcessesAcknowledged) {
   redis_client client{cluster.redis_port(leader), 10'000};
   constexpr int keys = 500;
   for (int i = 0; i < keys; ++i)
-    ASSERT_EQ(client.run({"SET", "key-" + std::to_string(i), std::to_string(i)}).what, kind::ok);
+    ASSERT_EQ(client.run({"SET", "key-" + std::to_string(i), std::to_string(i)}).status, kind::ok);
   for (const auto& node : cluster.nodes()) cluster.kill_hard(node);
   cluster.start_all();
   const auto next = cluster.wait_for_leader();
@@ -30,7 +30,7 @@ TEST(Durability, AtIntervalsKeepsWhatDeadProcessesAcknowledged) {
     ASSERT_EQ(again.run({"GET", "key-" + std::to_string(i)}).text, std::to_string(i));
   for (const auto& node : cluster.nodes())
     EXPECT_EQ(cluster.output(node).find("went down"), std::string::npos)
-        << node << " took the end of its process for a power loss: " << cluster.output(node);
+        << node << " mistook a process crash for a power loss: " << cluster.output(node);
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 #pragma once
-/// The disk of one node's process, whose faults a test switches while it runs: see
-/// failing_files.cpp for the rules. Made before the node is started.
+/// Controls disk fault injection for one node's process at run time. See failing_files.cpp for the
+/// rule syntax. Construct a failing_disk before starting the node.
 
 #include "tests/cluster/process_cluster.hpp"
 
@@ -23,20 +23,21 @@ class failing_disk {
                                    {"UNDERSTUDY_FAILING_BELOW", cluster.directory() + "/" + node}});
   }
 
-  /// From the next call of the process on; in place of the former rules.
+  /// Replaces all fault rules. The new rules apply from the next file system call of the process.
   void set(const std::string& rules) const {
     std::ofstream{control_ + ".new"} << rules << "\n";
     std::filesystem::rename(control_ + ".new", control_);
   }
   void heal() const { set(""); }
-  /// How many calls were struck so far.
+  /// Returns the number of faults injected so far.
   std::size_t hits() const {
     std::ifstream in{control_ + ".hits"};
     return static_cast<std::size_t>(std::count(std::istreambuf_iterator<char>{in}, {}, '\n'));
   }
 
  private:
-  /// Else AddressSanitizer wants its library to be the first.
+  /// Returns ASAN_OPTIONS with the check disabled that the AddressSanitizer runtime is loaded
+  /// first.
   static std::string sanitizer_options() {
     const char* given = std::getenv("ASAN_OPTIONS");
     return (given == nullptr ? std::string{} : given + std::string{":"}) +

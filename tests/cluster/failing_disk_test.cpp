@@ -1,5 +1,5 @@
-// Disks that fail under real processes: what is not synced is not acknowledged, by nobody, and what
-// was acknowledged stays.
+// Tests failed syncs and torn writes with real kv processes. No node acknowledges a write that was
+// not synced, and no acknowledged write is lost.
 #include "tests/cluster/disk_cluster.hpp"
 
 #include <signal.h>
@@ -11,54 +11,55 @@ using namespace std::chrono_literals;
 
 class FailingDisk : public disk_cluster {};
 
-// {leader, follower}, the third is down: nothing is committed without that follower's disk.
-TEST_F(FailingDisk, OfAFollowerAcknowledgesNothing) {
+// One follower is down, so every commit depends on the failing disk of the other follower.
+TEST_F(FailingDisk, PreventsTheFollowerFromAcknowledging) {
   cluster_.start_all();
-  const auto leads = leader();
-  const auto hurt = others_than(leads)[0];
-  const auto third = others_than(leads)[1];
-  ASSERT_TRUE(writes_.write_until_acknowledged(leads, 50));
+  const auto leader_node = leader();
+  const auto victim = nodes_except(leader_node)[0];
+  const auto third = nodes_except(leader_node)[1];
+  ASSERT_TRUE(writes_.write_until_acknowledged(leader_node, 50));
   cluster_.kill_hard(third);
-  disk(hurt).set("sync EIO /kv/log/");
-  EXPECT_NE(writes_.write(leads).text, "OK");
-  EXPECT_TRUE(struck_soon(hurt, 1));
-  expect_failed_and_restart(hurt);
-  ASSERT_TRUE(writes_.write_until_acknowledged(leads, 20)) << cluster_.output(hurt);
+  disk(victim).set("sync EIO /kv/log/");
+  EXPECT_NE(writes_.write(leader_node).text, "OK");
+  EXPECT_TRUE(wait_for_faults(victim, 1));
+  expect_failed_and_restart(victim);
+  ASSERT_TRUE(writes_.write_until_acknowledged(leader_node, 20)) << cluster_.output(victim);
   cluster_.start(third);
-  lead(hurt);
-  writes_.expect_kept(hurt);
+  make_leader(victim);
+  writes_.expect_kept(victim);
 }
 
-// Each of two followers has a bad disk in turn: the others go on meanwhile.
-TEST_F(FailingDisk, OfOneFollowerStopsNobodyElse) {
+// The disks of the two followers fail one after the other. The remaining nodes keep committing.
+TEST_F(FailingDisk, OnOneFollowerDoesNotBlockWrites) {
   cluster_.start_all();
-  const auto leads = leader();
-  for (const auto& hurt : others_than(leads)) {
-    disk(hurt).set("sync EIO .log");
-    ASSERT_TRUE(writes_.write_until_acknowledged(leads, 50)) << cluster_.output(leads);
-    expect_failed_and_restart(hurt);
-    lead(hurt);
-    writes_.expect_kept(hurt);
-    lead(leads);
+  const auto leader_node = leader();
+  for (const auto& victim : nodes_except(leader_node)) {
+    disk(victim).set("sync EIO .log");
+    ASSERT_TRUE(writes_.write_until_acknowledged(leader_node, 50)) << cluster_.output(leader_node);
+    expect_failed_and_restart(victim);
+    make_leader(victim);
+    writes_.expect_kept(victim);
+    make_leader(leader_node);
   }
 }
 
-/// What strikes the leader's log.
+/// The parameter is the fault rule for the leader's log.
 class FailingDiskOfTheLeader : public disk_cluster,
                                public testing::WithParamInterface<const char*> {};
 
-// Clients ask at another node all the time: each is told what is true.
-TEST_P(FailingDiskOfTheLeader, HasAnotherLead) {
+// The client writes through a follower during the fault. Every outcome that the client receives
+// must be accurate.
+TEST_P(FailingDiskOfTheLeader, CausesAFailover) {
   cluster_.start_all();
-  const auto hurt = leader();
-  const auto other = others_than(hurt)[0];
+  const auto victim = leader();
+  const auto other = nodes_except(victim)[0];
   ASSERT_TRUE(writes_.write_until_acknowledged(other, 50));
-  disk(hurt).set(GetParam());
+  disk(victim).set(GetParam());
   ASSERT_TRUE(writes_.write_until_acknowledged(other, 50)) << cluster_.output(other);
-  EXPECT_TRUE(struck_soon(hurt, 1));
-  expect_failed_and_restart(hurt);
-  lead(hurt);
-  writes_.expect_kept(hurt);
+  EXPECT_TRUE(wait_for_faults(victim, 1));
+  expect_failed_and_restart(victim);
+  make_leader(victim);
+  writes_.expect_kept(victim);
 }
 
 INSTANTIATE_TEST_SUITE_P(Each, FailingDiskOfTheLeader,
@@ -69,61 +70,62 @@ INSTANTIATE_TEST_SUITE_P(Each, FailingDiskOfTheLeader,
                            return name;
                          });
 
-// One sync fails, the next ones do not: the replica is opened anew, and believes only what it has
-// synced again.
-TEST_F(FailingDisk, ForOnceHasTheReplicaOpenedAnew) {
+// Only one sync fails. The replica reopens its log and treats entries as durable only after syncing
+// them again.
+TEST_F(FailingDisk, ReopensTheReplicaAfterATransientSyncError) {
   cluster_.start_all();
-  const auto hurt = leader();
-  ASSERT_TRUE(writes_.write_until_acknowledged(hurt, 50));
-  disk(hurt).set("sync EIO .log times=1");
-  ASSERT_TRUE(writes_.write_until_acknowledged(hurt, 50)) << cluster_.output(hurt);
-  EXPECT_TRUE(says_soon(hurt, ".log: Input/output error")) << cluster_.output(hurt);
-  EXPECT_EQ(disk(hurt).hits(), 1u);
-  lead(hurt);
-  writes_.expect_kept(hurt);
-  EXPECT_TRUE(cluster_.running(hurt));
+  const auto victim = leader();
+  ASSERT_TRUE(writes_.write_until_acknowledged(victim, 50));
+  disk(victim).set("sync EIO .log times=1");
+  ASSERT_TRUE(writes_.write_until_acknowledged(victim, 50)) << cluster_.output(victim);
+  EXPECT_TRUE(wait_for_log(victim, ".log: Input/output error")) << cluster_.output(victim);
+  EXPECT_EQ(disk(victim).hits(), 1u);
+  make_leader(victim);
+  writes_.expect_kept(victim);
+  EXPECT_TRUE(cluster_.running(victim));
 }
 
-class FailingDiskThatCatchesUp : public disk_cluster {
+class FailingDiskDuringCatchUp : public disk_cluster {
  protected:
-  FailingDiskThatCatchesUp() : disk_cluster(small_logs) {}
+  FailingDiskDuringCatchUp() : disk_cluster(small_logs) {}
 };
 
-// A snapshot comes in parts. What the failed sync of one covered is not gone on from.
-TEST_F(FailingDiskThatCatchesUp, BeginsAnew) {
+// A snapshot arrives in chunks. After a failed sync, the transfer must not resume from the chunks
+// that the sync covered.
+TEST_F(FailingDiskDuringCatchUp, RestartsTheSnapshotTransfer) {
   cluster_.start_all();
-  const auto leads = leader();
-  const auto hurt = others_than(leads)[0];
-  cluster_.kill_hard(hurt);
-  ASSERT_TRUE(writes_.write_until_acknowledged(leads, 500));
-  disk(hurt).set("sync EIO .incoming times=1 after=1");
-  cluster_.start(hurt);
-  EXPECT_TRUE(says_soon(hurt, "caught up by a snapshot")) << cluster_.output(hurt);
-  EXPECT_TRUE(says(hurt, ".incoming: Input/output error")) << cluster_.output(hurt);
-  EXPECT_EQ(disk(hurt).hits(), 1u);
-  lead(hurt);
-  writes_.expect_kept(hurt);
+  const auto leader_node = leader();
+  const auto victim = nodes_except(leader_node)[0];
+  cluster_.kill_hard(victim);
+  ASSERT_TRUE(writes_.write_until_acknowledged(leader_node, 500));
+  disk(victim).set("sync EIO .incoming times=1 after=1");
+  cluster_.start(victim);
+  EXPECT_TRUE(wait_for_log(victim, "caught up by a snapshot")) << cluster_.output(victim);
+  EXPECT_TRUE(has_logged(victim, ".incoming: Input/output error")) << cluster_.output(victim);
+  EXPECT_EQ(disk(victim).hits(), 1u);
+  make_leader(victim);
+  writes_.expect_kept(victim);
 }
 
-/// How durable entries are.
+/// The parameter is the service's durability configuration.
 class TornWrite : public disk_cluster, public testing::WithParamInterface<const char*> {
  protected:
   TornWrite() : disk_cluster(short_timeout, GetParam()) {}
 };
 
-// kill -9 in the middle of a write of the log, of two nodes and then of the third.
-TEST_P(TornWrite, AndKilledProcessesLoseNothingAcknowledged) {
+// Two nodes are killed in the middle of a log write, and then the third node is killed.
+TEST_P(TornWrite, FollowedByACrashLosesNoAcknowledgedWrite) {
   cluster_.start_all();
   ASSERT_TRUE(writes_.write_until_acknowledged(leader(), 30));
   for (const auto& node : cluster_.nodes()) disk(node).set("write torn-kill .log after=20");
-  const auto struck = [&] {
+  const auto faulted_nodes = [&] {
     return std::ranges::count_if(cluster_.nodes(),
                                  [&](auto& node) { return disk(node).hits() > 0; });
   };
   ASSERT_TRUE(eventually([&] {
     for (const auto& node : cluster_.nodes())
-      if (disk(node).hits() == 0 && struck() < 2) (void)writes_.write(node);
-    return struck() >= 2;
+      if (disk(node).hits() == 0 && faulted_nodes() < 2) (void)writes_.write(node);
+    return faulted_nodes() >= 2;
   }));
   for (const auto& node : cluster_.nodes()) {
     if (disk(node).hits() == 0) {
@@ -135,9 +137,9 @@ TEST_P(TornWrite, AndKilledProcessesLoseNothingAcknowledged) {
   }
   cluster_.start_all();
   for (const auto& node : cluster_.nodes()) {
-    lead(node);
+    make_leader(node);
     writes_.expect_kept(node);
-    EXPECT_FALSE(says(node, "damaged")) << cluster_.output(node);
+    EXPECT_FALSE(has_logged(node, "damaged")) << cluster_.output(node);
   }
   EXPECT_TRUE(writes_.write_until_acknowledged("a", 20));
 }

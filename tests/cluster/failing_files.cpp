@@ -1,25 +1,27 @@
-// A library for LD_PRELOAD: makes calls of a process on its files fail, as a test (or a person)
-// says meanwhile in a control file.
+// An LD_PRELOAD library that injects faults into the file system calls of a process. A test or a
+// developer changes the faults at run time through a control file.
 //
-// UNDERSTUDY_FAILING_FILES names the control file, UNDERSTUDY_FAILING_BELOW a directory: what is
-// not below that is left alone. Each line of the control file is a rule; the first one that fits a
-// call strikes:
+// UNDERSTUDY_FAILING_FILES is the path of the control file. Only files under the directory
+// UNDERSTUDY_FAILING_BELOW are affected. Each line of the control file is a rule, and the first
+// rule that matches a call applies:
 //
 //     CALL FAULT PART [after=N] [times=N] [at=OFFSET]
 //
 //     CALL   sync (fsync, fdatasync), write (write, pwrite), read (pread),
 //            reserve (fallocate, posix_fallocate), truncate (ftruncate)
-//     FAULT  EIO, ENOSPC  nothing is done, and that is returned
-//            torn         write: half of it is written, then as EIO
-//            torn-kill    write: half of it is written, then the process is killed
-//            flip         read, write: a bit in the middle is wrong, or of the byte at OFFSET
-//     PART   of the path of the file
-//     after  so many calls that fit are left alone first;  times  so many are struck (all)
-//     at     only calls that reach this byte of the file
+//     FAULT  EIO, ENOSPC  fails with this error and has no effect
+//            torn         writes half of the bytes, then fails with EIO
+//            torn-kill    writes half of the bytes, then kills the process
+//            flip         flips one bit of a read or write, in the middle or at OFFSET
+//     PART   a substring of the file's path
+//     after  the number of matching calls to skip first
+//     times  the number of faults to inject (default: unlimited)
+//     at     matches only calls whose range includes this file offset
 //
-// Replace the file by rename, so that no half of it is read. What was struck is appended to
-// CONTROL.hits, a line each. Without rules a call costs one stat() of the control file; without
-// UNDERSTUDY_FAILING_FILES nothing. Thread-safe.
+// Replace the control file with an atomic rename, so that the library never reads a partial file.
+// The library appends one line per injected fault to CONTROL.hits. Without rules, each call costs
+// one stat() of the control file. Without UNDERSTUDY_FAILING_FILES, the library does nothing. The
+// library is thread-safe.
 #include <dlfcn.h>
 
 #include <algorithm>
@@ -44,8 +46,8 @@ struct rule {
   std::string fault;
   std::string part;
   long after = 0;
-  long times = -1;  ///< negative: all
-  long at = -1;     ///< negative: any
+  long times = -1;  ///< Remaining faults to inject. Negative means unlimited.
+  long at = -1;     ///< File offset to match. Negative means any offset.
 };
 
 struct hit {
@@ -80,11 +82,12 @@ std::vector<rule> read_rules(const std::string& file) {
 
 class failing_layer {
  public:
-  /// What is to befall a call of `size` bytes at `offset`; negative: where the file stands.
-  std::optional<hit> judge(const char* call, int fd, off_t offset, std::size_t size) {
+  /// Returns the fault to inject into a call on `size` bytes at `offset`, or nullopt if no rule
+  /// matches. A negative `offset` means the current file position.
+  std::optional<hit> match_fault(const char* call, int fd, off_t offset, std::size_t size) {
     if (control_.empty()) return std::nullopt;
     std::lock_guard lock{mutex_};
-    renew();
+    reload_rules();
     if (rules_.empty()) return std::nullopt;
     const auto path = path_of(fd);
     if (!path.starts_with(below_)) return std::nullopt;
@@ -95,7 +98,7 @@ class failing_layer {
       if (each.call != call || !reaches || path.find(each.part) == std::string::npos) continue;
       if (each.times == 0 || each.after-- > 0) continue;
       if (each.times > 0) --each.times;
-      note(each.call + " " + each.fault + " " + path + "\n");
+      record_hit(each.call + " " + each.fault + " " + path + "\n");
       return hit{each.fault, each.at < 0 ? -1 : each.at - offset};
     }
     return std::nullopt;
@@ -109,7 +112,7 @@ class failing_layer {
     return {path.data(), static_cast<std::size_t>(std::max<ssize_t>(length, 0))};
   }
 
-  void renew() {
+  void reload_rules() {
     struct stat now {};
     if (::stat(control_.c_str(), &now) != 0) now = {};
     if (now.st_ino == seen_.st_ino && now.st_mtim.tv_sec == seen_.st_mtim.tv_sec &&
@@ -119,7 +122,7 @@ class failing_layer {
     rules_ = read_rules(control_);
   }
 
-  void note(const std::string& line) const {
+  void record_hit(const std::string& line) const {
     const auto path = control_ + ".hits";
     const int fd = ::open(path.c_str(), O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600);
     static const auto real = reinterpret_cast<decltype(&::write)>(::dlsym(RTLD_NEXT, "write"));
@@ -135,11 +138,12 @@ class failing_layer {
 };
 
 failing_layer& layer() {
-  static auto* const one = new failing_layer;  // calls come until the very end
+  // Leaked on purpose, because intercepted calls continue during process exit.
+  static auto* const one = new failing_layer;
   return *one;
 }
 
-/// The function that this one stands before.
+/// Returns the original function that this library intercepts.
 template <class Function>
 Function next(const char* name) {
   return reinterpret_cast<Function>(::dlsym(RTLD_NEXT, name));
@@ -154,9 +158,9 @@ void flip(char* bytes, std::size_t size, const hit& which) {
   if (place < size) bytes[place] = static_cast<char>(bytes[place] ^ 4);
 }
 
-/// `write(from, size)` writes really.
+/// Performs a write with an injected fault. `write(from, size)` is the real system call.
 template <class Write>
-ssize_t write_struck(const hit& which, const void* from, std::size_t size, Write write) {
+ssize_t write_with_fault(const hit& which, const void* from, std::size_t size, Write write) {
   if (which.fault == "flip") {
     std::string wrong{static_cast<const char*>(from), size};
     flip(wrong.data(), size, which);
@@ -174,56 +178,61 @@ extern "C" {
 
 ssize_t write(int fd, const void* from, std::size_t size) {
   static const auto real = next<decltype(&write)>("write");
-  const auto struck = layer().judge("write", fd, -1, size);
-  if (!struck) return real(fd, from, size);
-  return write_struck(*struck, from, size,
-                      [fd](const void* part, std::size_t n) { return real(fd, part, n); });
+  const auto injected = layer().match_fault("write", fd, -1, size);
+  if (!injected) return real(fd, from, size);
+  return write_with_fault(*injected, from, size,
+                          [fd](const void* part, std::size_t n) { return real(fd, part, n); });
 }
 
 ssize_t pwrite(int fd, const void* from, std::size_t size, off_t at) {
   static const auto real = next<decltype(&pwrite)>("pwrite");
-  const auto struck = layer().judge("write", fd, at, size);
-  if (!struck) return real(fd, from, size, at);
-  return write_struck(*struck, from, size,
-                      [fd, at](const void* part, std::size_t n) { return real(fd, part, n, at); });
+  const auto injected = layer().match_fault("write", fd, at, size);
+  if (!injected) return real(fd, from, size, at);
+  return write_with_fault(*injected, from, size, [fd, at](const void* part, std::size_t n) {
+    return real(fd, part, n, at);
+  });
 }
 
 ssize_t pread(int fd, void* to, std::size_t size, off_t at) {
   static const auto real = next<decltype(&pread)>("pread");
-  const auto struck = layer().judge("read", fd, at, size);
-  if (struck && struck->fault != "flip") return errno = error_of(*struck), -1;
+  const auto injected = layer().match_fault("read", fd, at, size);
+  if (injected && injected->fault != "flip") return errno = error_of(*injected), -1;
   const auto got = real(fd, to, size, at);
-  if (struck && got > 0) flip(static_cast<char*>(to), static_cast<std::size_t>(got), *struck);
+  if (injected && got > 0) flip(static_cast<char*>(to), static_cast<std::size_t>(got), *injected);
   return got;
 }
 
 int fsync(int fd) {
   static const auto real = next<decltype(&fsync)>("fsync");
-  if (const auto struck = layer().judge("sync", fd, 0, 0)) return errno = error_of(*struck), -1;
+  if (const auto injected = layer().match_fault("sync", fd, 0, 0))
+    return errno = error_of(*injected), -1;
   return real(fd);
 }
 
 int fdatasync(int fd) {
   static const auto real = next<decltype(&fdatasync)>("fdatasync");
-  if (const auto struck = layer().judge("sync", fd, 0, 0)) return errno = error_of(*struck), -1;
+  if (const auto injected = layer().match_fault("sync", fd, 0, 0))
+    return errno = error_of(*injected), -1;
   return real(fd);
 }
 
 int ftruncate(int fd, off_t size) noexcept {
   static const auto real = next<decltype(&ftruncate)>("ftruncate");
-  if (const auto struck = layer().judge("truncate", fd, 0, 0)) return errno = error_of(*struck), -1;
+  if (const auto injected = layer().match_fault("truncate", fd, 0, 0))
+    return errno = error_of(*injected), -1;
   return real(fd, size);
 }
 
 int fallocate(int fd, int mode, off_t at, off_t size) {
   static const auto real = next<decltype(&fallocate)>("fallocate");
-  if (const auto struck = layer().judge("reserve", fd, 0, 0)) return errno = error_of(*struck), -1;
+  if (const auto injected = layer().match_fault("reserve", fd, 0, 0))
+    return errno = error_of(*injected), -1;
   return real(fd, mode, at, size);
 }
 
 int posix_fallocate(int fd, off_t at, off_t size) {
   static const auto real = next<decltype(&posix_fallocate)>("posix_fallocate");
-  if (const auto struck = layer().judge("reserve", fd, 0, 0)) return error_of(*struck);
+  if (const auto injected = layer().match_fault("reserve", fd, 0, 0)) return error_of(*injected);
   return real(fd, at, size);
 }
 

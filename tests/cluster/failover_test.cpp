@@ -1,4 +1,5 @@
-// Three real processes, real sockets, real disks: the leader is killed again and again under load.
+// Tests leader-follower failover with three real kv processes: repeated leader crashes under load,
+// linearizable reads, graceful shutdown and a stalled follower.
 #include "tests/cluster/list_writer.hpp"
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
@@ -16,9 +17,10 @@ namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
-using kind = redis_client::answer::kind;
+using kind = redis_client::response::kind;
 
-// {a, b, c}, ten times kill -9 of the leader under load, one id per write.
+// The leader is killed ten times under load. Each write has a unique id, which reveals lost and
+// duplicated writes.
 TEST(KilledLeader, LosesNoAcknowledgedWriteAndExecutesNoneTwice) {
   process_cluster cluster;
   cluster.start_all();
@@ -49,8 +51,8 @@ TEST(KilledLeader, LosesNoAcknowledgedWriteAndExecutesNoneTwice) {
   for (const auto& w : writers) w->reconcile(client);
 }
 
-// Every node answers, and reads what was written at another a moment ago.
-TEST(EveryNode, TakesWritesAndReadsTheNewest) {
+// A read on any node returns the value that was just written through any other node.
+TEST(EveryNode, AcceptsWritesAndReadsTheLatestValue) {
   process_cluster cluster;
   cluster.start_all();
   ASSERT_FALSE(cluster.wait_for_leader().empty());
@@ -68,8 +70,8 @@ TEST(EveryNode, TakesWritesAndReadsTheNewest) {
   }
 }
 
-// SIGTERM: leadership is handed over, the process drains and ends with 0.
-TEST(StoppedLeader, HandsOverDrainsAndEnds) {
+// On SIGTERM, the leader transfers leadership, drains and exits with code 0.
+TEST(StoppedLeader, TransfersLeadershipDrainsAndExits) {
   process_cluster cluster;
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();
@@ -78,7 +80,8 @@ TEST(StoppedLeader, HandsOverDrainsAndEnds) {
   EXPECT_EQ(cluster.wait_for_exit(leader, 30s), 0) << cluster.output(leader);
   const auto next = cluster.wait_for_leader();
   EXPECT_NE(next, leader);
-  EXPECT_NE(cluster.output(next).find("handed over"), std::string::npos) << cluster.output(next);
+  EXPECT_NE(cluster.output(next).find("transferred leadership"), std::string::npos)
+      << cluster.output(next);
   cluster.start(leader);
   EXPECT_TRUE(eventually([&] {
     redis_client client{cluster.redis_port(leader), 2'000};
@@ -86,8 +89,9 @@ TEST(StoppedLeader, HandsOverDrainsAndEnds) {
   }));
 }
 
-// A follower under SIGSTOP while the others are written to: they do not grow, it catches up.
-TEST(StalledFollower, GrowsNoOtherProcessAndCatchesUp) {
+// A follower is paused with SIGSTOP during heavy writes. The leader's memory stays bounded, and the
+// follower catches up after SIGCONT.
+TEST(StalledFollower, KeepsLeaderMemoryBoundedAndCatchesUp) {
   process_cluster cluster;
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();

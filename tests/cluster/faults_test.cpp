@@ -1,5 +1,5 @@
-// What goes wrong on real machines: full disks, hostile clients, crowds. The rest of the cluster
-// goes on and nothing acknowledged is lost.
+// Tests operational faults with real kv processes: full disks, quorum loss, malicious clients and
+// many idle connections. Healthy nodes keep serving, and no acknowledged write is lost.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 #include "tests/cluster/small_disk.hpp"
@@ -17,7 +17,7 @@ namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
-using kind = redis_client::answer::kind;
+using kind = redis_client::response::kind;
 
 int raw_connection(std::uint16_t port) {
   const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -30,7 +30,7 @@ int raw_connection(std::uint16_t port) {
   return -1;
 }
 
-std::string talk(std::uint16_t port, const std::string& bytes) {
+std::string send_and_receive(std::uint16_t port, const std::string& bytes) {
   const int fd = raw_connection(port);
   timeval wait_timeout{5, 0};
   ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait_timeout, sizeof wait_timeout);
@@ -43,9 +43,9 @@ std::string talk(std::uint16_t port, const std::string& bytes) {
   return answer;
 }
 
-// The disk of one node is full, whichever role it has: the others go on, and nothing acknowledged
-// is lost.
-TEST(FullDisk, OfOneNodeStopsNobodyElse) {
+// The disk of one node fills up, whether that node is leader or follower. The other nodes keep
+// committing, and no acknowledged write is lost.
+TEST(FullDisk, OnOneNodeDoesNotBlockWrites) {
   process_cluster cluster;
   small_disk disk{cluster.directory() + "/a", "40m"};
   if (!disk.mounted()) GTEST_SKIP() << "mounting a tmpfs needs root";
@@ -71,8 +71,8 @@ TEST(FullDisk, OfOneNodeStopsNobodyElse) {
   EXPECT_TRUE(cluster.running("a"));
 }
 
-// Every disk is full: writes are refused with the reason, reads go on.
-TEST(FullDisk, OfEveryNodeRefusesWritesAndAnswersReads) {
+// All disks are full. Writes are rejected with the reason, and reads are still served.
+TEST(FullDisk, OnAllNodesRejectsWritesAndServesReads) {
   process_cluster cluster;
   small_disk a{cluster.directory() + "/a", "40m"};
   small_disk b{cluster.directory() + "/b", "40m"};
@@ -84,12 +84,12 @@ TEST(FullDisk, OfEveryNodeRefusesWritesAndAnswersReads) {
   redis_client client{cluster.redis_port(leader), 10'000};
   const std::string value(256 << 10, 'v');
   std::set<std::string> acknowledged;
-  redis_client::answer refused;
-  for (int i = 0; i < 400 && refused.what == kind::nothing; ++i) {
+  redis_client::response refused;
+  for (int i = 0; i < 400 && refused.status == kind::nothing; ++i) {
     const auto key = "key-" + std::to_string(i);
     const auto answer = client.run({"SET", key, value});
     if (answer.text == "OK") acknowledged.insert(key);
-    if (answer.what == kind::error && !answer.text.starts_with("UNKNOWN")) refused = answer;
+    if (answer.status == kind::error && !answer.text.starts_with("UNKNOWN")) refused = answer;
     if (!client.connected()) client.connect(cluster.redis_port(leader), 10'000);
   }
   EXPECT_NE(refused.text.find("disk"), std::string::npos) << refused.text;
@@ -97,29 +97,28 @@ TEST(FullDisk, OfEveryNodeRefusesWritesAndAnswersReads) {
   redis_client reader;
   ASSERT_TRUE(eventually([&] {
     reader.connect(cluster.redis_port(cluster.wait_for_leader()), 10'000);
-    return reader.run({"STRLEN", *acknowledged.begin()}).what == kind::ok;
+    return reader.run({"STRLEN", *acknowledged.begin()}).status == kind::ok;
   }));
   for (const auto& key : acknowledged)
     ASSERT_EQ(reader.run({"STRLEN", key}).text, std::to_string(value.size())) << key;
 }
 
-// One of three is left. Its operator asks only this one.
-TEST(NoMajority, IsToldWithTheNodesThatAreMissing) {
+// One of three nodes is left. That node alone must be able to explain the outage to the operator.
+TEST(NoMajority, IsReportedWithTheUnreachableNodes) {
   process_cluster cluster;
   cluster.start_all();
   ASSERT_FALSE(cluster.wait_for_leader().empty());
   cluster.kill_hard("b");
   cluster.kill_hard("c");
-  const std::string why = "kv has no leader: b, c do not answer, and 2 of 3 nodes are needed";
+  const std::string reason = "kv has no leader: b, c are unreachable, and 2 of 3 nodes are needed";
   EXPECT_TRUE(eventually([&] {
-    return cluster.http_get("a", "/readyz").find(why) != std::string::npos;
+    return cluster.http_get("a", "/readyz").find(reason) != std::string::npos;
   })) << cluster.http_get("a", "/readyz");
-  EXPECT_NE(cluster.command("a", "status").output.find(why), std::string::npos);
+  EXPECT_NE(cluster.command("a", "status").output.find(reason), std::string::npos);
 }
 
-// Garbage and lengths that cannot be: one error each, then the connection is closed; others do not
-// notice.
-TEST(HostileClient, GetsOneErrorAndOthersDoNotNotice) {
+// Garbage and impossible lengths each get one error reply, and then the node closes the connection.
+TEST(HostileClient, GetsOneErrorAndDoesNotAffectOtherClients) {
   process_cluster cluster;
   cluster.start_all();
   ASSERT_FALSE(cluster.wait_for_leader().empty());
@@ -127,32 +126,34 @@ TEST(HostileClient, GetsOneErrorAndOthersDoNotNotice) {
   redis_client client{port, 10'000};
   ASSERT_EQ(client.run({"SET", "x", "1"}).text, "OK");
   const auto before = cluster.resident_kib("a");
-  EXPECT_EQ(talk(port, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$629145600\r\n"),
+  EXPECT_EQ(send_and_receive(port, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$629145600\r\n"),
             "-ERR Protocol error: invalid bulk length\r\n");
-  EXPECT_EQ(talk(port, "*99999999\r\n"), "-ERR Protocol error: invalid multibulk length\r\n");
-  EXPECT_TRUE(talk(port, "*1\r\nnonsense\r\n").starts_with("-ERR Protocol error: expected '$'"));
+  EXPECT_EQ(send_and_receive(port, "*99999999\r\n"),
+            "-ERR Protocol error: invalid multibulk length\r\n");
+  EXPECT_TRUE(send_and_receive(port, "*1\r\nnonsense\r\n")
+                  .starts_with("-ERR Protocol error: expected '$'"));
   EXPECT_LT(cluster.resident_kib("a"), before + (32u << 10));
   EXPECT_EQ(client.run({"GET", "x"}).text, "1");
-  // What is no frame on the port between nodes is closed and counted.
-  (void)talk(cluster.link_port("a"), std::string(200'000, '\xff'));
+  // The node closes a connection that sends invalid frames to the inter-node port.
+  (void)send_and_receive(cluster.link_port("a"), std::string(200'000, '\xff'));
   EXPECT_EQ(client.run({"SET", "x", "2"}).text, "OK");
 }
 
-// Ten thousand connections that do nothing cost little, and others are served.
-TEST(Crowd, OfIdleConnectionsCostsLittle) {
+// About 10,000 idle connections use little memory and do not block an active client.
+TEST(IdleConnections, UseLittleMemoryAndDoNotBlockOtherClients) {
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
   ::setrlimit(RLIMIT_NOFILE, &files);
-  const std::size_t crowd = 9'900;
-  if (files.rlim_cur < crowd + 100)
+  const std::size_t connection_count = 9'900;
+  if (files.rlim_cur < connection_count + 100)
     GTEST_SKIP() << "only " << files.rlim_cur << " files may be open";
   process_cluster cluster;
   cluster.start_all();
   ASSERT_FALSE(cluster.wait_for_leader().empty());
   const auto before = cluster.resident_kib("a");
   std::vector<int> idle;
-  for (std::size_t i = 0; i < crowd; ++i) {
+  for (std::size_t i = 0; i < connection_count; ++i) {
     idle.push_back(raw_connection(cluster.redis_port("a")));
     ASSERT_GE(idle.back(), 0) << "after " << i;
   }

@@ -1,5 +1,5 @@
-// Another cluster of the same name: a test system was made from production's configuration file,
-// and one address was forgotten.
+// Tests isolation between two clusters with the same name, using real kv processes. The staging
+// cluster's configuration was copied from production and still has one production address.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 
@@ -19,7 +19,7 @@ struct ForeignCluster : testing::Test {
   int written = 0;
 
   void SetUp() override {
-    staging.mistake_address("c", production);
+    staging.use_foreign_address("c", production);
     production.start_all();
     ASSERT_FALSE(production.wait_for_leader().empty());
     ASSERT_TRUE(eventually([&] { return production.command("a", "lead --node c").code == 0; }));
@@ -37,8 +37,9 @@ struct ForeignCluster : testing::Test {
   }
 };
 
-// {a, b, c} lead by c | {a, b} whose file has this c. hashicorp/consul#843, hashicorp/nomad#3837.
-TEST_F(ForeignCluster, GetNoRecordsAndCountForNothing) {
+// The staging nodes a and b connect to the production leader c. See hashicorp/consul#843 and
+// hashicorp/nomad#3837 for such incidents.
+TEST_F(ForeignCluster, ReceivesNoDataAndDoesNotCountForQuorum) {
   write(100);
   staging.start("a");
   ASSERT_TRUE(eventually([&] {
@@ -49,15 +50,16 @@ TEST_F(ForeignCluster, GetNoRecordsAndCountForNothing) {
   ASSERT_TRUE(
       eventually([&] { return staging.output("b").find("two clusters") != std::string::npos; }));
   write(100);
-  EXPECT_THAT(production.command("c", "status").output, HasSubstr("c refuses a stranger named a"));
+  EXPECT_THAT(production.command("c", "status").output,
+              HasSubstr("c rejects a foreign node named a"));
   EXPECT_THAT(production.output("c"), HasSubstr("c is not linked with"));
   production.kill_hard("c");
   EXPECT_TRUE(eventually([&] { return records_of("a") == std::to_string(written); }))
       << records_of("a");
 }
 
-// A new disk in a known node learns the id from the others.
-TEST_F(ForeignCluster, AreNotThoseThatLostTheirDisk) {
+// A known node with an empty disk is not foreign, and gets the cluster id from its peers.
+TEST_F(ForeignCluster, IsNotAssumedForANodeThatLostItsDisk) {
   write(10);
   production.kill_hard("a");
   std::filesystem::remove_all(production.directory() + "/a");

@@ -1,4 +1,5 @@
-// What a client asks for happens once, and as a whole or not at all, while leaders come and go.
+// Tests idempotency keys and Redis transactions with real kv processes: a request is executed at
+// most once and atomically across leader changes.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 
@@ -11,13 +12,14 @@
 namespace understudy::test {
 namespace {
 
-using kind = redis_client::answer::kind;
+using kind = redis_client::response::kind;
 
 constexpr char command_path[] = "/api/v1/services/kv/Command";
 constexpr char increment[] = "{\"arguments\":[\"INCR\",\"n\"]}";
 
-// The leader has the request and no majority: its client gives up and asks another node.
-TEST(RepeatedHttpRequest, IsExecutedOnceUnderItsKey) {
+// The leader receives the request but cannot reach a quorum. The client times out and retries on
+// each node with the same idempotency key.
+TEST(RepeatedHttpRequest, IsExecutedOncePerIdempotencyKey) {
   process_cluster cluster;
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();
@@ -27,7 +29,8 @@ TEST(RepeatedHttpRequest, IsExecutedOnceUnderItsKey) {
     if (node != leader) others.push_back(node);
   const std::string key = "Idempotency-Key: order 17\r\n";
   for (const auto& node : others) cluster.signal(node, SIGSTOP);
-  EXPECT_EQ(cluster.http_post(leader, command_path, increment, key), "") << "nobody could answer";
+  EXPECT_EQ(cluster.http_post(leader, command_path, increment, key), "")
+      << "no reply without a quorum";
   for (const auto& node : others) cluster.signal(node, SIGCONT);
   for (const auto& node : cluster.nodes()) {
     std::string answer;
@@ -42,8 +45,9 @@ TEST(RepeatedHttpRequest, IsExecutedOnceUnderItsKey) {
   EXPECT_NE(other.find("{\"integer\":2}"), std::string::npos) << other;
 }
 
-// {a, b, c}, kill -9 of the leader under load. Each transaction counts two keys.
-TEST(Transactions, AreExecutedAsAWholeAndOnceWhileLeadersDie) {
+// The leader is killed repeatedly under load. Each transaction increments two keys, which must stay
+// equal.
+TEST(Transactions, ExecuteAtomicallyAndAtMostOnceDuringFailovers) {
   process_cluster cluster;
   cluster.start_all();
   ASSERT_FALSE(cluster.wait_for_leader().empty());
@@ -63,14 +67,14 @@ TEST(Transactions, AreExecutedAsAWholeAndOnceWhileLeadersDie) {
               good && client.run(space == std::string::npos
                                      ? std::vector<std::string>{words}
                                      : std::vector{words.substr(0, space), words.substr(space + 1)})
-                              .what == kind::ok;
+                              .status == kind::ok;
         }
         if (!good) break;
         const auto answer = client.run({"EXEC"});
-        if (answer.what == kind::ok) ++done;
-        // Without an answer, as with this one, nobody can know.
-        good = answer.what == kind::ok;
-        if (answer.what == kind::nothing || answer.text.starts_with("UNKNOWN")) ++unknown;
+        if (answer.status == kind::ok) ++done;
+        // The outcome is unknown if there is no reply or if the reply is an UNKNOWN error.
+        good = answer.status == kind::ok;
+        if (answer.status == kind::nothing || answer.text.starts_with("UNKNOWN")) ++unknown;
       }
     }
   }};
@@ -92,8 +96,8 @@ TEST(Transactions, AreExecutedAsAWholeAndOnceWhileLeadersDie) {
   EXPECT_LE(std::stoi(one.text), done + unknown);
 }
 
-// What another leader has changed meanwhile is not known to be unchanged.
-TEST(Transactions, OfAWatchBeforeAChangeOfLeaderAreNotExecuted) {
+// A new leader cannot verify that a watched key is unchanged, so EXEC aborts.
+TEST(Transactions, AbortIfTheLeaderChangedAfterWatch) {
   process_cluster cluster;
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();
@@ -105,13 +109,13 @@ TEST(Transactions, OfAWatchBeforeAChangeOfLeaderAreNotExecuted) {
   client.run({"MULTI"});
   client.run({"SET", "k", "1"});
   const auto aborted = client.run({"EXEC"});
-  EXPECT_EQ(aborted.what, kind::ok);
+  EXPECT_EQ(aborted.status, kind::ok);
   EXPECT_EQ(client.run({"EXISTS", "k"}).text, "0");
   client.run({"WATCH", "k"});
   client.run({"MULTI"});
   client.run({"SET", "k", "1"});
   client.run({"EXEC"});
-  EXPECT_EQ(client.run({"EXISTS", "k"}).text, "1") << "the next attempt is";
+  EXPECT_EQ(client.run({"EXISTS", "k"}).text, "1") << "the retry is executed";
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
-// Three real processes and requests of many megabytes: they cost their own client time, and nobody
-// a place.
+// Tests requests of many megabytes with real kv processes. A large request may be slow, but must
+// not cause an election.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 
@@ -14,7 +14,7 @@ namespace {
 
 constexpr int wait_timeout_ms = 60'000;
 
-/// As long as that, and another one for each `seed`.
+/// Returns a value of `bytes` bytes whose content depends on `seed`.
 std::string value_of(std::size_t bytes, std::size_t seed) {
   std::string value(bytes, 'v');
   for (std::size_t i = 0; i < bytes; i += 1009) value[i] = static_cast<char>(i * 31 + seed);
@@ -42,7 +42,7 @@ void expect_values(const process_cluster& cluster) {
   }
 }
 
-/// Of the process so far; /proc/PID/stat, the tenth.
+/// Returns the number of minor page faults of `process` (field 10 of /proc/PID/stat).
 std::uint64_t page_faults(pid_t process) {
   std::ifstream in{"/proc/" + std::to_string(process) + "/stat"};
   std::string word;
@@ -53,8 +53,9 @@ std::uint64_t page_faults(pid_t process) {
 }
 
 #ifndef __SANITIZE_ADDRESS__
-// Memory that the kernel gives anew comes in pages of 4 KB, while the node serves nobody.
-TEST(LargeRequests, UseTheMemoryOfThoseBefore) {
+// Fresh memory from the kernel costs one page fault per 4 KiB, and the node serves no requests
+// during a page fault.
+TEST(LargeRequests, ReuseTheMemoryOfEarlierRequests) {
   process_cluster cluster{{"a"}};
   cluster.start("a");
   redis_client client{cluster.redis_port("a"), wait_timeout_ms};
@@ -73,8 +74,8 @@ TEST(LargeRequests, UseTheMemoryOfThoseBefore) {
 }
 #endif
 
-// By the leader and by followers, then from the logs of all.
-TEST(LargeRequests, ChangeNoLeaderAndAreThereAfterAllWereKilled) {
+// Writes and reads large values through every node, then checks recovery from the logs.
+TEST(LargeRequests, CauseNoElectionAndSurviveAFullRestart) {
   process_cluster cluster;
   cluster.start_all();
   ASSERT_FALSE(cluster.wait_for_leader().empty());

@@ -1,4 +1,5 @@
-// Three real processes of which each takes writes: replication "leader-leader".
+// Tests `replication = "leader-leader"` (multi-leader) with three real kv processes: convergence,
+// catch-up, the loss journal, session guarantees and recovery.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 
@@ -39,7 +40,7 @@ class LeaderLeaderProcesses : public testing::Test {
   process_cluster cluster_{{"a", "b", "c"}, "", leaders};
 };
 
-TEST_F(LeaderLeaderProcesses, WhatOneTakesIsReadAtAll) {
+TEST_F(LeaderLeaderProcesses, ReplicatesWritesFromEveryNode) {
   start();
   for (const auto& node : cluster_.nodes()) ASSERT_EQ(run(node, {"SET", "by-" + node, node}), "OK");
   for (const auto& node : cluster_.nodes()) expect_everywhere("by-" + node, node);
@@ -49,8 +50,8 @@ TEST_F(LeaderLeaderProcesses, WhatOneTakesIsReadAtAll) {
   EXPECT_NE(lead.output.find("is led by every node"), std::string::npos) << lead.output;
 }
 
-// b is killed and c stopped for a while: a answers alone, and both have everything afterwards.
-TEST_F(LeaderLeaderProcesses, OneAnswersAloneAndTheOthersCatchUp) {
+// While b is down and c is paused, a accepts writes alone. Both nodes catch up afterwards.
+TEST_F(LeaderLeaderProcesses, OneNodeServesAloneAndTheOthersCatchUp) {
   start();
   ASSERT_EQ(run("b", {"SET", "before", "1"}), "OK");
   cluster_.kill_hard("b");
@@ -63,7 +64,7 @@ TEST_F(LeaderLeaderProcesses, OneAnswersAloneAndTheOthersCatchUp) {
   expect_everywhere("before", "1");
 }
 
-TEST_F(LeaderLeaderProcesses, AllMayBeKilledAtOnce) {
+TEST_F(LeaderLeaderProcesses, KeepsWritesWhenAllNodesAreKilled) {
   start();
   for (const auto& node : cluster_.nodes()) ASSERT_EQ(run(node, {"SET", "by-" + node, node}), "OK");
   for (const auto& node : cluster_.nodes()) cluster_.kill_hard(node);
@@ -71,9 +72,9 @@ TEST_F(LeaderLeaderProcesses, AllMayBeKilledAtOnce) {
   for (const auto& node : cluster_.nodes()) expect_everywhere("by-" + node, node);
 }
 
-// a and b write y, each while it is alone: b's is the later one, and a's client can learn that its
-// write is gone.
-TEST_F(LeaderLeaderProcesses, LossesListsWhatAnotherNodeHasUndone) {
+// Nodes a and b each write y while isolated. The later write, at b, wins, and a records the
+// overwritten write in its loss journal.
+TEST_F(LeaderLeaderProcesses, JournalsAndReplaysAWriteThatLostAConflict) {
   start();
   cluster_.kill_hard("b");
   cluster_.kill_hard("c");
@@ -92,20 +93,19 @@ TEST_F(LeaderLeaderProcesses, LossesListsWhatAnotherNodeHasUndone) {
   })) << listed();
   EXPECT_TRUE(eventually([&] {
     const auto text = cluster_.command("a", "losses --data " + cluster_.directory() + "/a").output;
-    return text.find("written at several nodes at once, since this one was started: ") !=
-           std::string::npos;
+    return text.find("write conflicts since this node started: ") != std::string::npos;
   }));
   const auto replay = "losses --replay --data " + cluster_.directory() + "/a";
   const auto left_out = cluster_.command("a", replay);
-  EXPECT_NE(left_out.output.find("0 replayed, 0 not\n1 left out: "), std::string::npos)
+  EXPECT_NE(left_out.output.find("0 replayed, 0 failed\n1 skipped: "), std::string::npos)
       << left_out.output;
   expect_everywhere("y", "by b");
   const auto replayed = cluster_.command("a", replay + " --overwrite");
-  EXPECT_NE(replayed.output.find("1 replayed, 0 not"), std::string::npos) << replayed.output;
+  EXPECT_NE(replayed.output.find("1 replayed, 0 failed"), std::string::npos) << replayed.output;
   expect_everywhere("y", "by a");
 }
 
-TEST_F(LeaderLeaderProcesses, RefusesWhatItCannotPromise) {
+TEST_F(LeaderLeaderProcesses, RejectsReusedIdempotencyKeysAndLinearizableReads) {
   start();
   const auto path = "/api/v1/services/kv/Command";
   const auto named = [&](const std::string& words) {
@@ -120,8 +120,8 @@ TEST_F(LeaderLeaderProcesses, RefusesWhatItCannotPromise) {
   EXPECT_NE(read.find("every node leads kv"), std::string::npos) << read;
 }
 
-// What a client has seen at a is there before b executes its next request.
-TEST_F(LeaderLeaderProcesses, AClientThatMovesFindsWhatItWrote) {
+// With `after`, a node first applies the writes that the client has observed on another node.
+TEST_F(LeaderLeaderProcesses, ProvidesReadYourWritesAcrossNodes) {
   start();
   const auto add = [&](const std::string& node, const std::string& after) {
     return cluster_.http_post(node, "/api/v1/services/kv/Command" + after,
@@ -139,7 +139,7 @@ TEST_F(LeaderLeaderProcesses, AClientThatMovesFindsWhatItWrote) {
   }
 }
 
-TEST_F(LeaderLeaderProcesses, ADamagedLogIsRebuiltFromTheOthers) {
+TEST_F(LeaderLeaderProcesses, RebuildsACorruptLogFromOtherReplicas) {
   start();
   for (int i = 0; i < 50; ++i) ASSERT_EQ(run("c", {"SET", "k" + std::to_string(i), "1"}), "OK");
   cluster_.kill_hard("c");
@@ -161,9 +161,9 @@ TEST_F(LeaderLeaderProcesses, ADamagedLogIsRebuiltFromTheOthers) {
   EXPECT_TRUE(std::filesystem::exists(log.string() + ".damaged"));
 }
 
-// The records of one pattern are none of another's: nobody finds his data gone after a change of
-// the configuration.
-TEST_F(LeaderLeaderProcesses, ADirectoryOfAnotherPatternIsRefused) {
+// Replication patterns do not share data on disk. Without this check, a configuration change would
+// make the data appear to vanish.
+TEST_F(LeaderLeaderProcesses, RejectsADataDirectoryOfAnotherReplicationPattern) {
   start();
   cluster_.signal("a", SIGTERM);
   ASSERT_EQ(cluster_.wait_for_exit("a", 30s), 0) << cluster_.output("a");

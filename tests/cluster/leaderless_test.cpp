@@ -1,5 +1,5 @@
-// Three real processes that nobody leads: replication "leaderless". a is the first owner, so all
-// requests go to it while it lives.
+// Tests `replication = "leaderless"` with three real kv processes: crashes, pauses, full and lost
+// disks, and read modes. Node a is the first replica, and executes all requests while it is up.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 #include "tests/cluster/small_disk.hpp"
@@ -18,31 +18,32 @@ namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
-using kind = redis_client::answer::kind;
+using kind = redis_client::response::kind;
 
-/// All tests hold whoever coordinates. UNDERSTUDY_COORDINATOR=client: the clients do.
+/// The service configuration. Every test must pass with either coordinator; set
+/// UNDERSTUDY_COORDINATOR=client to test client-side coordination.
 const std::string leaderless = [] {
   const char* coordinator = std::getenv("UNDERSTUDY_COORDINATOR");
   return "replication = \"leaderless\"\ncoordinator = \"" +
          std::string{coordinator == nullptr ? "node" : coordinator} + "\"\n";
 }();
 
-/// One client for each of these nodes, each on one connection: counts up one key and notes whatever
-/// was no success.
+/// Runs one client thread per listed node. Each client increments the same key over one connection
+/// and counts successes and failures.
 class counting_clients {
  public:
   counting_clients(const process_cluster& cluster, const std::vector<std::string>& nodes) {
     for (const auto& node : nodes)
       threads_.emplace_back([this, port = cluster.redis_port(node)] { run(port); });
   }
-  ~counting_clients() { end(); }
+  ~counting_clients() { stop(); }
   counting_clients(const counting_clients&) = delete;
   counting_clients& operator=(const counting_clients&) = delete;
 
   int done() const { return done_; }
-  /// Errors, and answers that never came.
+  /// Returns the number of requests that got an error or no reply.
   int failed() const { return failed_; }
-  void end() {
+  void stop() {
     stop_ = true;
     for (auto& each : threads_)
       if (each.joinable()) each.join();
@@ -53,7 +54,7 @@ class counting_clients {
     redis_client client{port, 10'000};
     while (!stop_ && client.connected()) {
       const auto answer = client.run({"INCR", "n"});
-      answer.what == kind::ok ? ++done_ : ++failed_;
+      answer.status == kind::ok ? ++done_ : ++failed_;
     }
   }
 
@@ -72,7 +73,8 @@ class LeaderlessProcesses : public testing::Test {
     cluster_.start_all();
     for (const auto& node : cluster_.nodes()) wait_for(node);
   }
-  /// Until it takes part: then every node goes to the first owner again.
+  /// Waits until `node` is ready and accepts a write. All nodes then route to the first replica
+  /// again.
   void wait_for(const std::string& node) {
     ASSERT_TRUE(eventually([&] {
       return cluster_.http_get(node, "/readyz").find(" 200 ") != std::string::npos &&
@@ -87,8 +89,8 @@ class LeaderlessProcesses : public testing::Test {
   process_cluster cluster_{{"a", "b", "c"}, "", leaderless};
 };
 
-// kill -9 again and again: clients of the other nodes notice nothing but a short wait.
-TEST_F(LeaderlessProcesses, EveryRequestIsDoneOnceWhileTheExecutingOwnerIsKilled) {
+// Node a is killed repeatedly. Clients of the other nodes see only a short delay.
+TEST_F(LeaderlessProcesses, ExecutesEachRequestOnceWhenTheFirstReplicaIsKilled) {
   start_all();
   counting_clients clients{cluster_, {"b", "b", "c", "c"}};
   for (int round = 0; round < 5; ++round) {
@@ -98,12 +100,13 @@ TEST_F(LeaderlessProcesses, EveryRequestIsDoneOnceWhileTheExecutingOwnerIsKilled
     cluster_.start("a");
     wait_for("a");
   }
-  clients.end();
+  clients.stop();
   EXPECT_EQ(clients.failed(), 0);
   EXPECT_EQ(run("a", {"GET", "n"}), std::to_string(clients.done()));
 }
 
-/// Asks for each of these keys, in one pipeline, what depends on the order; returns the replies.
+/// Pipelines DEL, EXISTS and SET for `count` keys, starting at `first`. Returns the concatenated
+/// replies, which depend on the order of execution.
 std::string order_dependent(redis_client& client, int first, int count) {
   for (int i = first; i < first + count; ++i) {
     const auto key = std::to_string(i);
@@ -115,8 +118,8 @@ std::string order_dependent(redis_client& client, int first, int count) {
   return replies;
 }
 
-// The next node gets a pipeline of which it has some entries. It must not execute a DEL or a read
-// again after the SET that followed them.
+// After the failover, the new node receives a retried pipeline that is already partly in its log.
+// That node must not execute a DEL or a read again after the subsequent SET.
 TEST(Pipelines, KeepTheirOrderWhenTheExecutingNodeIsKilled) {
   for (const auto& service : {leaderless, std::string{}}) {
     process_cluster cluster{{"a", "b", "c"}, "", service};
@@ -125,7 +128,7 @@ TEST(Pipelines, KeepTheirOrderWhenTheExecutingNodeIsKilled) {
       ASSERT_TRUE(eventually(
           [&] { return cluster.http_get(node, "/readyz").find(" 200 ") != std::string::npos; }));
     const auto victim =
-        service.empty() ? cluster.wait_for_leader() : cluster.wait_for_first_owner();
+        service.empty() ? cluster.wait_for_leader() : cluster.wait_for_first_replica();
     const auto port = cluster.redis_port(victim == "c" ? "b" : "c");
     std::atomic<int> keys{0};
     {
@@ -143,7 +146,7 @@ TEST(Pipelines, KeepTheirOrderWhenTheExecutingNodeIsKilled) {
   }
 }
 
-TEST_F(LeaderlessProcesses, RequestsGoOnWhileTheExecutingOwnerHangs) {
+TEST_F(LeaderlessProcesses, ServesRequestsWhileTheFirstReplicaIsPaused) {
   start_all();
   counting_clients clients{cluster_, {"b", "c"}};
   progress(clients);
@@ -151,13 +154,13 @@ TEST_F(LeaderlessProcesses, RequestsGoOnWhileTheExecutingOwnerHangs) {
   progress(clients);
   cluster_.signal("a", SIGCONT);
   progress(clients);
-  clients.end();
+  clients.stop();
   EXPECT_EQ(clients.failed(), 0);
   EXPECT_GE(std::stoi(run("a", {"GET", "n"})), clients.done());
 }
 
-// b runs for a moment every 200 ms. Clients go on without it, and afterwards it catches up.
-TEST_F(LeaderlessProcesses, AnOwnerThatHardlyRunsFailsNoRequest) {
+// Node b runs for only 2 ms in every 200 ms. Requests succeed without b, and b catches up later.
+TEST_F(LeaderlessProcesses, ASlowReplicaFailsNoRequest) {
   const auto keep_fault_for = [](auto length) { (void)eventually([] { return false; }, length); };
   start_all();
   counting_clients clients{cluster_, {"a", "c"}};
@@ -168,15 +171,16 @@ TEST_F(LeaderlessProcesses, AnOwnerThatHardlyRunsFailsNoRequest) {
     cluster_.signal("b", SIGCONT);
     keep_fault_for(2ms);
   }
-  clients.end();
+  clients.stop();
   EXPECT_EQ(clients.failed(), 0);
   cluster_.kill_hard("a");
   wait_for("b");
   EXPECT_GE(std::stoi(run("b", {"GET", "n"})), clients.done());
 }
 
-// a executes until its disk is full. Then b does, and nothing that was acknowledged is lost.
-TEST_F(LeaderlessProcesses, AFullDiskOfTheExecutingOwnerStopsNobody) {
+// Node a executes requests until its disk is full. Then b takes over, and no acknowledged write is
+// lost.
+TEST_F(LeaderlessProcesses, AFullDiskOnTheFirstReplicaDoesNotBlockWrites) {
   const small_disk disk{cluster_.directory() + "/a", "40m"};
   if (!disk.mounted()) GTEST_SKIP() << "mounting a tmpfs needs root";
   start_all();
@@ -193,8 +197,9 @@ TEST_F(LeaderlessProcesses, AFullDiskOfTheExecutingOwnerStopsNobody) {
     ASSERT_EQ(run("a", {"STRLEN", std::to_string(i)}), std::to_string(value.size())) << i;
 }
 
-// a has space, and yet no majority has. It warns, and each delete reaches the full disks.
-TEST_F(LeaderlessProcesses, DeletesGoOnWhenTheOtherDisksAreFull) {
+// Node a has space, but no write quorum does. Node a reports a warning, and deletes still replicate
+// to the full disks.
+TEST_F(LeaderlessProcesses, AcceptsDeletesWhenTheOtherDisksAreFull) {
   const small_disk b{cluster_.directory() + "/b", "40m"}, c{cluster_.directory() + "/c", "40m"};
   if (!b.mounted()) GTEST_SKIP() << "mounting a tmpfs needs root";
   start_all();
@@ -207,7 +212,7 @@ TEST_F(LeaderlessProcesses, DeletesGoOnWhenTheOtherDisksAreFull) {
   for (int i = 1; i < keys / 2; ++i) ASSERT_EQ(run("c", {"DEL", std::to_string(i)}), "1") << i;
 }
 
-TEST_F(LeaderlessProcesses, AllMayBeKilledAtOnce) {
+TEST_F(LeaderlessProcesses, KeepsWritesWhenAllNodesAreKilled) {
   start_all();
   for (const auto& node : cluster_.nodes()) ASSERT_EQ(run(node, {"SET", "by-" + node, node}), "OK");
   for (const auto& node : cluster_.nodes()) cluster_.kill_hard(node);
@@ -215,8 +220,8 @@ TEST_F(LeaderlessProcesses, AllMayBeKilledAtOnce) {
   for (const auto& node : cluster_.nodes()) EXPECT_EQ(run("b", {"GET", "by-" + node}), node);
 }
 
-// b's directory is gone: it gets everything from a and c, and then counts as before.
-TEST_F(LeaderlessProcesses, ALostDiskIsFilledByTheOthers) {
+// Node b loses its data directory, copies all data from a and c, and counts for quorums again.
+TEST_F(LeaderlessProcesses, RebuildsALostDiskFromOtherReplicas) {
   start_all();
   for (int i = 0; i < 100; ++i) ASSERT_EQ(run("a", {"SET", std::to_string(i), "x"}), "OK");
   cluster_.kill_hard("b");
@@ -227,22 +232,23 @@ TEST_F(LeaderlessProcesses, ALostDiskIsFilledByTheOthers) {
   for (int i = 0; i < 100; ++i) ASSERT_EQ(run("b", {"GET", std::to_string(i)}), "x") << i;
 }
 
-// With one of three left, nothing can be known: requests are refused, and say why.
-TEST_F(LeaderlessProcesses, OneAloneSaysWhatItLacks) {
+// One of three replicas is not a read quorum, so requests are rejected with the reason.
+TEST_F(LeaderlessProcesses, ReportsAMissingQuorum) {
   start_all();
   cluster_.kill_hard("b");
   cluster_.kill_hard("c");
   EXPECT_TRUE(eventually([&] {
-    return run("a", {"GET", "up"}).find("2 of 3 owners needed, 1 reachable") != std::string::npos;
+    return run("a", {"GET", "up"}).find("2 of 3 replicas needed, 1 reachable") != std::string::npos;
   })) << run("a", {"GET", "up"});
   // A load balancer must not send clients here.
   const auto ready = cluster_.http_get("a", "/readyz");
   EXPECT_NE(ready.find(" 503 "), std::string::npos) << ready;
-  EXPECT_NE(ready.find("2 of 3 owners needed, 1 reachable"), std::string::npos) << ready;
+  EXPECT_NE(ready.find("2 of 3 replicas needed, 1 reachable"), std::string::npos) << ready;
 }
 
-// a reads locally and b asks all, unless a request chooses. Writes need a majority either way.
-TEST_F(LeaderlessProcesses, TheConfigurationSaysWhoAnswersReads) {
+// By default, a reads locally and b reads from all replicas. A request can override the read mode.
+// Writes always need a majority.
+TEST_F(LeaderlessProcesses, UsesTheConfiguredReadModeByDefault) {
   cluster_.configure("a", leaderless + "reads = \"local\"\n");
   cluster_.configure("b", leaderless + "reads = \"all\"\n");
   start_all();
@@ -258,7 +264,7 @@ TEST_F(LeaderlessProcesses, TheConfigurationSaysWhoAnswersReads) {
   for (const auto* node : {"a", "b"}) EXPECT_TRUE(answers(node, R"("INCR","n")"));
   EXPECT_FALSE(answers("b", get));
   EXPECT_TRUE(answers("b", get, "?reads=quorum"));
-  EXPECT_NE(run("b", {"GET", "n"}).find("3 of 3 owners needed"), std::string::npos);
+  EXPECT_NE(run("b", {"GET", "n"}).find("3 of 3 replicas needed"), std::string::npos);
   cluster_.kill_hard("b");
   EXPECT_TRUE(eventually([&] { return !answers("a", get, "?reads=quorum"); }));
   EXPECT_TRUE(answers("a", get));
@@ -268,8 +274,8 @@ TEST_F(LeaderlessProcesses, TheConfigurationSaysWhoAnswersReads) {
   EXPECT_EQ(client.run({"CLIENT", "READS"}).text, "local");
 }
 
-// Whoever runs it reads of owners, and never of a leader.
-TEST_F(LeaderlessProcesses, SpeaksOfItsOwners) {
+// The commands describe the nodes as replicas, and not as a leader with followers.
+TEST_F(LeaderlessProcesses, CommandsDescribeNodesAsReplicas) {
   start_all();
   const auto status = cluster_.command("a", "status");
   EXPECT_EQ(status.code, 0) << status.output;
@@ -277,57 +283,58 @@ TEST_F(LeaderlessProcesses, SpeaksOfItsOwners) {
   EXPECT_NE(members.output.find("stands by"), std::string::npos) << members.output;
   const auto address = "127.0.0.1:" + std::to_string(cluster_.link_port("b"));
   EXPECT_NE(members.output.find(address), std::string::npos) << members.output;
+  EXPECT_NE(members.output.find("executes"), std::string::npos) << members.output;
   for (const auto& text : {status.output, members.output}) {
-    EXPECT_NE(text.find("execut"), std::string::npos) << text;
-    EXPECT_EQ(text.find("lead"), std::string::npos) << text;
-    EXPECT_EQ(text.find("LEAD"), std::string::npos) << text;
+    EXPECT_NE(text.find("replica"), std::string::npos) << text;
+    EXPECT_EQ(text.find("leads"), std::string::npos) << text;
+    EXPECT_EQ(text.find("follow"), std::string::npos) << text;
   }
   const auto lead = cluster_.command("a", "lead --node b");
   EXPECT_EQ(lead.code, 1);
-  EXPECT_NE(lead.output.find("kv has owners and no leader"), std::string::npos) << lead.output;
+  EXPECT_NE(lead.output.find("kv is leaderless"), std::string::npos) << lead.output;
 }
 
-TEST_F(LeaderlessProcesses, ANewClusterSaysForWhomItWaits) {
+TEST_F(LeaderlessProcesses, ReportsWhichNodesTheBootstrapWaitsFor) {
   for (const auto* node : {"a", "b"}) cluster_.start(node);
-  const std::string why = "waits for c: a new cluster begins once all nodes were reached";
+  const std::string reason = "waits for c: a new cluster begins once all nodes were reached";
   EXPECT_TRUE(eventually([&] {
-    return cluster_.http_get("a", "/readyz").find(why) != std::string::npos;
+    return cluster_.http_get("a", "/readyz").find(reason) != std::string::npos;
   })) << cluster_.http_get("a", "/readyz");
-  EXPECT_NE(run("b", {"SET", "x", "1"}).find(why), std::string::npos);
+  EXPECT_NE(run("b", {"SET", "x", "1"}).find(reason), std::string::npos);
   const auto status = cluster_.command("a", "status");
   EXPECT_EQ(status.code, 1);
-  EXPECT_NE(status.output.find(why), std::string::npos) << status.output;
-  EXPECT_NE(cluster_.output("a").find("a: " + why), std::string::npos) << cluster_.output("a");
+  EXPECT_NE(status.output.find(reason), std::string::npos) << status.output;
+  EXPECT_NE(cluster_.output("a").find("a: " + reason), std::string::npos) << cluster_.output("a");
   cluster_.start("c");
   for (const auto& node : cluster_.nodes()) wait_for(node);
   EXPECT_NE(cluster_.output("a").find("kv begins empty"), std::string::npos)
       << cluster_.output("a");
 }
 
-// What its client has seen at one node is there before another one answers from what it has.
-TEST_F(LeaderlessProcesses, LocalReadsElsewhereFindWhatTheirClientWrote) {
+// With `after`, a local read waits for the writes that the client has observed on another node.
+TEST_F(LeaderlessProcesses, LocalReadsProvideReadYourWritesAcrossNodes) {
   start_all();
-  const auto ask = [&](const std::string& node, const std::string& query,
-                       const std::string& words) {
+  const auto post_command = [&](const std::string& node, const std::string& query,
+                                const std::string& words) {
     return cluster_.http_post(node, "/api/v1/services/kv/Command" + query,
                               "{\"arguments\":[" + words + "]}");
   };
   for (int i = 0; i < 100; ++i) {
     const auto value = "\"" + std::to_string(i) + "\"";
-    const auto wrote = ask(i % 2 == 0 ? "a" : "c", "", "\"SET\",\"moved\"," + value);
+    const auto wrote = post_command(i % 2 == 0 ? "a" : "c", "", "\"SET\",\"moved\"," + value);
     constexpr std::string_view header = "Understudy-Index: ";
     const auto at = wrote.find(header);
     std::string after;
-    if (at != std::string::npos)  // else every node has it
+    if (at != std::string::npos)  // Without the header, every node already has the write.
       after =
           "&after=" + wrote.substr(at + header.size(), wrote.find("\r\n", at) - at - header.size());
-    const auto read = ask("b", "?reads=local" + after, "\"GET\",\"moved\"");
+    const auto read = post_command("b", "?reads=local" + after, "\"GET\",\"moved\"");
     ASSERT_NE(read.find("\"bulk\":" + value), std::string::npos) << read;
   }
 }
 
-// `existing = true` keeps empty directories from founding a cluster. Copies of data are not empty.
-TEST_F(LeaderlessProcesses, AllDisksMayBeRestoredFromABackup) {
+// `existing = true` prevents a bootstrap from empty directories, but must accept restored backups.
+TEST_F(LeaderlessProcesses, StartsAfterAllDisksAreRestoredFromBackups) {
   start_all();
   ASSERT_EQ(run("a", {"SET", "x", "1"}), "OK");
   for (const auto& node : cluster_.nodes()) cluster_.kill_hard(node);
@@ -346,16 +353,18 @@ TEST_F(LeaderlessProcesses, AllDisksMayBeRestoredFromABackup) {
   EXPECT_EQ(run("b", {"GET", "x"}), "1");
 }
 
-// Copies do not move: requests would go to owners that lack the records.
-TEST_F(LeaderlessProcesses, OtherReplicasAreRefused) {
+// Data is not rebalanced, so a new replica count would route requests to replicas without the data.
+TEST_F(LeaderlessProcesses, RejectsAChangedReplicaCount) {
   start_all();
   cluster_.signal("a", SIGTERM);
   ASSERT_EQ(cluster_.wait_for_exit("a", 30s), 0) << cluster_.output("a");
   cluster_.configure("a", leaderless + "replicas = 2\n");
   cluster_.start("a");
   EXPECT_EQ(cluster_.wait_for_exit("a", 30s), 1);
-  EXPECT_NE(cluster_.output("a").find("are on 3 of the nodes a, b, c, and now 2 of the nodes"),
-            std::string::npos)
+  EXPECT_NE(
+      cluster_.output("a").find(
+          "are on 3 of the nodes a, b, c, but the configuration places them on 2 of the nodes"),
+      std::string::npos)
       << cluster_.output("a");
 }
 

@@ -1,4 +1,5 @@
-// Real processes: a service with eight partitions on three nodes.
+// Tests a service with eight partitions on real kv processes: failover, Redis commands across
+// partitions, and operator commands.
 #include "tests/cluster/list_writer.hpp"
 
 #include <gmock/gmock.h>
@@ -12,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 using testing::ContainsRegex;
 using testing::HasSubstr;
-using kind = redis_client::answer::kind;
+using kind = redis_client::response::kind;
 
 constexpr auto eight = "acknowledge = \"quorum\"\npartitions = 8\n";
 
@@ -20,15 +21,15 @@ bool every_partition_is_led(const process_cluster& cluster) {
   return eventually([&] { return cluster.command("a", "status").code == 0; });
 }
 
-/// How many partitions a node leads, as it says.
+/// Returns the number of partitions that `node` reports leading, or -1 if there is no status.
 int led_by(const process_cluster& cluster, const std::string& node) {
   const auto status = cluster.http_get(node, "/api/v1/status");
-  const auto at = status.find("\"led\":");
-  return at == std::string::npos ? -1 : std::stoi(status.substr(at + 6));
+  const auto at = status.find("\"leader_partitions\":");
+  return at == std::string::npos ? -1 : std::stoi(status.substr(at + 20));
 }
 
-// Writers to lists in all partitions; a node is killed; all keys are served, nothing acknowledged
-// is lost or executed twice.
+// A node is killed while writers append to keys across the partitions. Every key stays writable,
+// and no acknowledged write is lost or executed twice.
 TEST(PartitionedCluster, ServesAllKeysWhenANodeIsKilled) {
   process_cluster cluster{{"a", "b", "c"}, "", eight};
   cluster.start_all();
@@ -50,7 +51,7 @@ TEST(PartitionedCluster, ServesAllKeysWhenANodeIsKilled) {
     if (led_by(cluster, node) > led_by(cluster, killed)) killed = node;
   EXPECT_GT(led_by(cluster, killed), 0);
   cluster.kill_hard(killed);
-  EXPECT_TRUE(wait_for_more()) << "every list goes on";
+  EXPECT_TRUE(wait_for_more()) << "every writer makes progress";
   cluster.start(killed);
   EXPECT_TRUE(wait_for_more());
   for (auto& each : writers) each->stop();
@@ -64,7 +65,7 @@ TEST(PartitionedCluster, ServesAllKeysWhenANodeIsKilled) {
   }
 }
 
-TEST(PartitionedCluster, AnswersRedisClientsAsOneServer) {
+TEST(PartitionedCluster, AppearsToRedisClientsAsOneServer) {
   process_cluster cluster{{"a", "b", "c"}, "", eight};
   cluster.start_all();
   ASSERT_TRUE(every_partition_is_led(cluster)) << cluster.output("a");
@@ -77,7 +78,7 @@ TEST(PartitionedCluster, AnswersRedisClientsAsOneServer) {
   EXPECT_EQ(other.run({"DBSIZE"}).text, "100");
   EXPECT_TRUE(other.run({"RANDOMKEY"}).text.starts_with("key-"));
   const auto across = client.run({"MSET", "key-1", "x", "key-2", "x", "key-3", "x"});
-  EXPECT_EQ(across.what, kind::error);
+  EXPECT_EQ(across.status, kind::error);
   EXPECT_TRUE(across.text.starts_with("CROSSSLOT ")) << across.text;
   EXPECT_EQ(client.run({"GET", "key-1"}).text, "1") << "not executed";
   EXPECT_EQ(client.run({"MSET", "{x}1", "a", "{x}2", "b"}).text, "OK");
@@ -85,7 +86,7 @@ TEST(PartitionedCluster, AnswersRedisClientsAsOneServer) {
   EXPECT_EQ(other.run({"DBSIZE"}).text, "0");
 }
 
-TEST(PartitionedCluster, IsShownLedAndChangedAsAWholeOrByPartition) {
+TEST(PartitionedCluster, SupportsOperatorCommandsForOneOrAllPartitions) {
   process_cluster cluster{{"a", "b", "c"}, "", eight};
   cluster.start_all();
   ASSERT_TRUE(every_partition_is_led(cluster)) << cluster.output("a");
@@ -107,10 +108,10 @@ TEST(PartitionedCluster, IsShownLedAndChangedAsAWholeOrByPartition) {
   EXPECT_EQ(removed.code, 0) << removed.output;
   EXPECT_THAT(cluster.command("a", "members list").output, testing::Not(HasSubstr("c  ")));
   EXPECT_THAT(cluster.http_get("a", "/metrics"),
-              HasSubstr("understudy_groups_led{service=\"kv\"}"));
+              HasSubstr("understudy_leader_partitions{service=\"kv\"}"));
 }
 
-TEST(PartitionedCluster, RefusesAnotherNumberOfPartitionsOnItsData) {
+TEST(PartitionedCluster, RejectsAChangedPartitionCount) {
   process_cluster cluster{{"a"}, "", eight};
   cluster.start("a");
   ASSERT_TRUE(every_partition_is_led(cluster)) << cluster.output("a");

@@ -19,7 +19,7 @@ namespace understudy::test {
 
 namespace {
 
-/// Ports that were free a moment ago, all held open until the last is chosen so that they differ.
+/// Returns `count` free loopback ports. All sockets stay bound until the end, so the ports differ.
 std::vector<std::uint16_t> free_ports(std::size_t count) {
   std::vector<int> sockets;
   std::vector<std::uint16_t> ports;
@@ -86,8 +86,8 @@ void process_cluster::configure(const std::string& node, const std::string& serv
   write_config(own_files_[node] = directory_ + "/of-" + node + ".toml", service);
 }
 
-void process_cluster::mistake_address(const std::string& node, const process_cluster& of) {
-  ports_[node].link = of.link_port(node);
+void process_cluster::use_foreign_address(const std::string& node, const process_cluster& other) {
+  ports_[node].link = other.link_port(node);
   write_config(config_file_, service_);
 }
 
@@ -96,8 +96,8 @@ const std::string& process_cluster::file_of(const std::string& node) const {
   return at == own_files_.end() ? config_file_ : at->second;
 }
 
-process_cluster::ended process_cluster::command(const std::string& node,
-                                                const std::string& words) const {
+process_cluster::command_result process_cluster::command(const std::string& node,
+                                                         const std::string& words) const {
   const auto line = kv_program() + " " + words + " --config " + file_of(node) + " 2>&1";
   auto* out = ::popen(line.c_str(), "r");
   if (out == nullptr) throw std::runtime_error{"cannot run " + line};
@@ -157,7 +157,8 @@ void process_cluster::start_all() {
 void process_cluster::signal(const std::string& node, int number) const {
   ::kill(pids_.at(node), number);
   if (number != SIGSTOP) return;
-  // Its threads go on until the one that takes the signal gets a processor. They might answer yet.
+  // SIGSTOP is asynchronous: other threads can still send replies until the thread that receives
+  // the signal is scheduled.
   siginfo_t stopped{};
   ::waitid(P_PID, static_cast<id_t>(pids_.at(node)), &stopped, WSTOPPED | WEXITED | WNOWAIT);
 }
@@ -195,7 +196,7 @@ std::string process_cluster::wait_for_leader(std::chrono::milliseconds limit) co
   return leader;
 }
 
-std::string process_cluster::wait_for_first_owner() const {
+std::string process_cluster::wait_for_first_replica() const {
   return eventually([this] { return wait_for_leader() == nodes_.front(); }) ? nodes_.front() : "";
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-/// A real cluster for tests: one `kv run --node` process per node on loopback, on free ports, with
-/// its data in a temporary directory. Ends only the processes that it started, by pid.
+/// Runs a real cluster for tests: one `kv run --node` process per node, on free loopback ports,
+/// with data in a temporary directory. The cluster kills only its own child processes, by pid.
 
 #include <chrono>
 #include <cstdint>
@@ -13,8 +13,8 @@ namespace understudy::test {
 
 class process_cluster {
  public:
-  /// `extra`: lines added to the configuration, e.g. "[timing]\nheartbeat_ms = 50\n"; `service`: to
-  /// that of the service.
+  /// Writes the configuration file, but starts no node. `extra` holds additional TOML tables, such
+  /// as "[timing]\nheartbeat_ms = 50\n". `service` holds the lines of the [service.kv] table.
   explicit process_cluster(std::vector<std::string> nodes = {"a", "b", "c"}, std::string extra = "",
                            std::string service = "acknowledge = \"quorum\"\n",
                            std::string profile = "local");
@@ -29,48 +29,51 @@ class process_cluster {
   std::uint16_t admin_port(const std::string& node) const { return ports_.at(node).admin; }
   std::uint16_t link_port(const std::string& node) const { return ports_.at(node).link; }
 
-  /// One more node, which only its own configuration file names; not started.
+  /// Adds a node without starting it. Only the new node's own configuration file lists the node.
   void add_node(const std::string& node);
-  /// From its next start on the node has a configuration file of its own, with these lines for the
-  /// service.
+  /// Gives `node` a separate configuration file with `service` as the service table. Takes effect
+  /// at the node's next start.
   void configure(const std::string& node, const std::string& service);
-  /// From now on the configuration file has the other cluster's address for this node.
-  void mistake_address(const std::string& node, const process_cluster& of);
-  /// From its next start on, beside what this process has.
+  /// Simulates a misconfiguration: rewrites the configuration file so that `node` has the address
+  /// of the node with the same name in another cluster.
+  void use_foreign_address(const std::string& node, const process_cluster& other);
+  /// Sets additional environment variables for `node`. Takes effect at the node's next start.
   void set_environment(const std::string& node, std::map<std::string, std::string> variables) {
     environments_[node] = std::move(variables);
   }
   void start(const std::string& node);
   void start_all();
-  /// Sends a signal to a node's process.
+  /// Sends a signal to the process of `node`. For SIGSTOP, waits until the process has stopped.
   void signal(const std::string& node, int number) const;
-  /// Waits until the process has ended; its exit code, or -signal. nullopt-like -1000: it did not
-  /// end.
+  /// Waits for the process of `node` to exit. Returns the exit code, the negated signal number, or
+  /// -1000 on timeout.
   int wait_for_exit(const std::string& node, std::chrono::milliseconds limit);
+  /// Kills the process of `node` with SIGKILL and waits for the exit.
   void kill_hard(const std::string& node);
   bool running(const std::string& node) const { return pids_.contains(node); }
   pid_t pid(const std::string& node) const { return pids_.at(node); }
 
-  /// The node that says of itself that it leads and that a majority agrees with; empty when there
-  /// is none within the limit.
+  /// Returns the running node that a majority of the nodes reports as leader, or "" on timeout.
   std::string wait_for_leader(std::chrono::milliseconds limit = std::chrono::seconds{30}) const;
-  /// Leaderless: waits until the first node executes the requests, and returns it; empty: it does
-  /// not. Right after a start wait_for_leader() may name an owner that executes only for a moment.
-  std::string wait_for_first_owner() const;
-  struct ended {
+  /// For leaderless replication: waits until the first node executes the requests, and returns that
+  /// node, or "" on timeout. Right after startup, wait_for_leader() may return a replica that
+  /// executes requests only briefly.
+  std::string wait_for_first_replica() const;
+  struct command_result {
     int code;
     std::string output;
   };
-  /// Runs `kv words... --config FILE`, with the file of that node.
-  ended command(const std::string& node, const std::string& words) const;
-  /// GET http://127.0.0.1:admin/path; empty when it does not answer.
+  /// Runs `kv words... --config FILE` with the configuration file of `node`.
+  command_result command(const std::string& node, const std::string& words) const;
+  /// Sends a GET request to the admin port of `node`. Returns the raw HTTP response, or "" if the
+  /// node does not respond within 2 s.
   std::string http_get(const std::string& node, const std::string& path) const;
-  /// The same with POST and a JSON body; `headers`: further ones, each with its line end.
+  /// Like http_get(), but sends a POST with a JSON body. Each line of `headers` must end with CRLF.
   std::string http_post(const std::string& node, const std::string& path, const std::string& body,
                         const std::string& headers = "") const;
-  /// Everything that the node's process has printed.
+  /// Returns the stdout and stderr of `node`, including output from before restarts.
   std::string output(const std::string& node) const;
-  /// Resident memory in KiB.
+  /// Returns the resident memory of the node's process in KiB.
   std::uint64_t resident_kib(const std::string& node) const;
 
  private:
@@ -90,13 +93,14 @@ class process_cluster {
   std::string extra_;
   std::string service_;
   std::string profile_;
-  std::map<std::string, std::string> own_files_;  ///< of nodes that have one
+  /// Per-node configuration files, where they differ from config_file_.
+  std::map<std::string, std::string> own_files_;
   std::map<std::string, std::map<std::string, std::string>> environments_;
   std::map<std::string, ports> ports_;
   std::map<std::string, pid_t> pids_;
 };
 
-/// Waits for `done` by asking it again and again, with a generous deadline.
+/// Polls `done` until it returns true. Returns false if `limit` expires first.
 template <class F>
 bool eventually(F done, std::chrono::milliseconds limit = std::chrono::seconds{30}) {
   extern void pause_between_polls();

@@ -1,6 +1,7 @@
 #pragma once
-/// Writes of a client that notes what it was told of each: what was acknowledged must be there in
-/// the end, what was refused must not, and of the rest either is right.
+/// A test client that records the outcome of each write for later verification. Acknowledged writes
+/// must be present and rejected writes must be absent. Writes with an unknown outcome may be
+/// either.
 
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
@@ -14,29 +15,29 @@
 
 namespace understudy::test {
 
-class noted_writes {
+class recorded_writes {
  public:
-  using answer = redis_client::answer;
+  using answer = redis_client::response;
 
-  /// `bytes`: of each value.
-  explicit noted_writes(process_cluster& cluster, std::size_t bytes = 200)
+  /// `bytes` is the length of the random part of each value.
+  explicit recorded_writes(process_cluster& cluster, std::size_t bytes = 200)
       : cluster_(cluster), bytes_(bytes) {}
 
   const std::set<int>& acknowledged() const { return acknowledged_; }
 
-  /// One SET of a new key, at that node.
+  /// Sends one SET of a new key to `node`, and records and returns the reply.
   answer write(const std::string& node) {
     const int number = next_++;
-    auto said = at(node).run({"SET", key(number), value(number)});
-    if (said.text == "OK") acknowledged_.insert(number);
-    if (said.what == answer::kind::error && !said.text.starts_with("UNKNOWN"))
-      refused_.insert(number);
-    return said;
+    auto reply = client_for(node).run({"SET", key(number), value(number)});
+    if (reply.text == "OK") acknowledged_.insert(number);
+    if (reply.status == answer::kind::error && !reply.text.starts_with("UNKNOWN"))
+      rejected_.insert(number);
+    return reply;
   }
   void write(const std::string& node, int count) {
     for (int i = 0; i < count; ++i) (void)write(node);
   }
-  /// New keys until so many more were acknowledged.
+  /// Writes new keys until `more` additional writes are acknowledged. Returns false on timeout.
   bool write_until_acknowledged(const std::string& node, std::size_t more) {
     const auto wanted = acknowledged_.size() + more;
     return eventually([&] {
@@ -46,34 +47,35 @@ class noted_writes {
     });
   }
 
-  /// Read at that node, from whoever leads.
+  /// Reads through `node` and expects all acknowledged writes and none of the rejected writes.
   void expect_kept(const std::string& node) {
     answer first;
     EXPECT_TRUE(eventually([&] {
-      first = at(node).run({"DBSIZE"});
-      return first.what == answer::kind::ok;
+      first = client_for(node).run({"DBSIZE"});
+      return first.status == answer::kind::ok;
     })) << first.text
         << cluster_.output(node);
     for (const auto number : acknowledged_)
       ASSERT_EQ(read(node, number), value(number)) << node << ", " << key(number);
-    for (const auto number : refused_)
-      ASSERT_EQ(read(node, number), "") << node << ", " << key(number) << ", which was refused";
+    for (const auto number : rejected_)
+      ASSERT_EQ(read(node, number), "") << node << ", " << key(number) << ", which was rejected";
   }
 
   std::string read(const std::string& node, int number) {
-    return at(node).run({"GET", key(number)}).text;
+    return client_for(node).run({"GET", key(number)}).text;
   }
-  /// Each another, and none that can be written shorter than it is.
+  /// Returns the value for key `number`. Values are distinct and pseudo-random, to resist
+  /// compression.
   std::string value(int number) const {
-    std::minstd_rand chance{static_cast<unsigned>(number + 1)};
+    std::minstd_rand random{static_cast<unsigned>(number + 1)};
     std::string text(bytes_, '\0');
-    std::ranges::generate(text, [&] { return static_cast<char>('!' + chance() % 90); });
+    std::ranges::generate(text, [&] { return static_cast<char>('!' + random() % 90); });
     return std::to_string(number) + "-" + text;
   }
   static std::string key(int number) { return "key-" + std::to_string(number); }
 
  private:
-  redis_client& at(const std::string& node) {
+  redis_client& client_for(const std::string& node) {
     if (node != node_ || !client_.connected()) client_.connect(cluster_.redis_port(node), 10'000);
     node_ = node;
     return client_;
@@ -85,7 +87,7 @@ class noted_writes {
   redis_client client_;
   int next_ = 0;
   std::set<int> acknowledged_;
-  std::set<int> refused_;
+  std::set<int> rejected_;
 };
 
 }  // namespace understudy::test

@@ -1,5 +1,5 @@
 #pragma once
-/// hiredis with values instead of pointers, for tests.
+/// A blocking Redis client for tests. Wraps hiredis and returns replies by value.
 
 #include <hiredis/hiredis.h>
 
@@ -23,7 +23,7 @@ class redis_client {
     return connect("127.0.0.1", port, wait_timeout_ms);
   }
   bool connect(const char* host, std::uint16_t port, int wait_timeout_ms) {
-    // As every program with hiredis has to: a connection may end between two commands.
+    // hiredis raises SIGPIPE if the server closes the connection between two commands.
     std::signal(SIGPIPE, SIG_IGN);
     timeval t{wait_timeout_ms / 1000, (wait_timeout_ms % 1000) * 1000};
     context_.reset(::redisConnectWithTimeout(host, port, t));
@@ -33,17 +33,18 @@ class redis_client {
   }
   bool connected() const { return context_ && context_->err == 0; }
 
-  struct answer {
-    enum class kind { ok, error, nothing } what = kind::nothing;  ///< nothing: no answer came
+  struct response {
+    /// `nothing` means that no reply arrived.
+    enum class kind { ok, error, nothing } status = kind::nothing;
     std::string text;
   };
 
-  answer run(const std::vector<std::string>& command) {
+  response run(const std::vector<std::string>& command) {
     send(command);
     return receive();
   }
 
-  /// The first half of run(): several commands may be sent before their answers are received.
+  /// Queues a command without waiting for the reply. Use with receive() to pipeline commands.
   void send(const std::vector<std::string>& command) {
     if (!connected()) return;
     std::vector<const char*> parts;
@@ -55,8 +56,7 @@ class redis_client {
     (void)::redisAppendCommandArgv(context_.get(), static_cast<int>(parts.size()), parts.data(),
                                    sizes.data());
   }
-  /// The same at once, of a command as it goes over the wire: a large one is not made anew each
-  /// time.
+  /// Sends a RESP-encoded command immediately. Avoids encoding a large command again for each send.
   void send_encoded(std::string_view bytes) {
     while (connected() && !bytes.empty()) {
       const auto sent = ::send(context_->fd, bytes.data(), bytes.size(), MSG_NOSIGNAL);
@@ -64,7 +64,7 @@ class redis_client {
       bytes.remove_prefix(static_cast<std::size_t>(sent));
     }
   }
-  answer receive() {
+  response receive() {
     if (!connected()) return {};
     void* got = nullptr;
     if (::redisGetReply(context_.get(), &got) != REDIS_OK) return {};
@@ -74,7 +74,7 @@ class redis_client {
     std::string text = reply->type == REDIS_REPLY_INTEGER ? std::to_string(reply->integer)
                        : reply->str != nullptr            ? std::string{reply->str, reply->len}
                                                           : std::string{};
-    return {reply->type == REDIS_REPLY_ERROR ? answer::kind::error : answer::kind::ok,
+    return {reply->type == REDIS_REPLY_ERROR ? response::kind::error : response::kind::ok,
             std::move(text)};
   }
 

@@ -1,5 +1,5 @@
-// Three real processes whose handlers take long: that costs their own client time, and nobody a
-// place.
+// Tests slow request handlers with three real processes. A slow handler runs once, is reported, and
+// must not cause an election.
 #include "tests/cluster/process_cluster.hpp"
 
 #include <gtest/gtest.h>
@@ -15,13 +15,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::size_t count(const std::string& text, const std::string& what) {
+std::size_t count(const std::string& text, const std::string& needle) {
   std::size_t found = 0;
-  for (auto at = text.find(what); at != std::string::npos; at = text.find(what, at + 1)) ++found;
+  for (auto at = text.find(needle); at != std::string::npos; at = text.find(needle, at + 1))
+    ++found;
   return found;
 }
 
-/// What process_cluster runs, in place of kv.
+/// Makes process_cluster run the slow_service program instead of kv.
 const bool runs_slow_service = ::setenv("UNDERSTUDY_KV", SLOW_SERVICE, 1) == 0;
 
 struct SlowHandler : testing::Test {
@@ -31,15 +32,15 @@ struct SlowHandler : testing::Test {
     leader = cluster.wait_for_leader();
     ASSERT_FALSE(leader.empty()) << cluster.output("a");
   }
-  std::string ask(const std::string& node, const std::string& request, const std::string& name,
-                  std::chrono::milliseconds takes = {}) const {
+  std::string send_request(const std::string& node, const std::string& request,
+                           const std::string& name, std::chrono::milliseconds delay = {}) const {
     auto body = "{\"name\":\"" + name + "\"";
-    if (request == "Add") body += ",\"amount\":" + std::to_string(takes.count());
+    if (request == "Add") body += ",\"amount\":" + std::to_string(delay.count());
     return cluster.http_post(node, "/api/v1/services/kv/" + request, body + "}");
   }
-  std::size_t told(const std::string& what) const {
+  std::size_t count_logged(const std::string& needle) const {
     std::size_t sum = 0;
-    for (const auto& node : cluster.nodes()) sum += count(cluster.output(node), what);
+    for (const auto& node : cluster.nodes()) sum += count(cluster.output(node), needle);
     return sum;
   }
 
@@ -47,27 +48,28 @@ struct SlowHandler : testing::Test {
   std::string leader;
 };
 
-// 7 s is longer than the node waits for an outcome, and this client waits for 2 s.
-TEST_F(SlowHandler, IsExecutedOnceAndChangesNoLeader) {
-  const auto before = told("is leader");
-  for (const auto& [node, takes] :
+// The longest handler (7 s) exceeds both the node's request timeout and the HTTP client's 2 s
+// timeout.
+TEST_F(SlowHandler, IsExecutedOnceAndCausesNoElection) {
+  const auto before = count_logged("is leader");
+  for (const auto& [node, delay] :
        {std::pair{"a", 300ms}, {"b", 1000ms}, {"c", 2500ms}, {"a", 7000ms}}) {
-    const auto name = "v" + std::to_string(takes.count());
-    (void)ask(node, "Add", name, takes);
+    const auto name = "v" + std::to_string(delay.count());
+    (void)send_request(node, "Add", name, delay);
     EXPECT_TRUE(eventually([&, at = node] {
-      return ask(at, "Get", name).find("\"value\":1}") != std::string::npos;
+      return send_request(at, "Get", name).find("\"value\":1}") != std::string::npos;
     })) << name;
-    EXPECT_EQ(told("charged " + name), 1u);
+    EXPECT_EQ(count_logged("charged " + name), 1u);
   }
-  EXPECT_EQ(told("is leader"), before);
+  EXPECT_EQ(count_logged("is leader"), before);
   EXPECT_EQ(cluster.wait_for_leader(), leader);
 }
 
-TEST_F(SlowHandler, IsNamedInTheLogAndCounted) {
-  (void)ask(leader, "Add", "v", 1500ms);
+TEST_F(SlowHandler, IsReportedInTheLogAndInMetrics) {
+  (void)send_request(leader, "Add", "v", 1500ms);
   EXPECT_TRUE(eventually([&] {
     const auto text = cluster.output(leader);
-    return text.find(leader + " has been at Add of kv for 1") != std::string::npos &&
+    return text.find(leader + " has been busy with Add of kv for 1") != std::string::npos &&
            text.find("slow_handler") != std::string::npos;
   })) << cluster.output(leader);
   const auto metrics = cluster.http_get(leader, "/metrics");
@@ -75,10 +77,10 @@ TEST_F(SlowHandler, IsNamedInTheLogAndCounted) {
             std::string::npos);
 }
 
-// SIGSTOP at work: the pulse stops too, and another one leads.
-TEST_F(SlowHandler, HidesNoStoppedProcess) {
-  std::jthread client{[this] { (void)ask(leader, "Add", "v", 3000ms); }};
-  EXPECT_TRUE(eventually([&] { return told("charged v") == 1; }));
+// SIGSTOP during a handler also stops the busy heartbeats, so the followers elect a new leader.
+TEST_F(SlowHandler, DoesNotMaskAStoppedProcess) {
+  std::jthread client{[this] { (void)send_request(leader, "Add", "v", 3000ms); }};
+  EXPECT_TRUE(eventually([&] { return count_logged("charged v") == 1; }));
   cluster.signal(leader, SIGSTOP);
   const auto others = [this] {
     std::size_t lead = 0;

@@ -1,5 +1,5 @@
-// A program for slow_handler_test: its service waits in its handler, as one does that asks a
-// payment gateway. It says on stderr each time that it was executed.
+// The program that slow_handler_test runs. The Add handler blocks for `amount` milliseconds, like a
+// handler that calls a payment gateway, and logs each execution to stderr.
 #include <understudy/app.hpp>
 
 #include <cstdio>
@@ -29,7 +29,8 @@ understudy::service slow_service() {
   return slow;
 }
 
-/// process_cluster gives every node an address for Redis clients, which nobody uses here.
+/// Returns a stub frontend that accepts the `redis` key, which process_cluster writes for every
+/// node.
 understudy::frontend no_redis() {
   return {
       .config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {

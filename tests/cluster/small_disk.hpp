@@ -1,6 +1,6 @@
 #pragma once
-/// A small file system of its own for a node's data; gone when this goes. Needs root: mounted()
-/// says whether it is there.
+/// Mounts a size-limited tmpfs for full-disk tests, and unmounts it on destruction. Mounting needs
+/// root, so callers must check mounted().
 
 #include <filesystem>
 #include <string>

@@ -1,4 +1,5 @@
-// Real processes that keep their records in RocksDB, in memory, or some this and some that.
+// Tests the state engines (RocksDB and in-memory) with real kv processes: crash recovery, snapshot
+// transfer between engines, and switching engines.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 
@@ -9,11 +10,11 @@
 namespace understudy::test {
 namespace {
 
-using kind = redis_client::answer::kind;
+using kind = redis_client::response::kind;
 
 constexpr auto in_rocksdb = "acknowledge = \"quorum\"\nstate = \"rocksdb\"\n";
 constexpr auto in_memory = "acknowledge = \"quorum\"\nstate = \"memory\"\n";
-// So that a few hundred writes leave a log that is cut.
+// Configuration that triggers log compaction after a few hundred writes.
 constexpr auto small_logs =
     "[log]\nsegment_bytes = 65536\nsnapshot_bytes = 65536\nretain_bytes = 0\n";
 
@@ -24,7 +25,7 @@ std::string value_of(int number) {
 class StateEngine : public testing::Test {
  protected:
   process_cluster cluster_{{"a", "b", "c"}, small_logs, in_rocksdb};
-  int written_ = 0;  ///< keys 0 ... have the value of their number
+  int written_ = 0;  ///< Keys 0 to written_ - 1 exist, and key i holds value_of(i).
 
   std::string wait_for_leader() {
     auto leader = cluster_.wait_for_leader();
@@ -34,7 +35,7 @@ class StateEngine : public testing::Test {
   void write(int more) {
     redis_client client{cluster_.redis_port(wait_for_leader()), 10'000};
     for (const auto end = written_ + more; written_ < end; ++written_)
-      ASSERT_EQ(client.run({"SET", "key-" + std::to_string(written_), value_of(written_)}).what,
+      ASSERT_EQ(client.run({"SET", "key-" + std::to_string(written_), value_of(written_)}).status,
                 kind::ok);
   }
   void expect_all_at(const std::string& node) {
@@ -44,9 +45,9 @@ class StateEngine : public testing::Test {
       ASSERT_EQ(client.run({"GET", "key-" + std::to_string(i)}).text, value_of(i))
           << node << ", key " << i;
   }
-  /// Its own records answer, then.
-  void lead(const std::string& node) {
-    process_cluster::ended last{};
+  /// Transfers leadership to `node`, so that subsequent reads check the data of that node.
+  void make_leader(const std::string& node) {
+    process_cluster::command_result last{};
     EXPECT_TRUE(eventually([&] {
       last = cluster_.command(node, "lead --node " + node);
       return last.code == 0 || cluster_.wait_for_leader() == node;
@@ -54,15 +55,16 @@ class StateEngine : public testing::Test {
         << cluster_.output(node);
     EXPECT_TRUE(eventually([&] { return cluster_.wait_for_leader() == node; }));
   }
-  bool says(const std::string& node, const std::string& text) const {
+  bool has_logged(const std::string& node, const std::string& text) const {
     return cluster_.output(node).find(text) != std::string::npos;
   }
-  /// Away while so much is written that the log is cut, and back.
-  void be_away(const std::string& node) {
+  /// Kills `node`, writes until the log is compacted, restarts the node, and waits until the node
+  /// has installed a snapshot.
+  void force_snapshot_catch_up(const std::string& node) {
     cluster_.kill_hard(node);
     write(1500);
     cluster_.start(node);
-    EXPECT_TRUE(eventually([&] { return says(node, "caught up by a snapshot"); }))
+    EXPECT_TRUE(eventually([&] { return has_logged(node, "caught up by a snapshot"); }))
         << cluster_.output(node);
   }
   std::string directory_of(const std::string& node, const std::string& name) const {
@@ -76,8 +78,9 @@ class StateEngine : public testing::Test {
   }
 };
 
-// kill -9 of all nodes, again and again, each time after snapshots without records were taken.
-TEST_F(StateEngine, OnRocksDbKeepsWhatWasAcknowledged) {
+// All nodes are killed repeatedly after taking snapshots. With RocksDB, local snapshot files
+// contain no records.
+TEST_F(StateEngine, RocksDbKeepsAcknowledgedWritesAcrossCrashes) {
   cluster_.start_all();
   for (int round = 0; round < 3; ++round) {
     write(1000);
@@ -86,35 +89,37 @@ TEST_F(StateEngine, OnRocksDbKeepsWhatWasAcknowledged) {
     expect_all_at(wait_for_leader());
   }
   for (const auto& node : cluster_.nodes()) {
-    EXPECT_FALSE(says(node, "rebuilt")) << cluster_.output(node);
-    EXPECT_LT(bytes_in(directory_of(node, "snapshots")), 100'000u) << "they have no records";
+    EXPECT_FALSE(has_logged(node, "rebuilt")) << cluster_.output(node);
+    EXPECT_LT(bytes_in(directory_of(node, "snapshots")), 100'000u)
+        << "snapshots contain no records";
   }
 }
 
-// a keeps its records in memory, b and c in RocksDB; each kind is brought up to date by the other.
-TEST_F(StateEngine, OfAnyKindCatchesUpByTheSnapshotOfAnyOther) {
+// Node a uses the in-memory engine, and b and c use RocksDB. Each engine installs a snapshot from
+// the other engine.
+TEST_F(StateEngine, InstallsSnapshotsFromEitherEngine) {
   cluster_.configure("a", in_memory);
   cluster_.start_all();
   write(500);
-  lead("b");
-  be_away("a");
-  be_away("c");
-  lead("a");
+  make_leader("b");
+  force_snapshot_catch_up("a");
+  force_snapshot_catch_up("c");
+  make_leader("a");
   expect_all_at("a");
-  be_away("b");
-  lead("b");
+  force_snapshot_catch_up("b");
+  make_leader("b");
   expect_all_at("b");
-  // And once more from what they have on the disk.
+  // Check again after all nodes have recovered from disk.
   for (const auto& node : cluster_.nodes()) cluster_.kill_hard(node);
   cluster_.start_all();
   for (const auto* node : {"a", "b", "c"}) {
-    lead(node);
+    make_leader(node);
     expect_all_at(node);
-    EXPECT_FALSE(says(node, "rebuilt")) << cluster_.output(node);
+    EXPECT_FALSE(has_logged(node, "rebuilt")) << cluster_.output(node);
   }
 }
 
-TEST_F(StateEngine, IsChangedFromOneStartToTheNext) {
+TEST_F(StateEngine, CanBeSwitchedAtRestart) {
   for (const auto* node : {"a", "b", "c"}) cluster_.configure(node, in_memory);
   cluster_.start_all();
   write(1500);
@@ -123,18 +128,19 @@ TEST_F(StateEngine, IsChangedFromOneStartToTheNext) {
   cluster_.start_all();
   write(1500);
   expect_all_at(wait_for_leader());
-  // Back: a node whose log is cut says what to do. It goes on alone only from a snapshot that has
-  // every record, which it may have made for another node.
+  // Switching back to the in-memory engine with a compacted log makes the node print instructions.
+  // The node could recover locally only from a full snapshot, such as one created for a peer.
   cluster_.kill_hard("c");
   cluster_.configure("c", in_memory);
   cluster_.start("c");
-  EXPECT_TRUE(eventually([&] { return says("c", "again, or empty this node's data directory"); }))
-      << cluster_.output("c");
+  EXPECT_TRUE(eventually([&] {
+    return has_logged("c", "again, or empty this node's data directory");
+  })) << cluster_.output("c");
   expect_all_at(wait_for_leader());
 }
 
-// What has no log of its own to be made from again comes from the others.
-TEST_F(StateEngine, WhoseRecordsAreLostIsRebuiltFromTheOthers) {
+// The compacted log cannot restore a deleted database, so the replica needs a snapshot from a peer.
+TEST_F(StateEngine, RebuildsLostRecordsFromOtherReplicas) {
   cluster_.start_all();
   write(1500);
   const auto leader = wait_for_leader();
@@ -142,10 +148,10 @@ TEST_F(StateEngine, WhoseRecordsAreLostIsRebuiltFromTheOthers) {
   cluster_.kill_hard(lost);
   std::filesystem::remove_all(directory_of(lost, "records"));
   cluster_.start(lost);
-  EXPECT_TRUE(eventually([&] { return says(lost, "caught up by a snapshot"); }))
+  EXPECT_TRUE(eventually([&] { return has_logged(lost, "caught up by a snapshot"); }))
       << cluster_.output(lost);
-  EXPECT_TRUE(says(lost, "will be rebuilt from the other replicas"));
-  lead(lost);
+  EXPECT_TRUE(has_logged(lost, "will be rebuilt from the other replicas"));
+  make_leader(lost);
   expect_all_at(lost);
 }
 

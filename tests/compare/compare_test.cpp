@@ -1,6 +1,6 @@
-// understudy::compare::run() with a service of one's own. Each figure is made worse on purpose: by
-// a fault, or by clients that do what they should not. What has that defect shows it, and the rest
-// does not.
+// Tests understudy::compare::run() with the counter service in simulation. Each test degrades one
+// metric on purpose, by a fault or by misbehaving clients, and checks that only the affected
+// strategies show the degradation.
 #include <understudy/lab.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -18,25 +18,25 @@ using testing::HasSubstr;
 
 constexpr auto async = "leader-follower async, active-active";
 constexpr auto quorum = "leader-follower quorum, active-active";
-constexpr auto leaders = "leader-leader, active-active";
-constexpr auto owners_async = "leaderless async, active-active";
-constexpr auto owners = "leaderless quorum, active-active";
+constexpr auto leader_leader = "leader-leader, active-active";
+constexpr auto leaderless_async = "leaderless async, active-active";
+constexpr auto leaderless_quorum = "leaderless quorum, active-active";
 
 workload load_of_counters(const std::string& named = "counter-") {
-  const auto name = [named](auto of, random_source& chance) {
-    of.setName(named + std::to_string(chance.between(1, 20)));
+  const auto name = [named](auto request, random_source& random) {
+    request.setName(named + std::to_string(random.between(1, 20)));
   };
   workload load;
-  load.writes<counter::Add>([name](counter::Add::Builder add, random_source& chance) {
-    name(add, chance);
+  load.writes<counter::Add>([name](counter::Add::Builder add, random_source& random) {
+    name(add, random);
     add.setAmount(1);
   });
   load.reads<counter::Get>(
-      [name](counter::Get::Builder get, random_source& chance) { name(get, chance); });
+      [name](counter::Get::Builder get, random_source& random) { name(get, random); });
   return load;
 }
 
-/// Clients of counters, and a cluster on which `faults` strike in a run of 4 seconds.
+/// Returns a 4-second experiment with the counter workload and the given faults.
 experiment counters(std::vector<fault> faults) {
   return {.service = counter_service,
           .load = load_of_counters(),
@@ -44,7 +44,7 @@ experiment counters(std::vector<fault> faults) {
           .name_filters = {async, quorum}};
 }
 
-fault of_leader(fault_kind kind, duration lasts, double amount = 0) {
+fault leader_fault(fault_kind kind, duration lasts, double amount = 0) {
   return {1s, lasts, kind, {current_leader}, amount};
 }
 
@@ -52,9 +52,9 @@ fault slow_disks(duration at, duration lasts) {
   return {at, lasts, fault_kind::slow_disk, {"a", "b", "c"}, 100};
 }
 
-TEST(Compare, FindsNothingWrongWithoutFaults) {
-  const auto seen = run(counters({}));
-  for (const auto& row : seen.rows) {
+TEST(Compare, ReportsNoAnomaliesWithoutFaults) {
+  const auto table = run(counters({}));
+  for (const auto& row : table.rows) {
     EXPECT_GT(row.total.requests, 2000u) << row.name;
     EXPECT_EQ(row.total.answered, row.total.requests) << row.name;
     EXPECT_EQ(row.total.within_target, row.total.requests) << row.name;
@@ -63,170 +63,173 @@ TEST(Compare, FindsNothingWrongWithoutFaults) {
     EXPECT_GT(row.total.usage.bytes_sent_per_write, 100) << row.name;
     EXPECT_GT(row.total.usage.disk_bytes, 0u) << row.name;
   }
-  EXPECT_EQ(seen[quorum].stale_reads, 0u);
-  EXPECT_LT(seen[async].percentile(0.5), seen[quorum].percentile(0.5));
+  EXPECT_EQ(table[quorum].stale_reads, 0u);
+  EXPECT_LT(table[async].percentile(0.5), table[quorum].percentile(0.5));
 }
 
-TEST(Compare, ShowsAnOutageWhileNobodyRuns) {
-  const auto seen = run(counters({{1s, 1s, fault_kind::crash, {"a", "b", "c"}}}));
-  EXPECT_GT(seen[quorum].longest_outage, 1s);
-  EXPECT_LT(seen[quorum].answered, seen[quorum].requests);
-  EXPECT_GT(seen[quorum].percentile(0.99, phase::during),
-            2 * seen[quorum].percentile(0.99, phase::before));
+TEST(Compare, ReportsAnOutageWhileAllNodesAreDown) {
+  const auto table = run(counters({{1s, 1s, fault_kind::crash, {"a", "b", "c"}}}));
+  EXPECT_GT(table[quorum].longest_outage, 1s);
+  EXPECT_LT(table[quorum].answered, table[quorum].requests);
+  EXPECT_GT(table[quorum].percentile(0.99, phase::during),
+            2 * table[quorum].percentile(0.99, phase::before));
 }
 
-// A kernel refuses connections to a process that was killed, so its clients go on at once. A
-// machine without power says nothing, and they wait until that strikes them.
-TEST(Compare, TellsAKilledProcessFromAMachineWithoutPower) {
-  auto what = counters({of_leader(fault_kind::kill, 2s)});
-  what.name_filters = {leaders};
-  EXPECT_LT(run(what)[leaders].longest_outage, 100ms);
-  what.fault_plans.front().plan.faults.front().kind = fault_kind::crash;
-  const auto seen = run(what)[leaders];
-  EXPECT_GE(seen.longest_outage, what.clients.switch_after);
-  EXPECT_LT(seen.longest_outage, what.clients.switch_after + 50ms);
-  what.clients.switch_after = what.clients.timeout;
-  EXPECT_GE(run(what)[leaders].longest_outage, what.clients.timeout);
+// The kernel refuses connections to a killed process, so clients switch nodes immediately. A
+// machine without power sends nothing, so clients wait for `switch_after`.
+TEST(Compare, DistinguishesAKilledProcessFromAPowerLoss) {
+  auto spec = counters({leader_fault(fault_kind::kill, 2s)});
+  spec.name_filters = {leader_leader};
+  EXPECT_LT(run(spec)[leader_leader].longest_outage, 100ms);
+  spec.fault_plans.front().plan.faults.front().kind = fault_kind::crash;
+  const auto table = run(spec)[leader_leader];
+  EXPECT_GE(table.longest_outage, spec.clients.switch_after);
+  EXPECT_LT(table.longest_outage, spec.clients.switch_after + 50ms);
+  spec.clients.switch_after = spec.clients.timeout;
+  EXPECT_GE(run(spec)[leader_leader].longest_outage, spec.clients.timeout);
 }
 
-// Its kernel took the requests.
-TEST(Compare, ANodeThatHungAnswersWhatWaitedWhenItGoesOn) {
-  auto what = counters({of_leader(fault_kind::pause, 500ms)});
-  what.name_filters = {leaders};
-  const auto seen = run(what)[leaders];
-  EXPECT_EQ(seen.answered, seen.requests);
-  EXPECT_GT(seen.percentile(1), 400ms);
+// The kernel of the paused node queues the requests.
+TEST(Compare, PausedNodeRepliesToQueuedRequestsAfterResuming) {
+  auto spec = counters({leader_fault(fault_kind::pause, 500ms)});
+  spec.name_filters = {leader_leader};
+  const auto table = run(spec)[leader_leader];
+  EXPECT_EQ(table.answered, table.requests);
+  EXPECT_GT(table.percentile(1), 400ms);
 }
 
-TEST(Compare, ShowsAnswersThatComeTooLate) {
+TEST(Compare, ReportsRepliesThatMissTheLatencyTarget) {
   auto slow = counters({slow_disks(1s, 2s)});
   slow.latency_target = 5ms;
-  const auto seen = run(slow);
-  EXPECT_EQ(seen[quorum].answered, seen[quorum].requests);
-  EXPECT_LT(seen[quorum].within_target, seen[quorum].answered);
+  const auto table = run(slow);
+  EXPECT_EQ(table[quorum].answered, table[quorum].requests);
+  EXPECT_LT(table[quorum].within_target, table[quorum].answered);
 }
 
-// The leader is alone with a third of the clients, which it answers until it notices. The others
-// elect another leader, which writes the same records.
-TEST(Compare, ShowsWhatAsynchronousWritesLose) {
-  const auto seen = run(counters({of_leader(fault_kind::partition, 2s)}));
-  EXPECT_GT(seen[async].lost, 0u);
-  EXPECT_EQ(seen[async].journaled, seen[async].lost);
-  EXPECT_GT(seen[async].conflicts, 0u);
-  EXPECT_EQ(seen[quorum].lost + seen[quorum].conflicts + seen[quorum].stale_reads, 0u);
+// The leader is partitioned with a third of the clients and acknowledges writes until the leader
+// detects the partition. The majority elects a new leader, which writes the same records.
+TEST(Compare, ReportsWritesLostByAsynchronousReplication) {
+  const auto table = run(counters({leader_fault(fault_kind::partition, 2s)}));
+  EXPECT_GT(table[async].lost, 0u);
+  EXPECT_EQ(table[async].journaled, table[async].lost);
+  EXPECT_GT(table[async].conflicts, 0u);
+  EXPECT_EQ(table[quorum].lost + table[quorum].conflicts + table[quorum].stale_reads, 0u);
 }
 
-// Both sides of a cut take writes to the same counters. Additions merge, so none is lost.
-TEST(Compare, SeesThatMergedRecordsLoseNothing) {
-  auto split = counters({of_leader(fault_kind::partition, 2s)});
-  split.name_filters = {leaders};
-  const auto seen = run(split);
-  EXPECT_EQ(seen[leaders].answered, seen[leaders].requests);
-  EXPECT_GT(seen[leaders].conflicts, 0u);
-  EXPECT_GT(seen[leaders].stale_reads, 0u);
-  EXPECT_GT(seen[leaders].staleness_max, 500ms);
-  EXPECT_EQ(seen[leaders].lost + seen[leaders].duplicated, 0u);
+// Both sides of the partition accept writes to the same counters. Additions merge, so no write is
+// lost.
+TEST(Compare, ReportsNoLostWritesForMergedRecords) {
+  auto split = counters({leader_fault(fault_kind::partition, 2s)});
+  split.name_filters = {leader_leader};
+  const auto table = run(split);
+  EXPECT_EQ(table[leader_leader].answered, table[leader_leader].requests);
+  EXPECT_GT(table[leader_leader].conflicts, 0u);
+  EXPECT_GT(table[leader_leader].stale_reads, 0u);
+  EXPECT_GT(table[leader_leader].staleness_max, 500ms);
+  EXPECT_EQ(table[leader_leader].lost + table[leader_leader].duplicated, 0u);
 }
 
-// The owner that executes for all is alone with a third of the clients. It reaches no majority, so
-// it answers nobody there, and nobody reads what is old. The others go on with the next owner.
-TEST(Compare, TellsThatLeaderlessNeedsAMajorityAndNobodyElse) {
-  auto split = counters({of_leader(fault_kind::partition, 2s)});
+// The executing replica is partitioned with a third of the clients. Without a majority, that
+// replica sends no replies, so no read is stale. The other clients continue with the next replica.
+TEST(Compare, LeaderlessIsAvailableOnlyOnTheMajoritySide) {
+  auto split = counters({leader_fault(fault_kind::partition, 2s)});
   split.name_filters = {"leaderless"};
-  const auto seen = run(split);
-  for (const auto* way : {owners_async, owners}) {
-    EXPECT_GT(seen[way].longest_outage, 1500ms) << way;
-    EXPECT_GT(seen[way].answered, seen[way].requests / 2) << way;
-    EXPECT_EQ(seen[way].lost + seen[way].stale_reads + seen[way].duplicated, 0u) << way;
+  const auto table = run(split);
+  for (const auto* strategy : {leaderless_async, leaderless_quorum}) {
+    EXPECT_GT(table[strategy].longest_outage, 1500ms) << strategy;
+    EXPECT_GT(table[strategy].answered, table[strategy].requests / 2) << strategy;
+    EXPECT_EQ(table[strategy].lost + table[strategy].stale_reads + table[strategy].duplicated, 0u)
+        << strategy;
   }
-  EXPECT_LT(seen[owners_async].percentile(0.5), seen[owners].percentile(0.5));
+  EXPECT_LT(table[leaderless_async].percentile(0.5), table[leaderless_quorum].percentile(0.5));
 }
 
-// Every node keeps the name of a counter, and each write sends it to two others.
-TEST(Compare, ShowsWhatLongerRecordsCost) {
+// Every node stores the name of a counter, and each write sends the name to two other nodes.
+TEST(Compare, ReportsTheCostOfLongerRecords) {
   constexpr std::size_t more = 1000, records = 20, nodes = 3;
-  auto what = counters({});
-  const auto small = run(what)[quorum].usage;
-  what.load = load_of_counters("counter-" + std::string(more, 'x'));
-  const auto large = run(what)[quorum].usage;
+  auto spec = counters({});
+  const auto small = run(spec)[quorum].usage;
+  spec.load = load_of_counters("counter-" + std::string(more, 'x'));
+  const auto large = run(spec)[quorum].usage;
   EXPECT_GE(large.bytes_sent_per_write, small.bytes_sent_per_write + 2 * more);
   EXPECT_GE(large.memory_bytes, small.memory_bytes + nodes * records * more);
   EXPECT_LT(large.memory_bytes, small.memory_bytes + 2 * nodes * records * more);
   EXPECT_GE(large.disk_bytes, small.disk_bytes + nodes * records * more);
 }
 
-TEST(Compare, ShowsWhatMoreNodesCost) {
-  auto what = counters({});
-  const auto three = run(what)[quorum].usage;
-  what.nodes = 5;
-  const auto five = run(what)[quorum].usage;
+TEST(Compare, ReportsTheCostOfMoreNodes) {
+  auto spec = counters({});
+  const auto three = run(spec)[quorum].usage;
+  spec.nodes = 5;
+  const auto five = run(spec)[quorum].usage;
   EXPECT_EQ(five.nodes, 5u);
   EXPECT_GT(five.bytes_sent_per_write, 1.5 * three.bytes_sent_per_write);
   EXPECT_GT(*five.syncs_per_write, 1.3 * *three.syncs_per_write);
   EXPECT_GT(five.memory_bytes, three.memory_bytes);
 }
 
-// Its loss journal goes with the disk, before the others have elected another leader.
-TEST(Compare, ShowsLossesThatNobodyTells) {
-  const auto seen = run(counters(
-      {of_leader(fault_kind::partition, 2s), {1140ms, 1s, fault_kind::replace, {current_leader}}}));
-  EXPECT_GT(seen[async].lost, seen[async].journaled);
-  EXPECT_EQ(seen[quorum].lost, 0u);
+// The old leader's disk is replaced, so the loss journal cannot report the lost writes.
+TEST(Compare, ReportsLostWritesThatAreNotJournaled) {
+  const auto table = run(counters({leader_fault(fault_kind::partition, 2s),
+                                   {1140ms, 1s, fault_kind::replace, {current_leader}}}));
+  EXPECT_GT(table[async].lost, table[async].journaled);
+  EXPECT_EQ(table[quorum].lost, 0u);
 }
 
-// A node dies with many requests under way, and its clients send them again as new ones.
-TEST(Compare, ShowsRequestsThatAreExecutedTwice) {
-  auto careless = counters({slow_disks(500ms, 3s), of_leader(fault_kind::kill, 500ms)});
+// A node dies with many requests in flight, and the clients retry the requests as new requests.
+TEST(Compare, ReportsDuplicateExecutions) {
+  auto careless = counters({slow_disks(500ms, 3s), leader_fault(fault_kind::kill, 500ms)});
   careless.seeds = 4;
   EXPECT_EQ(run(careless)[quorum].duplicated, 0u);
   careless.clients.retry_unknown = true;
   EXPECT_GT(run(careless)[quorum].duplicated, 0u);
 }
 
-TEST(Compare, GivesTheSameFiguresForTheSameSeedHoweverManyRunAtOnce) {
-  auto what = counters({of_leader(fault_kind::crash, 1s)});
-  what.seeds = 2;
-  what.jobs = 1;
-  const auto one = run(what);
-  what.jobs = 3;
-  const auto other = run(what);
+TEST(Compare, ResultsDependOnTheSeedButNotOnTheJobCount) {
+  auto spec = counters({leader_fault(fault_kind::crash, 1s)});
+  spec.seeds = 2;
+  spec.jobs = 1;
+  const auto one = run(spec);
+  spec.jobs = 3;
+  const auto other = run(spec);
   for (std::size_t i = 0; i < one.rows.size(); ++i)
     EXPECT_EQ(one.rows[i].total.latencies, other.rows[i].total.latencies);
-  what.seed = 7;
-  EXPECT_NE(run(what)[async].latencies, one[async].latencies);
+  spec.seed = 7;
+  EXPECT_NE(run(spec)[async].latencies, one[async].latencies);
 }
 
-TEST(Compare, RefusesAnExperimentThatCannotBeMade) {
-  auto what = counters({});
-  what.name_filters = {"leaderfull"};
-  EXPECT_THROW(run(what), std::invalid_argument);
-  what = counters({});
-  what.load = {};
-  EXPECT_THROW(run(what), std::invalid_argument);
-  what = counters({});
-  what.fault_plans = {};
-  EXPECT_THROW(run(what), std::invalid_argument);
-  what = counters({});
-  what.real_processes = true;
-  EXPECT_THROW(run(what), std::invalid_argument)
-      << "this program does not begin with run_as_node()";
+TEST(Compare, RejectsAnInvalidExperiment) {
+  auto spec = counters({});
+  spec.name_filters = {"leaderfull"};
+  EXPECT_THROW(run(spec), std::invalid_argument);
+  spec = counters({});
+  spec.load = {};
+  EXPECT_THROW(run(spec), std::invalid_argument);
+  spec = counters({});
+  spec.fault_plans = {};
+  EXPECT_THROW(run(spec), std::invalid_argument);
+  spec = counters({});
+  spec.real_processes = true;
+  EXPECT_THROW(run(spec), std::invalid_argument) << "this program does not call run_as_node()";
 }
 
-TEST(Compare, SaysWhyAPlanCannotBePlayedAsItIsMeant) {
-  const auto why = [](duration at, const std::string& node, duration length, std::size_t nodes) {
+TEST(Compare, ExplainsWhyAFaultPlanIsInvalid) {
+  const auto plan_error = [](duration at, const std::string& node, duration length,
+                             std::size_t nodes) {
     return validate_plan({.faults = {{at, 1s, fault_kind::crash, {node}}}, .length = length},
                          nodes);
   };
-  EXPECT_EQ(why(1s, "c", 4s, 3), "");
-  EXPECT_EQ(why(1s, current_leader, 4s, 1), "");
-  EXPECT_THAT(why(1s, "c", 4s, 2), HasSubstr("there is no node c; choose from a to b, or leader"));
-  EXPECT_THAT(why(1s, "cellar", 4s, 3), HasSubstr("there is no node cellar"));
-  EXPECT_THAT(why(4s, "a", 4s, 3),
-              HasSubstr("over after 4s, before this fault begins: at 4.000 s"));
+  EXPECT_EQ(plan_error(1s, "c", 4s, 3), "");
+  EXPECT_EQ(plan_error(1s, current_leader, 4s, 1), "");
+  EXPECT_THAT(plan_error(1s, "c", 4s, 2),
+              HasSubstr("there is no node c; choose from a to b, or leader"));
+  EXPECT_THAT(plan_error(1s, "cellar", 4s, 3), HasSubstr("there is no node cellar"));
+  EXPECT_THAT(plan_error(4s, "a", 4s, 3),
+              HasSubstr("ends after 4s, before this fault begins: at 4.000 s"));
   EXPECT_THAT(validate_plan({}, 3), HasSubstr("`length`"));
 }
 
-TEST(Compare, HasPlansWithAnExplanationEach) {
+TEST(Compare, EveryNamedPlanHasADescription) {
   ASSERT_GE(named_plans().size(), 9u);
   for (const auto& each : named_plans()) {
     EXPECT_FALSE(each.description.empty()) << each.name;

@@ -1,4 +1,5 @@
-// When a client leaves the node that it asks: nodes that answer as a test says, and no cluster.
+// Tests when a client of the lab's load generator switches to another node. The nodes are stubs
+// with scripted replies.
 #include "apps/lab/compare/clients/load_generator.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
@@ -13,10 +14,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Two nodes. The second answers everything at once.
+/// A stub transport with two nodes. The second node replies to every request after 1 ms.
 class two_nodes final : public client_transport {
  public:
-  /// `first_answers`: whether the first node answers its n-th request.
+  /// `first_answers(n)` returns true if the first node replies to request number n.
   explicit two_nodes(std::function<bool(int)> first_answers)
       : first_answers_(std::move(first_answers)) {}
 
@@ -37,19 +38,20 @@ class two_nodes final : public client_transport {
   std::optional<std::size_t> vip_holder(std::uint32_t) const override { return std::nullopt; }
   void send(std::uint32_t, std::size_t node, std::shared_ptr<const tracked_request>,
             std::function<void(const node_reply&)> then) override {
-    if (node == 1 || first_answers_(asked_++))
+    if (node == 1 || first_answers_(request_count_++))
       after(1ms, [then = std::move(then)] { then({node_reply::kind::done}); });
   }
 
  private:
   std::function<bool(int)> first_answers_;
-  int asked_ = 0;
+  int request_count_ = 0;
   duration now_ = 1s;
   std::multimap<duration, std::function<void()>> timers_;
 };
 
-/// When the only client first asked the second node.
-std::optional<duration> left_at(std::function<bool(int)> first_answers) {
+/// Returns the time of the client's first request to the second node, or nullopt if the client
+/// never switches.
+std::optional<duration> switch_time(std::function<bool(int)> first_answers) {
   two_nodes both{std::move(first_answers)};
   workload load;
   load.writes<counter::Add>([](counter::Add::Builder, random_source&) {});
@@ -59,13 +61,13 @@ std::optional<duration> left_at(std::function<bool(int)> first_answers) {
                               .failover = failover_pattern::active_active,
                               .replication = replication_pattern::none,
                               .acknowledge = {}};
-  sim::random_stream chance{1};
+  sim::random_stream random{1};
   load_generator one{both,
                      stateless,
                      none,
                      load,
                      {.count = 1, .interval = 10ms, .timeout = 1s, .switch_after = 200ms},
-                     chance};
+                     random};
   one.start();
   (void)both.run_until([] { return false; }, 900ms);
   for (const auto& each : one.take_requests())
@@ -73,13 +75,13 @@ std::optional<duration> left_at(std::function<bool(int)> first_answers) {
   return std::nullopt;
 }
 
-TEST(Clients, LeaveANodeThatFallsSilentBeforeTheirPatienceEnds) {
-  EXPECT_EQ(left_at([](int) { return false; }), 200ms);
-  EXPECT_EQ(left_at([](int request) { return request < 30; }), 500ms);
+TEST(Clients, SwitchAwayFromAnUnresponsiveNodeBeforeTheTimeout) {
+  EXPECT_EQ(switch_time([](int) { return false; }), 200ms);
+  EXPECT_EQ(switch_time([](int request) { return request < 30; }), 500ms);
 }
 
-TEST(Clients, StayWithANodeThatAnswersOthersOfTheirRequests) {
-  EXPECT_EQ(left_at([](int request) { return request % 2 == 0; }), std::nullopt);
+TEST(Clients, StayWithANodeThatRepliesToSomeRequests) {
+  EXPECT_EQ(switch_time([](int request) { return request % 2 == 0; }), std::nullopt);
 }
 
 }  // namespace

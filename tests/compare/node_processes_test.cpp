@@ -1,4 +1,5 @@
-// Nodes of a real comparison as processes: what is counted of them, and how they start again.
+// Tests the lab's node processes with real shell scripts as nodes: resource accounting and
+// restarts.
 #include "apps/lab/compare/real/node_processes.hpp"
 
 #include <gtest/gtest.h>
@@ -13,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A node that is a shell script, in a directory of its own.
+/// A system under test whose only node is a shell script that runs in the node's data directory.
 class script final : public system_under_test {
  public:
   explicit script(std::string text) : text_(std::move(text)) {}
@@ -41,11 +42,11 @@ class script final : public system_under_test {
 
 void wait_until(const std::function<bool()>& done) {
   for (int i = 0; i < 10'000 && !done(); ++i) ::poll(nullptr, 0, 5);
-  EXPECT_TRUE(done()) << "not even within a minute";
+  EXPECT_TRUE(done()) << "the condition did not hold within 50 s";
 }
 
-// What a node takes too much of shows, and does not where it takes nothing.
-TEST(Processes, TellTheProcessorTimeMemoryAndDiskThatTheyTake) {
+// The usage is high for a script that consumes resources and low for a script that sleeps.
+TEST(Processes, ReportCpuMemoryAndDiskUsage) {
   constexpr std::uint64_t megabytes = 1'000'000;
   script greedy{
       "head -c 3000000 /dev/zero >file; x=$(head -c 6000000 /dev/zero | tr '\\0' x); "
@@ -62,15 +63,15 @@ TEST(Processes, TellTheProcessorTimeMemoryAndDiskThatTheyTake) {
   EXPECT_EQ(little.disk_bytes(), 0u);
 }
 
-// Another process on the same data would be refused.
-TEST(Processes, StartAgainOnlyWhenTheFormerOnesHaveEnded) {
+// A second process could not open the same data directory.
+TEST(Processes, RestartOnlyAfterThePreviousProcessHasExited) {
   script stubborn{"trap '' TERM; touch ready; for i in $(seq 60); do sleep 1; done"};
   node_processes nodes{1, stubborn, nullptr};
   ASSERT_TRUE(nodes.start(0));
   wait_until([&] { return std::filesystem::exists(nodes.layout(0).data_directory + "/ready"); });
   nodes.signal(0, SIGTERM);
-  EXPECT_TRUE(nodes.running(0)) << "it does not listen";
-  EXPECT_FALSE(nodes.start(0)) << "it is killed now";
+  EXPECT_TRUE(nodes.running(0)) << "the script ignores SIGTERM";
+  EXPECT_FALSE(nodes.start(0)) << "start() kills the old process first";
   EXPECT_FALSE(nodes.running(0));
   wait_until([&] { return !nodes.dying(0); });
   EXPECT_TRUE(nodes.start(0));

@@ -1,4 +1,5 @@
-// Addresses that follow the leader of a service: what is read, and one line for every mistake.
+// Unit tests for the configuration of virtual addresses that follow the leader of a service:
+// defaults, interfaces, and the one-line message for each configuration error.
 #include <understudy/config.hpp>
 
 #include <gtest/gtest.h>
@@ -7,13 +8,15 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// [service.kv] is line 3, `keys` begin in line 4, [[node]] begin after them.
-std::string with(const std::string& keys, unsigned nodes = 3, const std::string& of_node = "") {
+/// Returns a configuration with [service.kv] in line 3, `keys` from line 4, and then the [[node]]
+/// tables.
+std::string config_with(const std::string& keys, unsigned nodes = 3,
+                        const std::string& node_keys = "") {
   std::string text = "[cluster]\nname = \"x\"\n[service.kv]\n" + keys;
   for (unsigned i = 0; i < nodes; ++i)
     text += "[[node]]\nname = \"n" + std::to_string(i) +
             "\"\naddress = \"127.0.0.1:" + std::to_string(7000 + i) + "\"\ndata = \"data/" +
-            std::to_string(i) + "\"\n" + of_node;
+            std::to_string(i) + "\"\n" + node_keys;
   return text;
 }
 
@@ -33,8 +36,8 @@ const std::string passive = "failover = \"active-passive\"\n";
 const std::string addresses = "addresses = [\"10.0.0.5/24\", \"fd00::5/64\"]\n";
 const std::string interface = "interface = \"eth0\"\n";
 
-TEST(AddressConfig, HasALeaseByDefaultFromThreeNodesOn) {
-  const auto three = read(with(passive + addresses + interface));
+TEST(AddressConfig, UsesLeaseByDefaultWithThreeNodes) {
+  const auto three = read(config_with(passive + addresses + interface));
   ASSERT_TRUE(three) << three.error().text;
   const auto& kv = *(*three).find_service("kv");
   EXPECT_EQ(kv.failover, understudy::failover_pattern::active_passive);
@@ -43,52 +46,53 @@ TEST(AddressConfig, HasALeaseByDefaultFromThreeNodesOn) {
   EXPECT_TRUE(kv.addresses->uses_lease);
   EXPECT_EQ(kv.addresses->heartbeat, milliseconds{100});
   EXPECT_EQ(kv.addresses->lease_duration, milliseconds{500});
-  const auto two = read(with(passive + addresses + interface, 2));
+  const auto two = read(config_with(passive + addresses + interface, 2));
   ASSERT_TRUE(two) << two.error().text;
   EXPECT_FALSE((*two).find_service("kv")->addresses->uses_lease);
 }
 
-TEST(AddressConfig, NodesMayNameAnInterfaceOfTheirOwn) {
-  const auto usual = read(with(passive + addresses + interface));
+TEST(AddressConfig, AllowsInterfacePerNode) {
+  const auto usual = read(config_with(passive + addresses + interface));
   ASSERT_TRUE(usual);
   EXPECT_EQ((*usual).nodes.front().interface, "eth0");
-  const auto own = read(with(passive + addresses, 3, "interface = \"enp3s0\"\n"));
+  const auto own = read(config_with(passive + addresses, 3, "interface = \"enp3s0\"\n"));
   ASSERT_TRUE(own) << own.error().text;
   EXPECT_EQ((*own).nodes.front().interface, "enp3s0");
 }
 
-TEST(AddressConfig, RefusesEachMistakeInOneLine) {
-  EXPECT_EQ(error_of(with(passive)),
+TEST(AddressConfig, ReportsEachErrorInOneLine) {
+  EXPECT_EQ(error_of(config_with(passive)),
             "kv.toml:3: service.kv.addresses: missing; name at least one, such as "
             "[\"10.0.0.100/24\"]");
   EXPECT_EQ(
-      error_of(with(passive + addresses)),
+      error_of(config_with(passive + addresses)),
       "kv.toml:3: service.kv.interface: missing; name the interface that holds the addresses, "
       "such as \"eth0\", here or in each [[node]]; n0 has none");
-  EXPECT_EQ(error_of(with(addresses)),
+  EXPECT_EQ(error_of(config_with(addresses)),
             "kv.toml:4: service.kv.addresses: addresses follow the leader only with failover = "
             "\"active-passive\"");
-  EXPECT_EQ(error_of(with(passive + "replication = \"none\"\n" + addresses)),
-            "kv.toml:4: service.kv.failover: \"active-passive\" needs replication, as whoever "
-            "executes the requests is the active; for a server without replication there is guard");
-  EXPECT_EQ(error_of(with(passive + addresses + interface + "safety = \"lease\"\n", 2)),
+  EXPECT_EQ(error_of(config_with(passive + "replication = \"none\"\n" + addresses)),
+            "kv.toml:4: service.kv.failover: \"active-passive\" needs replication, because the "
+            "active node is the replica that executes requests; use the guard program for a server "
+            "without replication");
+  EXPECT_EQ(error_of(config_with(passive + addresses + interface + "safety = \"lease\"\n", 2)),
             "kv.toml:7: service.kv.safety: \"lease\" needs three nodes, so that a majority is left "
             "when one fails");
   EXPECT_EQ(
-      error_of(with(passive + addresses + interface + "lease_ms = 100\n")),
+      error_of(config_with(passive + addresses + interface + "lease_ms = 100\n")),
       "kv.toml:7: service.kv.lease_ms: must be at least three times heartbeat_ms, so that two "
       "renewals may fail");
-  EXPECT_EQ(error_of(with(passive + "addresses = [\"10.0.0.5/24\", \"10.0.0.5/24\"]\n")),
-            "kv.toml:5: service.kv.addresses: 10.0.0.5/24 stands twice");
-  auto own = with(passive + addresses + interface, 1);
+  EXPECT_EQ(error_of(config_with(passive + "addresses = [\"10.0.0.5/24\", \"10.0.0.5/24\"]\n")),
+            "kv.toml:5: service.kv.addresses: 10.0.0.5/24 is listed twice");
+  auto own = config_with(passive + addresses + interface, 1);
   own.replace(own.find("127.0.0.1"), 9, "10.0.0.5").insert(sizeof "[cluster]", "insecure = true\n");
   EXPECT_EQ(error_of(own),
             "kv.toml:6: service.kv.addresses: 10.0.0.5 is node n0's address already; a virtual "
-            "address must be no machine's own, since it is taken from one and given to another");
-  EXPECT_EQ(error_of(with(passive + addresses + interface + "[service.till]\n" + passive +
-                          "addresses = [\"10.0.0.5/32\"]\n" + interface)),
+            "address moves between machines and must not be the permanent address of a node");
+  EXPECT_EQ(error_of(config_with(passive + addresses + interface + "[service.till]\n" + passive +
+                                 "addresses = [\"10.0.0.5/32\"]\n" + interface)),
             "kv.toml:9: service.till.addresses: 10.0.0.5 is an address of kv already");
-  EXPECT_EQ(error_of(with("", 3, "interface = \"eth0\"\n")),
+  EXPECT_EQ(error_of(config_with("", 3, "interface = \"eth0\"\n")),
             "kv.toml:8: node.interface: unknown key; known are name, address, admin, data or "
             "priority");
 }

@@ -1,4 +1,5 @@
-// What programs do before their command.
+// Tests that a program reserves closed standard descriptors at start-up. Each case runs in a child
+// process.
 #include "runtime/config/command_line.hpp"
 
 #include <gtest/gtest.h>
@@ -9,7 +10,8 @@
 namespace understudy {
 namespace {
 
-/// Whether the next file that a program opens takes no standard descriptor's number.
+/// Closes the given descriptors, reserves the standard descriptors and opens a file. Exits with 0
+/// if the file's descriptor is not 0, 1 or 2.
 [[noreturn]] void open_a_file_without(std::initializer_list<int> closed) {
   for (const int each : closed) ::close(each);
   reserve_standard_descriptors();
@@ -17,7 +19,7 @@ namespace {
   _exit(file > STDERR_FILENO ? 0 : 1);
 }
 
-TEST(StandardDescriptors, AreNeverThoseOfAFile) {
+TEST(StandardDescriptors, AreNeverReusedForFiles) {
   testing::FLAGS_gtest_death_test_style = "threadsafe";
   EXPECT_EXIT(open_a_file_without({}), testing::ExitedWithCode(0), "");
   EXPECT_EXIT(open_a_file_without({1, 2}), testing::ExitedWithCode(0), "");

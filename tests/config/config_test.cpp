@@ -1,3 +1,5 @@
+// Unit tests for parsing valid cluster configurations: explicit values, defaults and timing
+// profiles.
 #include <understudy/config.hpp>
 
 #include <gtest/gtest.h>
@@ -6,7 +8,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-const understudy::config_schema kv_language{{"kv"}, {"redis"}};
+const understudy::config_schema kv_schema{{"kv"}, {"redis"}};
 
 const char* const demo = R"([cluster]
 name = "demo"
@@ -24,7 +26,7 @@ retain_bytes = 1000
 retain_seconds = 60
 snapshot_bytes = 70000
 snapshot_bytes_per_second = 80000
-snapshots_at_once = 2
+snapshot_transfers_max = 2
 
 [service.kv]
 failover = "active-active"
@@ -44,8 +46,8 @@ address = "[::1]:7102"
 data = "data/a"
 )";
 
-TEST(Config, ReadsWhatTheDesignShows) {
-  auto config = understudy::parse_config(demo, "demo.toml", kv_language);
+TEST(Config, ParsesCompleteExample) {
+  auto config = understudy::parse_config(demo, "demo.toml", kv_schema);
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_EQ(config->file, "demo.toml");
   EXPECT_EQ(config->name, "demo");
@@ -70,8 +72,8 @@ TEST(Config, ReadsWhatTheDesignShows) {
   EXPECT_EQ(config->find_service("counter"), nullptr);
 }
 
-TEST(Config, OverridesTheProfilesTiming) {
-  auto config = understudy::parse_config(demo, "demo.toml", kv_language);
+TEST(Config, TimingKeysOverrideProfile) {
+  auto config = understudy::parse_config(demo, "demo.toml", kv_schema);
   ASSERT_TRUE(config);
   auto lan = *understudy::timing::profile("lan");
   EXPECT_EQ(config->timing.heartbeat, milliseconds{50});
@@ -80,53 +82,54 @@ TEST(Config, OverridesTheProfilesTiming) {
   EXPECT_EQ(config->timing.election_timeout_min, lan.election_timeout_min);
 }
 
-TEST(Config, GivesAServiceThatSaysNothingTheDefaults) {
+TEST(Config, UsesDefaultsForEmptyServiceTable) {
   auto config = understudy::parse_config(
       "[cluster]\nname='x'\n[service.kv]\n[[node]]\nname='a'\naddress='localhost:1'\ndata='a'\n",
-      "x.toml", kv_language);
+      "x.toml", kv_schema);
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_EQ(config->services[0].replication, understudy::replication_pattern::leader_follower);
   EXPECT_EQ(config->services[0].acknowledge, understudy::acknowledgement::quorum);
 }
 
-TEST(Config, ReadsWhenClientsAreAnswered) {
+TEST(Config, ParsesAcknowledgementAndDurability) {
   const auto acknowledged = [](const std::string& service) {
     auto config =
         understudy::parse_config("[cluster]\nname='x'\nprofile='wan'\n[service.kv]\n" + service +
                                      "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
-                                 "x.toml", kv_language);
+                                 "x.toml", kv_schema);
     return config ? config->services[0] : understudy::service_config{.name = config.error().text};
   };
   EXPECT_EQ(acknowledged("acknowledge='async'\n").acknowledge, understudy::acknowledgement::async);
   EXPECT_EQ(acknowledged("acknowledge='all'\n").acknowledge, understudy::acknowledgement::all);
   EXPECT_EQ(acknowledged("in_sync_lag_ms=1500\n").in_sync_lag, std::chrono::milliseconds{1500});
-  EXPECT_EQ(acknowledged("").in_sync_lag, std::chrono::milliseconds{2000}) << "four beats of wan";
+  EXPECT_EQ(acknowledged("").in_sync_lag, std::chrono::milliseconds{2000})
+      << "four leader heartbeats of the wan profile";
   EXPECT_EQ(acknowledged("").sync_interval, std::chrono::milliseconds{0});
   EXPECT_EQ(acknowledged("durability='interval'\n").sync_interval, std::chrono::milliseconds{100});
   EXPECT_EQ(acknowledged("durability='interval'\nsync_interval_ms=20\n").sync_interval,
             std::chrono::milliseconds{20});
 }
 
-TEST(Config, ReadsWhereRecordsAreKept) {
-  const auto kept = [](const std::string& service) {
+TEST(Config, ParsesStateBackend) {
+  const auto state_of = [](const std::string& service) {
     auto config =
         understudy::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
                                      "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
-                                 "x.toml", kv_language);
+                                 "x.toml", kv_schema);
     EXPECT_TRUE(config) << config.error().text;
     return config->services[0].state;
   };
-  EXPECT_EQ(kept(""), understudy::state_kind::memory);
-  EXPECT_EQ(kept("state='memory'\n"), understudy::state_kind::memory);
-  EXPECT_EQ(kept("state='rocksdb'\n"), understudy::state_kind::rocksdb);
+  EXPECT_EQ(state_of(""), understudy::state_kind::memory);
+  EXPECT_EQ(state_of("state='memory'\n"), understudy::state_kind::memory);
+  EXPECT_EQ(state_of("state='rocksdb'\n"), understudy::state_kind::rocksdb);
 }
 
-TEST(Config, ReadsHowManyPartitionsAServiceHas) {
+TEST(Config, ParsesPartitionCount) {
   const auto partitions = [](const std::string& service) {
     auto config =
         understudy::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
                                      "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
-                                 "x.toml", kv_language);
+                                 "x.toml", kv_schema);
     EXPECT_TRUE(config) << config.error().text;
     return config->services[0].partitions;
   };
@@ -135,34 +138,34 @@ TEST(Config, ReadsHowManyPartitionsAServiceHas) {
   EXPECT_EQ(partitions("partitions=4096\n"), 4096u);
 }
 
-TEST(Config, InsecureAllowsAddressesBeyondLoopback) {
+TEST(Config, InsecureAllowsNonLoopbackAddresses) {
   auto config = understudy::parse_config(
       "[cluster]\nname='x'\ninsecure=true\n[service.kv]\n"
       "[[node]]\nname='a'\naddress='10.0.0.1:7000'\ndata='/var/lib/kv'\nredis='0.0.0.0:6379'\n"
       "[[node]]\nname='b'\naddress='10.0.0.2:7000'\ndata='/var/lib/kv'\nredis='0.0.0.0:6379'\n",
-      "x.toml", kv_language);
+      "x.toml", kv_schema);
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_TRUE(config->insecure);
 }
 
-TEST(Config, ReadsHowManyOwnersAPartitionHas) {
+TEST(Config, ParsesLeaderlessReplicasAndCoordinator) {
   std::string text{demo};
   const std::string usual = "replication = \"leader-follower\"";
-  const auto with = [&](const std::string& replicas) {
+  const auto parse_with = [&](const std::string& replicas) {
     auto changed = text;
     changed.replace(changed.find(usual), usual.size(),
                     "replication = \"leaderless\"\nreplicas = " + replicas);
-    return understudy::parse_config(changed, "demo.toml", kv_language);
+    return understudy::parse_config(changed, "demo.toml", kv_schema);
   };
-  auto config = with("1");
+  auto config = parse_with("1");
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_EQ(config->services.front().replication, understudy::replication_pattern::leaderless);
   EXPECT_EQ(config->services.front().replicas, 1u);
   EXPECT_FALSE(config->services.front().client_coordinated);
-  config = with("1\ncoordinator = \"client\"");
+  config = parse_with("1\ncoordinator = \"client\"");
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_TRUE(config->services.front().client_coordinated);
-  EXPECT_FALSE(with("3")) << "there are two nodes";
+  EXPECT_FALSE(parse_with("3")) << "there are two nodes";
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
-// The tutorial's service under faults: what a test of one's own service looks like.
+// Tests the counter service of the tutorial in a simulated cluster with faults. The file is also an
+// example of how to test your own service.
 #include <understudy/testing.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -22,8 +23,8 @@ void visitors(Get::Builder to) {
   to.setName("visitors");
 }
 
-// {a, b} | {c, d, e}, the leader on the minority side.
-TEST(CounterPartition, OnlyTheMajoritySideCounts) {
+// The network splits into {a, b} and {c, d, e}, with the leader on the minority side.
+TEST(CounterPartition, OnlyTheMajoritySideCommits) {
   understudy::simulated_cluster cluster{{.nodes = 5, .seed = understudy::test_seed()},
                                         counter_service};
   ASSERT_TRUE(cluster.transfer_leadership("a"));
@@ -41,7 +42,7 @@ TEST(CounterPartition, OnlyTheMajoritySideCounts) {
   EXPECT_EQ(total.reply().getValue(), 1);
 }
 
-// Every seed brings other faults; what was acknowledged is never lost and never counted twice.
+// Each seed generates different faults. An acknowledged request is never lost or counted twice.
 TEST(Counter, CountsEveryAcknowledgedRequestOnce) {
   understudy::sweep(
       {.nodes = 3, .fault_intensity = understudy::intensity::rough}, 10,

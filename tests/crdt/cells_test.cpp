@@ -1,3 +1,5 @@
+// Unit tests for cells, the independently merged parts of a CRDT record: observed-reset counters
+// and the binary encoding.
 #include "runtime/crdt/cells.hpp"
 
 #include <gtest/gtest.h>
@@ -10,7 +12,8 @@ namespace {
 const origin_id cells_a{7};
 const origin_id cells_b{9};
 
-/// Tags here are numbers of entries, with the origin's value in the upper half.
+/// Converts a tag to a dot. In these tests, a tag holds the origin in the upper 32 bits and the
+/// entry number in the lower 32 bits.
 dot cells_id(std::uint64_t tag) {
   return {{tag >> 32}, tag & 0xffffffffu};
 }
@@ -23,38 +26,40 @@ entry cells_entry(dot id, version_vector seen = {}) {
   return {id, {id.number}, "n", std::move(seen), {}, {}};
 }
 
-cell_delta some_change() {
+cell_delta sample_cell_delta() {
   return {true,
           {{"a", true, {{cells_a, -5}, {cells_b, 1'000'000}}},
            {"b", true, {}, "value"},
            {"c", false, {}, std::nullopt, cell_change::counter_increment{-1, 41}}}};
 }
 
-TEST(Cells, AdditionsStayUnlessTheyWereSeen) {
+TEST(Cells, CounterResetKeepsConcurrentIncrements) {
   cell_map all;
   const auto add = [&](dot id, std::int64_t amount, std::int64_t sum) {
-    cell_delta made{false,
-                    {{"n", false, {}, std::nullopt, cell_change::counter_increment{amount, sum}}}};
-    all.apply(made, cells_entry(id), cells_tag(id), cells_id);
+    cell_delta delta{false,
+                     {{"n", false, {}, std::nullopt, cell_change::counter_increment{amount, sum}}}};
+    all.apply(delta, cells_entry(id), cells_tag(id), cells_id);
   };
   add({cells_a, 1}, 10, 10);
   add({cells_b, 1}, 3, 3);
-  const auto seen = all;  // where it is reset
-  const auto taken = seen.make_reset_delta(cells_id);
+  const auto seen = all;  // the state that the resetting replica observed
+  const auto reset_delta = seen.make_reset_delta(cells_id);
   add({cells_a, 2}, 5, 15);
-  version_vector saw;
-  saw.advance_to({cells_a, 1});
-  saw.advance_to({cells_b, 1});
+  version_vector reset_context;
+  reset_context.advance_to({cells_a, 1});
+  reset_context.advance_to({cells_b, 1});
   const dot reset{{11}, 1};
-  all.apply(taken, cells_entry(reset, saw), cells_tag(reset), cells_id);
+  all.apply(reset_delta, cells_entry(reset, reset_context), cells_tag(reset), cells_id);
   ASSERT_EQ(all.items().size(), 1u);
   ASSERT_EQ(all.find("n")->contributions.size(), 1u);
   EXPECT_EQ(all.find("n")->contributions[0].net_value(), 5);
 }
 
-/// Decodes copies of just their size, so that a sanitizer sees who reads beyond them.
+/// Checks that `bytes` round-trips, that every truncation is rejected, and that random corruption
+/// does not crash the decoder. Each input has an exactly sized buffer, so that a sanitizer detects
+/// reads past the end.
 template <class T>
-void expect_no_harm(const std::string& bytes) {
+void expect_safe_decoding(const std::string& bytes) {
   ASSERT_TRUE(T::decode(bytes));
   std::string again;
   T::decode(bytes)->encode(again);
@@ -75,15 +80,15 @@ void expect_no_harm(const std::string& bytes) {
   }
 }
 
-TEST(Cells, AreReadBackAndRefusedWhenMalformed) {
+TEST(Cells, EncodingRoundTripsAndRejectsMalformedInput) {
   std::string change;
-  some_change().encode(change);
-  expect_no_harm<cell_delta>(change);
+  sample_cell_delta().encode(change);
+  expect_safe_decoding<cell_delta>(change);
   cell_map all;
-  all.apply(some_change(), cells_entry({cells_a, 3}), cells_tag({cells_a, 3}), cells_id);
+  all.apply(sample_cell_delta(), cells_entry({cells_a, 3}), cells_tag({cells_a, 3}), cells_id);
   std::string bytes;
   all.encode(bytes);
-  expect_no_harm<cell_map>(bytes);
+  expect_safe_decoding<cell_map>(bytes);
 }
 
 }  // namespace

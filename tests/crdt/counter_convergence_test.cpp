@@ -1,5 +1,6 @@
-// Values that are set, added to and erased, as kv's are by SET, INCR and DEL, against a naive
-// implementation that keeps every operation for ever.
+// Convergence tests for counter values that are set, incremented and erased, like the values of the
+// kv application under SET, INCR and DEL. The randomized test compares the replicas with a naive
+// reference model that keeps every operation forever.
 #include "runtime/crdt/request_view.hpp"
 #include "tests/crdt/random_replicas.hpp"
 
@@ -20,9 +21,10 @@ const merge_plans& amount_plans() {
 }
 
 struct amount_operation {
-  std::tuple<std::uint64_t, std::string, origin_id> order;  ///< stamp, node, origin
+  std::tuple<std::uint64_t, std::string, origin_id> order;  ///< Timestamp, node and origin.
   seen_numbers seen;
-  std::optional<std::int64_t> adds = {};  ///< otherwise it replaces all that it saw
+  /// The increment. nullopt means that the operation replaces all operations that it observed.
+  std::optional<std::int64_t> adds = {};
   std::optional<std::string> sets = {};
 };
 
@@ -39,14 +41,14 @@ class amounts : public random_replicas {
   std::size_t added = 0;
 
  private:
-  std::string naive(const version_vector& applied) const {
+  std::string expected_value(const version_vector& applied) const {
     const amount_operation* newest = nullptr;
     std::optional<std::int64_t> sum;
     for (const auto& [id, each] : operations_) {
-      const auto takes = [&, &of = id](const auto& other) {
+      const auto replaces = [&, &of = id](const auto& other) {
         return applied.covers(other.first) && !other.second.adds && had_seen(other.second.seen, of);
       };
-      if (!applied.covers(id) || std::ranges::any_of(operations_, takes)) continue;
+      if (!applied.covers(id) || std::ranges::any_of(operations_, replaces)) continue;
       if (each.adds) sum = sum.value_or(0) + *each.adds;
       if (each.sets && (newest == nullptr || newest->order < each.order)) newest = &each;
     }
@@ -56,8 +58,8 @@ class amounts : public random_replicas {
   }
 
   void write(replica& at) override {
-    const auto stamp = next_stamp(at);
-    amount_operation made{{stamp.value, at.name, at.origin}, seen_by(at)};
+    const auto timestamp = next_timestamp(at);
+    amount_operation created{{timestamp.value, at.name, at.origin}, seen_by(at)};
     const auto before = amount_in(at.records);
     request_view view{at.records, 0, {}, amount_plans()};
     record<merges::Amount> target{view, "k"};
@@ -66,29 +68,29 @@ class amounts : public random_replicas {
       const auto amount = static_cast<std::int64_t>(below(9)) - 4;
       const auto number = before == "none" ? 0 : std::stoll(before);
       target.edit().setValue(std::to_string(number + amount));
-      made.adds = amount;
+      created.adds = amount;
       ++added;
     } else if (dice < 9) {
-      made.sets = dice == 8 ? "text" : std::to_string(below(100));
-      target.reset().setValue(*made.sets);
+      created.sets = dice == 8 ? "text" : std::to_string(below(100));
+      target.reset().setValue(*created.sets);
     } else {
       target.erase();
     }
     target.flush();
     if (!view.has_changes()) return;
     const auto id = next_id(at);
-    operations_.emplace(id, std::move(made));
-    commit(at, {id, stamp, at.name, at.records.applied(), view.changes(id), {}});
+    operations_.emplace(id, std::move(created));
+    commit(at, {id, timestamp, at.name, at.records.applied(), view.changes(id), {}});
   }
 
-  void expect_right(const replica& one) override {
-    EXPECT_EQ(amount_in(one.records), naive(one.records.applied())) << one.name;
+  void expect_matches_model(const replica& one) override {
+    EXPECT_EQ(amount_in(one.records), expected_value(one.records.applied())) << one.name;
   }
 
   std::map<dot, amount_operation> operations_;
 };
 
-TEST(AddingConvergence, WhatIsThereFollowsFromTheSetOfOperations) {
+TEST(CounterConvergence, StateDependsOnlyOnTheSetOfAppliedOperations) {
   std::size_t snapshots = 0;
   std::size_t added = 0;
   for (std::uint64_t seed = 0; seed < 2000 && !testing::Test::HasFailure(); ++seed) {
@@ -102,7 +104,7 @@ TEST(AddingConvergence, WhatIsThereFollowsFromTheSetOfOperations) {
   EXPECT_GT(added, 1000u);
 }
 
-TEST(AddingConvergence, ASetValueIsAPlainRecord) {
+TEST(CounterConvergence, OverwrittenValueIsStoredAsAPlainRecord) {
   record_store all;
   const auto run = [&](auto&& change) {
     request_view view{all, 0, {}, amount_plans()};
@@ -124,7 +126,8 @@ TEST(AddingConvergence, ASetValueIsAPlainRecord) {
   EXPECT_EQ(form, record_form::single);
 }
 
-/// A replica that takes writes, and gives others its entries in order.
+/// A replica that accepts writes and logs its own entries, so that other replicas can apply the
+/// entries in order.
 class leader {
  public:
   leader(std::string name, std::uint64_t origin) : name_(std::move(name)), origin_{origin} {}
@@ -145,8 +148,8 @@ class leader {
     record<merges::Amount> found{view, key};
     return found.exists() ? found.read().getValue().cStr() : "none";
   }
-  void hear(const leader& other) {
-    for (auto& next = heard_[&other]; next < other.log_.size(); ++next) {
+  void sync_from(const leader& other) {
+    for (auto& next = next_entry_[&other]; next < other.log_.size(); ++next) {
       entry read;
       ASSERT_TRUE(*entry_batch_reader{*other.log_[next]}.next(read));
       ASSERT_EQ(*records.apply(read), apply_outcome::applied);
@@ -163,37 +166,38 @@ class leader {
     change(target);
     target.flush();
     const dot id{origin_, records.applied()[origin_] + 1};
-    const entry made{
+    const entry created{
         id, {records.latest_timestamp().value + 1}, name_, records.applied(), view.changes(id), {}};
     log_.push_back(std::make_unique<std::string>());
-    entry_batch_writer{*log_.back()}.add(made);
-    ASSERT_TRUE(records.apply(made));
+    entry_batch_writer{*log_.back()}.add(created);
+    ASSERT_TRUE(records.apply(created));
   }
 
   std::string name_;
   origin_id origin_;
   std::vector<std::unique_ptr<std::string>> log_;
-  std::map<const leader*, std::size_t> heard_;
+  std::map<const leader*, std::size_t> next_entry_;
 };
 
-// {a, b} | {c}: c had added to ten counters. However often a and b overwrite these and others, they
-// keep ten sums for c, and of each other only what is under way.
-TEST(AddingConvergence, AnAbsentReplicaCostsOneSumForEachCounterThatItHadAddedTo) {
+// Replica c increments ten counters and is then partitioned from a and b. However often a and b
+// overwrite counters, their reset logs keep only the ten totals of c, plus the totals of a and b
+// that are not yet stable.
+TEST(CounterConvergence, PartitionedReplicaCostsOneResetLogEntryPerCounter) {
   leader a{"a", 1};
   leader b{"b", 2};
   leader c{"c", 3};
   const auto shared = [](int i) { return "shared" + std::to_string(i % 10); };
   for (int i = 0; i < 10; ++i) c.add(shared(i), 5);
-  for (auto* each : {&a, &b}) each->hear(c);
+  for (auto* each : {&a, &b}) each->sync_from(c);
   std::size_t most = 0;
   for (int i = 0; i < 1000; ++i) {
     const auto own = "own" + std::to_string(i);
     a.add(shared(i), 1);
     a.add(own, 1);
-    b.hear(a);
+    b.sync_from(a);
     b.set(shared(i), std::to_string(i));
     b.erase(own);
-    a.hear(b);
+    a.sync_from(b);
     most = std::max({most, a.records.reset_log_size(), b.records.reset_log_size()});
   }
   EXPECT_GE(most, 10u);
@@ -203,27 +207,27 @@ TEST(AddingConvergence, AnAbsentReplicaCostsOneSumForEachCounterThatItHadAddedTo
   scan_budget budget{1 << 20};
   ASSERT_EQ(a.records.write_chunk(0, 1 << 20, budget, all), 0u);
   ASSERT_TRUE(c.records.merge_chunk(all));
-  a.hear(c);
+  a.sync_from(c);
   for (const auto* each : {&a, &c}) {
-    EXPECT_EQ(each->value(shared(0)), "993") << "990 was set, and 3 added by who did not know it";
+    EXPECT_EQ(each->value(shared(0)), "993") << "b set 990, and c concurrently added 3";
     EXPECT_EQ(each->value(shared(1)), "991");
     EXPECT_EQ(each->value("own7"), "none");
   }
 }
 
-// The same as in a record of several fields: merging_test.cpp.
-TEST(AddingConvergence, ASumStopsAtTheLargestNumber) {
+// merging_test.cpp checks the same saturation for a counter field in a record with several fields.
+TEST(CounterConvergence, CounterSaturatesAtInt64Max) {
   leader a{"a", 1};
   leader b{"b", 2};
   a.set("n", "9223372036854775800");
-  b.hear(a);
+  b.sync_from(a);
   a.add("n", 6);
   b.add("n", 7);
-  a.hear(b);
-  b.hear(a);
+  a.sync_from(b);
+  b.sync_from(a);
   for (const auto* each : {&a, &b}) EXPECT_EQ(each->value("n"), "9223372036854775807");
   b.add("n", -2);
-  a.hear(b);
+  a.sync_from(b);
   for (const auto* each : {&a, &b}) EXPECT_EQ(each->value("n"), "9223372036854775805");
 }
 

@@ -1,3 +1,5 @@
+// Unit tests for the encoding of CRDT entry batches: round trips, delta compression and malformed
+// input.
 #include "runtime/crdt/entry.hpp"
 
 #include <gtest/gtest.h>
@@ -33,7 +35,7 @@ std::vector<entry> some_entries() {
       entry_of({{1}, 6}, seen_b, {})};
 }
 
-std::string bundle_of(const std::vector<entry>& entries) {
+std::string encode_sample_batch(const std::vector<entry>& entries) {
   std::string bytes;
   entry_batch_writer to{bytes};
   for (const auto& each : entries) to.add(each);
@@ -55,8 +57,8 @@ void expect_same(const entry& read, const entry& written) {
   }
 }
 
-void expect_back(const std::vector<entry>& entries) {
-  const auto bytes = bundle_of(entries);
+void expect_batch_round_trip(const std::vector<entry>& entries) {
+  const auto bytes = encode_sample_batch(entries);
   entry_batch_reader from{bytes};
   entry read;
   for (const auto& each : entries) {
@@ -68,11 +70,11 @@ void expect_back(const std::vector<entry>& entries) {
   EXPECT_TRUE(last && !*last);
 }
 
-TEST(Bundle, GivesBackItsEntries) {
-  expect_back(some_entries());
+TEST(EntryBatch, RoundTripsEntries) {
+  expect_batch_round_trip(some_entries());
 }
 
-TEST(Bundle, GivesBackNotesOfAnyLengthByTheirDifferences) {
+TEST(EntryBatch, DeltaEncodesMetadataOfAnyLength) {
   std::mt19937_64 random{1};
   std::vector<entry> entries;
   std::string text(600, '\0');
@@ -81,15 +83,15 @@ TEST(Bundle, GivesBackNotesOfAnyLengthByTheirDifferences) {
     entries.push_back(entry_of({{1}, number}, {}, {}));
     entries.back().metadata = text.substr(0, random() % text.size());
   }
-  expect_back(entries);
-  std::size_t notes_bytes = 0;
-  for (const auto& each : entries) notes_bytes += each.metadata.size();
-  EXPECT_LT(bundle_of(entries).size(), notes_bytes / 2);
+  expect_batch_round_trip(entries);
+  std::size_t metadata_bytes = 0;
+  for (const auto& each : entries) metadata_bytes += each.metadata.size();
+  EXPECT_LT(encode_sample_batch(entries).size(), metadata_bytes / 2);
 }
 
-TEST(Bundle, SaysInAFewBytesWhatGoesOn) {
+TEST(EntryBatch, EncodesAConsecutiveEntryInFewBytes) {
   std::vector<entry> entries = some_entries();
-  const auto before = bundle_of(entries).size();
+  const auto before = encode_sample_batch(entries).size();
   auto next = entries.back();
   next.id.number = 7;
   next.context.advance_to({{1}, 6});
@@ -97,10 +99,10 @@ TEST(Bundle, SaysInAFewBytesWhatGoesOn) {
   next.metadata = {};
   next.changes = {{change_kind::put, "key", "value", {{1}, 6}}};
   entries.push_back(next);
-  EXPECT_LE(bundle_of(entries).size() - before, 12u + 8);
+  EXPECT_LE(encode_sample_batch(entries).size() - before, 12u + 8);
 }
 
-/// Reads all that can be read, and uses it.
+/// Decodes entries until the end or the first error. Returns the total size of the keys and values.
 std::size_t read_all(std::string_view bytes) {
   entry_batch_reader from{bytes};
   entry read;
@@ -114,7 +116,7 @@ std::size_t read_all(std::string_view bytes) {
 
 void read_damaged(const std::string& bytes) {
   for (std::size_t size = 0; size < bytes.size(); ++size) {
-    // A copy of just that size, so that a sanitizer sees who reads beyond it.
+    // The copy has the exact size, so that a sanitizer detects reads past the end.
     const std::vector<char> part{bytes.begin(), bytes.begin() + static_cast<std::ptrdiff_t>(size)};
     read_all({part.data(), part.size()});
   }
@@ -127,11 +129,11 @@ void read_damaged(const std::string& bytes) {
   }
 }
 
-TEST(Bundle, RefusesWhatIsMalformed) {
-  read_damaged(bundle_of(some_entries()));
+TEST(EntryBatch, HandlesTruncatedAndCorruptInputSafely) {
+  read_damaged(encode_sample_batch(some_entries()));
 }
 
-TEST(Bundle, OfANewerFormatSaysSo) {
+TEST(EntryBatch, RejectsNewerFormats) {
   entry read;
   const auto found = entry_batch_reader{"\x02"}.next(read);
   ASSERT_FALSE(found);

@@ -1,3 +1,5 @@
+// Unit tests for the hybrid logical clock, version vectors and base vectors (shared vectors against
+// which a version vector is delta-encoded).
 #include "runtime/crdt/hybrid_clock.hpp"
 #include "runtime/crdt/version_vector.hpp"
 
@@ -8,17 +10,17 @@
 namespace understudy::crdt {
 namespace {
 
-TEST(StampClock, FollowsTheTimeAndNeverGoesBack) {
+TEST(HybridClock, FollowsWallTimeAndIsMonotonic) {
   hybrid_clock clock;
   const auto first = clock.next(1000);
   EXPECT_EQ(first.ms(), 1000);
-  const auto second = clock.next(500);  // set back
+  const auto second = clock.next(500);  // the wall clock jumps back
   EXPECT_GT(second, first);
   EXPECT_GT(clock.next(1001), second);
   EXPECT_EQ(clock.last().ms(), 1001);
 }
 
-TEST(StampClock, RunsIntoTheMillisecondsInABurst) {
+TEST(HybridClock, CounterOverflowCarriesIntoTheMilliseconds) {
   hybrid_clock clock;
   auto last = clock.next(1);
   for (int i = 0; i < 70000; ++i) {
@@ -29,13 +31,13 @@ TEST(StampClock, RunsIntoTheMillisecondsInABurst) {
   EXPECT_EQ(last.ms(), 2);
 }
 
-TEST(StampClock, GoesOnFromWhatItHeard) {
+TEST(HybridClock, AdvancesPastObservedTimestamps) {
   hybrid_clock clock;
   clock.observe({std::uint64_t{5000} << 16});
   EXPECT_GT(clock.next(1000).ms(), 4999);
 }
 
-TEST(StampClock, StopsInTheMiddleOfItsRange) {
+TEST(HybridClock, SaturatesAtTheMaximumTimestamp) {
   hybrid_clock clock;
   clock.observe({std::numeric_limits<std::uint64_t>::max()});
   EXPECT_EQ(clock.next(1000), hybrid_clock::timestamp_max);
@@ -47,7 +49,7 @@ TEST(StampClock, StopsInTheMiddleOfItsRange) {
 const origin_id vector_a{7};
 const origin_id vector_b{9};
 
-TEST(Vector, CoversWhatItWasGivenAndAllBefore) {
+TEST(VersionVector, CoversADotAndAllEarlierDotsOfItsOrigin) {
   version_vector v;
   EXPECT_TRUE(v.covers(dot{}));
   EXPECT_FALSE(v.covers({vector_a, 1}));
@@ -58,7 +60,7 @@ TEST(Vector, CoversWhatItWasGivenAndAllBefore) {
   EXPECT_FALSE(v.covers({vector_b, 1}));
 }
 
-TEST(Vector, IsMergedMetAndToldByItsDifference) {
+TEST(VersionVector, ComputesMergeIntersectionAndDifference) {
   version_vector one;
   one.advance_to({vector_a, 3});
   one.advance_to({vector_b, 1});
@@ -80,7 +82,7 @@ TEST(Vector, IsMergedMetAndToldByItsDifference) {
   EXPECT_EQ(caught_up, both);
 }
 
-TEST(Vector, IsReadBackAndRefusedWhenMalformed) {
+TEST(VersionVector, EncodingRoundTripsAndRejectsMalformedInput) {
   version_vector written;
   written.advance_to({vector_a, 300});
   written.advance_to({vector_b, dot_number_max});
@@ -97,19 +99,18 @@ TEST(Vector, IsReadBackAndRefusedWhenMalformed) {
   EXPECT_EQ(version_vector::decode(endless), std::nullopt);
 }
 
-/// Of so many origins, each with its own number.
-version_vector many(std::uint64_t count) {
-  version_vector made;
-  for (std::uint64_t i = 1; i <= count; ++i) made.advance_to({{i}, i});
-  return made;
+/// Returns a vector with `count` origins, in which origin i is at entry number i.
+version_vector vector_with_origins(std::uint64_t count) {
+  version_vector vector;
+  for (std::uint64_t i = 1; i <= count; ++i) vector.advance_to({{i}, i});
+  return vector;
 }
 
-base_vector_ptr mark(const version_vector& of) {
-  return std::make_shared<base_vector>(base_vector{{vector_b, 1}, of.dots()});
+base_vector_ptr base_vector_of(const version_vector& source) {
+  return std::make_shared<base_vector>(base_vector{{vector_b, 1}, source.dots()});
 }
 
-// Whatever they rest on, vectors say the same as without.
-TEST(Vector, ContinuesOneOfTheSameOriginsThatItCovers) {
+TEST(VersionVector, SuccessorHasTheSameOriginsAndCoversItsPredecessor) {
   const auto encoded = [](std::initializer_list<dot> dots) {
     version_vector all;
     for (const auto& each : dots) all.advance_to(each);
@@ -125,12 +126,12 @@ TEST(Vector, ContinuesOneOfTheSameOriginsThatItCovers) {
   EXPECT_FALSE(version_vector::is_successor(before.substr(0, 12), before));
 }
 
-TEST(Vector, SaysTheSameByALandmark) {
-  const auto old = many(100);
+TEST(VersionVector, BehavesTheSameWithAndWithoutABaseVector) {
+  const auto old = vector_with_origins(100);
   auto more = old;
   more.advance_to({{50}, 70});
   more.advance_to({{500}, 1});
-  const auto base = mark(old);
+  const auto base = base_vector_of(old);
   auto small = more;
   small.rebase(base);
   EXPECT_EQ(small.delta_size(), 2u);
@@ -142,9 +143,9 @@ TEST(Vector, SaysTheSameByALandmark) {
   EXPECT_EQ(small.difference(version_vector{base}), more.difference(old));
   EXPECT_EQ(small.difference(old), more.difference(old));
   for (auto* one : {&small, &more}) {
-    auto met = *one;
-    met.intersect(version_vector{base});
-    EXPECT_EQ(met, old);
+    auto intersection = *one;
+    intersection.intersect(version_vector{base});
+    EXPECT_EQ(intersection, old);
     auto joined = old;
     joined.merge(*one);
     EXPECT_EQ(joined, more);
@@ -154,16 +155,17 @@ TEST(Vector, SaysTheSameByALandmark) {
     EXPECT_EQ(from_nothing[{50}], 80u);
     EXPECT_EQ(from_nothing[{500}], 1u);
   }
-  auto lacks_some = many(99);
+  auto lacks_some = vector_with_origins(99);
   lacks_some.rebase(base);
-  EXPECT_EQ(lacks_some.base(), nullptr) << "it does not cover the landmark";
+  EXPECT_EQ(lacks_some.base(), nullptr) << "the vector does not cover the base vector";
 }
 
-TEST(Landmarks, AreReadBack) {
+TEST(BaseVectorSet, EncodingRoundTripsAndRejectsTruncatedInput) {
   base_vector_set all;
   for (std::uint64_t i = 1; i < 5; ++i)
-    all.add(std::make_shared<base_vector>(base_vector{{{i}, i}, many(i * 10).dots()}));
-  all.add(std::make_shared<base_vector>(base_vector{{{7}, 7}, many(3).dots()}));
+    all.add(
+        std::make_shared<base_vector>(base_vector{{{i}, i}, vector_with_origins(i * 10).dots()}));
+  all.add(std::make_shared<base_vector>(base_vector{{{7}, 7}, vector_with_origins(3).dots()}));
   EXPECT_EQ(all.preferred()->id, (dot{{4}, 4}));
   std::string bytes;
   all.encode(bytes);
@@ -172,8 +174,8 @@ TEST(Landmarks, AreReadBack) {
   ASSERT_TRUE(read);
   EXPECT_TRUE(left.empty());
   for (std::uint64_t i = 1; i < 5; ++i)
-    EXPECT_EQ(version_vector{read->find({{i}, i})}, many(i * 10)) << i;
-  EXPECT_EQ(version_vector{read->find({{7}, 7})}, many(3));
+    EXPECT_EQ(version_vector{read->find({{i}, i})}, vector_with_origins(i * 10)) << i;
+  EXPECT_EQ(version_vector{read->find({{7}, 7})}, vector_with_origins(3));
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     std::string_view part{bytes.data(), size};
     EXPECT_FALSE(base_vector_set::decode(part)) << size;

@@ -1,8 +1,8 @@
 @0x9a4f6e21d0c85b37;
-# Records of every kind of merge.
+# Test records for each merge annotation, including two records with invalid annotations.
 
 using Cxx = import "/capnp/c++.capnp";
-using Merge = import "/messages/merge.capnp";
+using Merge = import "/understudy/merge.capnp";
 $Cxx.namespace("merges");
 
 struct Note {

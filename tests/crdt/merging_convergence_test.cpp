@@ -1,5 +1,6 @@
-// Records whose fields merge, written by handlers that know nothing of it, against a second, naive
-// implementation: it keeps every operation for ever and asks of each which others had seen it.
+// Randomized convergence test for records with CRDT fields, which handlers edit like plain records.
+// The test compares the replicas with a naive reference model. The model keeps every operation
+// forever and checks which other operations observed each operation.
 #include "runtime/crdt/request_view.hpp"
 #include "tests/crdt/random_replicas.hpp"
 
@@ -19,30 +20,31 @@ const merge_plans& article_plans() {
   return plans;
 }
 
-/// A field's value, and when it was changed last.
-struct aged {
+/// The value of a last-write-wins field and the timestamp of the field's last change.
+struct timestamped_field {
   std::string value;
   std::uint64_t since = 0;
 };
 
 struct operation {
-  std::tuple<std::uint64_t, std::string, origin_id> order;  ///< stamp, node, origin
+  std::tuple<std::uint64_t, std::string, origin_id> order;  ///< Timestamp, node and origin.
   seen_numbers seen;
   std::string key;
   bool replaces_all = false;
   bool erases = false;
-  aged title = {};
-  aged author = {};
-  std::optional<std::int64_t> adds = {};  ///< to the reads
+  timestamped_field title = {};
+  timestamped_field author = {};
+  std::optional<std::int64_t> adds = {};  ///< The increment of the `reads` counter.
   std::optional<std::int64_t> sets = {};
-  /// Tags as "t1", notes as "n1"; nullopt: removed.
+  /// The changed elements. Tags have keys like "t1", and notes have keys like "n1". nullopt means
+  /// removed.
   std::map<std::string, std::optional<std::string>> elements = {};
 };
 
 struct article {
   bool exists = false;
-  aged title = {};
-  aged author = {};
+  timestamped_field title = {};
+  timestamped_field author = {};
   std::int64_t reads = 0;
   std::map<std::string, std::string> elements = {};
 
@@ -73,70 +75,72 @@ class articles : public random_replicas {
  private:
   using applied_operations = std::vector<std::pair<dot, const operation*>>;
 
-  article naive(const version_vector& applied, const std::string& key) const {
+  article expected_article(const version_vector& applied, const std::string& key) const {
     applied_operations all;
     for (const auto& [id, each] : operations_)
       if (applied.covers(id) && each.key == key) all.emplace_back(id, &each);
     std::ranges::sort(all, std::greater{}, [](const auto& each) { return each.second->order; });
-    /// Whether some operation replaced that part of it knowingly.
-    const auto taken = [&](const dot& of, const auto& touches) {
+    // Returns true if another operation observed the given operation and then replaced either the
+    // whole record or the part that `touches` selects.
+    const auto is_replaced = [&](const dot& of, const auto& touches) {
       return std::ranges::any_of(all, [&](const auto& other) {
         return had_seen(other.second->seen, of) &&
                (other.second->replaces_all || touches(*other.second));
       });
     };
-    article made;
+    article built;
     std::optional<std::int64_t> set;
-    const auto newer = [](aged& now, const aged& than) {
+    const auto newer = [](timestamped_field& now, const timestamped_field& than) {
       if (than.since > now.since) now = than;
     };
     for (const auto& [id, each] : all) {
-      if (!each->erases && !taken(id, [](const operation&) { return true; })) {
-        made.exists = true;
-        newer(made.title, each->title);
-        newer(made.author, each->author);
+      if (!each->erases && !is_replaced(id, [](const operation&) { return true; })) {
+        built.exists = true;
+        newer(built.title, each->title);
+        newer(built.author, each->author);
       }
-      const bool reads_stay = !taken(id, [](const operation& by) { return by.sets.has_value(); });
-      if (reads_stay && each->adds) made.reads += *each->adds;
+      const bool reads_stay =
+          !is_replaced(id, [](const operation& by) { return by.sets.has_value(); });
+      if (reads_stay && each->adds) built.reads += *each->adds;
       if (reads_stay && each->sets && !set) set = each->sets;
-      made.exists = made.exists || (reads_stay && (each->adds || each->sets));
+      built.exists = built.exists || (reads_stay && (each->adds || each->sets));
       for (const auto& [element, value] : each->elements) {
         const auto touches = [&, &of = element](const operation& by) {
           return by.elements.contains(of);
         };
-        if (!value || taken(id, touches)) continue;
-        made.exists = true;
-        made.elements.try_emplace(element, *value);
+        if (!value || is_replaced(id, touches)) continue;
+        built.exists = true;
+        built.elements.try_emplace(element, *value);
       }
     }
-    made.reads += set.value_or(0);
-    return made;
+    built.reads += set.value_or(0);
+    return built;
   }
 
   void write(replica& at) override {
-    const auto stamp = next_stamp(at);
-    operation made{{stamp.value, at.name, at.origin}, seen_by(at), below(2) == 0 ? "x" : "y"};
-    const auto before = naive(at.records.applied(), made.key);
+    const auto timestamp = next_timestamp(at);
+    operation built{{timestamp.value, at.name, at.origin}, seen_by(at), below(2) == 0 ? "x" : "y"};
+    const auto before = expected_article(at.records.applied(), built.key);
     request_view view{at.records, 0, {}, article_plans()};
-    record<merges::Article> target{view, made.key};
+    record<merges::Article> target{view, built.key};
     ASSERT_EQ(text_of(target), before.text());
-    made.title = before.exists ? before.title : aged{"", stamp.value};
-    made.author = before.exists ? before.author : aged{"", stamp.value};
-    change_one(target, before, stamp.value, made);
+    built.title = before.exists ? before.title : timestamped_field{"", timestamp.value};
+    built.author = before.exists ? before.author : timestamped_field{"", timestamp.value};
+    change_one(target, before, timestamp.value, built);
     target.flush();
     if (!view.has_changes()) return;
     const auto id = next_id(at);
-    operations_.emplace(id, std::move(made));
-    commit(at, {id, stamp, at.name, at.records.applied(), view.changes(id), {}});
+    operations_.emplace(id, std::move(built));
+    commit(at, {id, timestamp, at.name, at.records.applied(), view.changes(id), {}});
   }
 
-  void change_one(record<merges::Article>& target, const article& before, std::uint64_t stamp,
-                  operation& made) {
+  void change_one(record<merges::Article>& target, const article& before, std::uint64_t timestamp,
+                  operation& built) {
     const auto text = std::to_string(++texts_);
     const auto dice = below(12);
     if (dice == 0) {
       target.erase();
-      made.erases = made.replaces_all = true;
+      built.erases = built.replaces_all = true;
       return;
     }
     if (dice == 1) {
@@ -144,32 +148,32 @@ class articles : public random_replicas {
       fresh.setTitle(text);
       fresh.setReads(7);
       fresh.initTags(1).set(0, "t0");
-      made.title = {text, stamp};
-      made.author = {"", stamp};
-      made.replaces_all = true;
-      made.sets = 7;
-      made.elements["t0"] = "";
+      built.title = {text, timestamp};
+      built.author = {"", timestamp};
+      built.replaces_all = true;
+      built.sets = 7;
+      built.elements["t0"] = "";
       return;
     }
     if (dice < 6) {
       const auto amount = static_cast<std::int64_t>(below(9)) - 10;
       target.edit().setReads(target.read().getReads() + amount);
-      made.adds = amount;
+      built.adds = amount;
     } else if (dice == 6) {
       target.edit().setTitle(text);
-      made.title = {text, stamp};
+      built.title = {text, timestamp};
     } else if (dice == 7) {
       target.edit().setAuthor(text);
-      made.author = {text, stamp};
+      built.author = {text, timestamp};
     } else if (dice < 10) {
-      change_tag(target, before, "t" + std::to_string(below(3)), made);
+      change_tag(target, before, "t" + std::to_string(below(3)), built);
     } else {
-      change_note(target, before, below(2), text, made);
+      change_note(target, before, below(2), text, built);
     }
   }
 
   static void change_tag(record<merges::Article>& target, const article& before,
-                         const std::string& tag, operation& made) {
+                         const std::string& tag, operation& built) {
     std::vector<std::string> tags;
     for (const auto each : target.read().getTags()) tags.emplace_back(each.cStr());
     const bool removes = before.elements.contains(tag);
@@ -179,11 +183,11 @@ class articles : public random_replicas {
       tags.push_back(tag);
     auto list = target.edit().initTags(static_cast<unsigned>(tags.size()));
     for (unsigned i = 0; i < list.size(); ++i) list.set(i, tags[i].c_str());
-    made.elements[tag] = removes ? std::nullopt : std::optional<std::string>{""};
+    built.elements[tag] = removes ? std::nullopt : std::optional<std::string>{""};
   }
 
   static void change_note(record<merges::Article>& target, const article& before, std::uint64_t id,
-                          const std::string& text, operation& made) {
+                          const std::string& text, operation& built) {
     std::map<std::uint64_t, std::string> notes;
     for (const auto each : target.read().getNotes()) notes[each.getId()] = each.getText().cStr();
     const auto name = "n" + std::to_string(id);
@@ -198,15 +202,16 @@ class articles : public random_replicas {
       list[i].setId(static_cast<std::uint32_t>(each));
       list[i++].setText(of);
     }
-    made.elements[name] = removes ? std::nullopt : std::optional{text};
+    built.elements[name] = removes ? std::nullopt : std::optional{text};
   }
 
-  void expect_right(const replica& one) override {
+  void expect_matches_model(const replica& one) override {
     std::uint64_t count = 0;
     request_view view{one.records, 0, {}, article_plans()};
     for (const std::string key : {"x", "y"}) {
       record<merges::Article> found{view, key};
-      EXPECT_EQ(text_of(found), naive(one.records.applied(), key).text()) << one.name << " " << key;
+      EXPECT_EQ(text_of(found), expected_article(one.records.applied(), key).text())
+          << one.name << " " << key;
       count += found.exists() ? 1 : 0;
     }
     EXPECT_EQ(one.records.size(), count);
@@ -216,7 +221,7 @@ class articles : public random_replicas {
   std::uint64_t texts_ = 0;
 };
 
-TEST(MergingConvergence, WhatIsThereFollowsFromTheSetOfOperations) {
+TEST(MergingConvergence, StateDependsOnlyOnTheSetOfAppliedOperations) {
   std::size_t snapshots = 0;
   for (std::uint64_t seed = 0; seed < 2000 && !testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE(seed);

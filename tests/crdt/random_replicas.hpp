@@ -1,8 +1,11 @@
 #pragma once
-/// Replicas that write, stream their logs in part, trim them, send snapshots while they write, set
-/// landmarks, restart under a new origin, and go on from an old copy of their disk: all by chance,
-/// from one seed. What they write, and what must come of
-/// it, is said by the tests that derive from this.
+/// Base class for randomized convergence tests of the CRDT record store.
+///
+/// Two to four in-memory replicas take random steps, all derived from one seed. A replica writes,
+/// sends a part of its log, trims its log, sends snapshot chunks between writes, creates a base
+/// vector, restarts with a new origin, or restores an old backup of its disk. At the end, all
+/// replicas exchange their entries and must converge. A derived class defines the writes and the
+/// expected state.
 
 #include "runtime/crdt/records.hpp"
 
@@ -18,7 +21,8 @@
 
 namespace understudy::crdt {
 
-/// Told apart from runtime/crdt/vector: the naive implementations share no code with it.
+/// A version vector for the reference models, which deliberately share no code with
+/// runtime/crdt/version_vector.hpp.
 using seen_numbers = std::map<origin_id, std::uint64_t>;
 
 inline bool had_seen(const seen_numbers& seen, const dot& of) {
@@ -46,18 +50,18 @@ class random_replicas {
       for (auto& from : replicas_)
         for (auto& to : replicas_)
           if (&from != &to) catch_up(from, to);
-    tell_what_all_have();
+    publish_stable_vector();
     for (auto& each : replicas_) {
       ASSERT_TRUE(each.records.is_consistent());
       EXPECT_EQ(each.records.applied(), replicas_[0].records.applied());
-      EXPECT_EQ(each.records.reset_log_size(), 0u) << "nobody lacks anything";
+      EXPECT_EQ(each.records.reset_log_size(), 0u) << "all entries are stable";
       check(each);
     }
   }
 
   std::size_t snapshots = 0;
   std::size_t conflicts = 0;
-  std::size_t put_back = 0;
+  std::size_t restored_backups = 0;
 
  protected:
   struct replica {
@@ -65,22 +69,24 @@ class random_replicas {
     origin_id origin;
     crdt::record_store records;
     hybrid_clock clock;
-    std::vector<const std::pair<const dot, std::string>*> log;  ///< of bundles
-    std::uint32_t next_slot = 0;  ///< of a snapshot that it is receiving
+    std::vector<const std::pair<const dot, std::string>*> log;  ///< One batch per entry.
+    std::uint32_t next_slot = 0;  ///< The next slot of the snapshot being received.
     replica* sender = nullptr;
-    version_vector copied = {};  ///< what is in the copy of its disk
-    std::vector<const std::pair<const dot, std::string>*> copied_log = {};
-    version_vector brought = {};  ///< by the copy that was put back last
+    version_vector backup_vector = {};  ///< The version vector of the disk backup.
+    std::vector<const std::pair<const dot, std::string>*> backup_log = {};
+    version_vector restored_vector =
+        {};  ///< The version vector of the most recently restored backup.
   };
 
-  /// Makes a request's changes at that replica, by commit().
+  /// Generates a random write on the replica and passes the entry to commit().
   virtual void write(replica& at) = 0;
-  /// That it holds what follows from the entries that its vector covers.
-  virtual void expect_right(const replica& one) = 0;
+  /// Checks that the replica's state matches the reference model for the entries that the replica's
+  /// version vector covers.
+  virtual void expect_matches_model(const replica& one) = 0;
 
   std::uint64_t below(std::uint64_t end) { return random_() % end; }
   static dot next_id(const replica& at) { return {at.origin, at.records.applied()[at.origin] + 1}; }
-  hlc_timestamp next_stamp(replica& at) {
+  hlc_timestamp next_timestamp(replica& at) {
     at.clock.observe(at.records.latest_timestamp());
     return at.clock.next(static_cast<std::int64_t>(below(50)));
   }
@@ -89,19 +95,19 @@ class random_replicas {
     for (const auto& each : at.records.applied().dots()) seen[each.origin] = each.number;
     return seen;
   }
-  void commit(replica& at, const entry& made) {
-    std::string bundle;
-    entry_batch_writer{bundle}.add(made);
-    std::vector<conflict> met;
-    take(at, *bundles_.emplace(made.id, std::move(bundle)).first, &met);
-    EXPECT_THAT(met, testing::IsEmpty());
+  void commit(replica& at, const entry& new_entry) {
+    std::string batch;
+    entry_batch_writer{batch}.add(new_entry);
+    std::vector<conflict> found_conflicts;
+    apply_entry(at, *batches_.emplace(new_entry.id, std::move(batch)).first, &found_conflicts);
+    EXPECT_THAT(found_conflicts, testing::IsEmpty());
   }
 
  private:
   replica& any() { return replicas_[below(replicas_.size())]; }
   void restart(replica& one) { one.origin = {random_() | 1}; }
   void check(const replica& one) {
-    if (one.records.is_consistent()) expect_right(one);
+    if (one.records.is_consistent()) expect_matches_model(one);
   }
 
   void step() {
@@ -115,72 +121,74 @@ class random_replicas {
     else if (dice < 94)
       restart(one);
     else if (dice < 96)
-      tell_what_all_have();
+      publish_stable_vector();
     else if (dice < 97 && one.records.is_consistent())
-      set_landmark(one);
+      create_base_vector(one);
     else if (dice < 98 && one.records.is_consistent())
-      copy_disk(one);
-    else if (dice < 99 && !one.copied.empty() && nobody_takes_records())
-      go_back(one);
+      back_up_disk(one);
+    else if (dice < 99 && !one.backup_vector.empty() && no_partial_snapshots())
+      restore_backup(one);
     else
       one.log.erase(one.log.begin(),
                     one.log.begin() + static_cast<std::ptrdiff_t>(below(one.log.size() + 1)));
   }
 
-  void set_landmark(replica& at) {
+  void create_base_vector(replica& at) {
     commit(at, {next_id(at),
-                next_stamp(at),
+                next_timestamp(at),
                 at.name,
                 at.records.applied(),
                 {{change_kind::base_vector, {}, {}, {}}},
                 {}});
   }
 
-  static void copy_disk(replica& one) {
-    one.copied = one.records.applied();
-    one.copied_log = one.log;
+  static void back_up_disk(replica& one) {
+    one.backup_vector = one.records.applied();
+    one.backup_log = one.log;
   }
 
-  /// Real ones take all pieces at once: none is left with a part of what nobody has any more.
-  bool nobody_takes_records() const {
+  /// Returns true if no replica has a partially merged snapshot. A backup is restored only then.
+  /// Real replicas merge all chunks at once, so a real replica never keeps a part of a state that
+  /// no replica has any longer.
+  bool no_partial_snapshots() const {
     return std::ranges::all_of(replicas_,
                                [](const auto& each) { return each.records.is_consistent(); });
   }
 
-  void go_back(replica& one) {
-    ++put_back;
+  void restore_backup(replica& one) {
+    ++restored_backups;
     one.records = {};
-    one.log = one.copied_log;
-    one.brought = one.copied;
+    one.log = one.backup_log;
+    one.restored_vector = one.backup_vector;
     one.sender = nullptr;
     restart(one);
-    while (one.records.applied() != one.copied)
-      for (const auto& known : bundles_)
-        if (one.copied.covers(known.first)) (void)one.records.apply(read(known, one));
+    while (one.records.applied() != one.backup_vector)
+      for (const auto& known : batches_)
+        if (one.backup_vector.covers(known.first)) (void)one.records.apply(read(known, one));
   }
 
   static entry read(const std::pair<const dot, std::string>& known, const replica& by) {
-    entry made;
-    const auto more = entry_batch_reader{known.second, by.records.bases()}.next(made);
+    entry new_entry;
+    const auto more = entry_batch_reader{known.second, by.records.bases()}.next(new_entry);
     EXPECT_TRUE(more && *more);
-    return made;
+    return new_entry;
   }
 
-  void tell_what_all_have() {
-    auto everywhere = replicas_[0].records.applied();
-    for (const auto& each : replicas_) everywhere.intersect(each.records.applied());
-    for (auto& each : replicas_) each.records.set_stable_vector(everywhere);
+  void publish_stable_vector() {
+    auto stable = replicas_[0].records.applied();
+    for (const auto& each : replicas_) stable.intersect(each.records.applied());
+    for (auto& each : replicas_) each.records.set_stable_vector(stable);
   }
 
-  void take(replica& one, const std::pair<const dot, std::string>& known,
-            std::vector<conflict>* met) {
-    const auto done = one.records.apply(read(known, one), met);
+  void apply_entry(replica& one, const std::pair<const dot, std::string>& known,
+                   std::vector<conflict>* found_conflicts) {
+    const auto done = one.records.apply(read(known, one), found_conflicts);
     ASSERT_TRUE(done);
     ASSERT_EQ(*done, apply_outcome::applied);
     one.log.push_back(&known);
   }
 
-  /// Whether `to` lacks what this log has forgotten.
+  /// Returns true if `to` needs an entry that was trimmed from the log of `from`.
   static bool trimmed_for(const replica& from, const replica& to) {
     std::set<dot> there;
     for (const auto* each : from.log) there.insert(each->first);
@@ -190,33 +198,35 @@ class random_replicas {
     return false;
   }
 
-  /// Entries in this log's order, or a piece of a snapshot where the log was trimmed. What an old
-  /// copy of a disk has brought is taken before.
+  /// Sends a bounded number of entries in log order, or a snapshot chunk if the sender has trimmed
+  /// entries that the receiver needs. Before sending a chunk, the sender first fetches any missing
+  /// entries from the receiver's restored backup.
   void send(replica& from, replica& to, std::size_t most) {
     if (trimmed_for(from, to)) {
-      const bool first = !from.records.applied().covers(to.brought) && !trimmed_for(to, from);
-      return first ? send(to, from, 1000) : send_piece(from, to);
+      const bool first =
+          !from.records.applied().covers(to.restored_vector) && !trimmed_for(to, from);
+      return first ? send(to, from, 1000) : send_chunk(from, to);
     }
     for (const auto* each : from.log) {
       if (to.records.applied().covers(each->first)) continue;
       if (most-- == 0) return;
-      std::vector<conflict> met;
-      take(to, *each, &met);
-      conflicts += met.size();
+      std::vector<conflict> found_conflicts;
+      apply_entry(to, *each, &found_conflicts);
+      conflicts += found_conflicts.size();
     }
   }
 
-  void send_piece(replica& from, replica& to) {
+  void send_chunk(replica& from, replica& to) {
     if (!from.records.is_consistent()) return;
     if (to.sender != &from) to.next_slot = 0;
     to.sender = &from;
-    std::string piece;
+    std::string chunk;
     scan_budget budget;
-    to.next_slot = from.records.write_chunk(to.next_slot, 1, budget, piece);
-    ASSERT_TRUE(to.records.merge_chunk(piece));
+    to.next_slot = from.records.write_chunk(to.next_slot, 1, budget, chunk);
+    ASSERT_TRUE(to.records.merge_chunk(chunk));
     const bool twice = below(4) == 0;
     if (twice) {
-      ASSERT_TRUE(to.records.merge_chunk(piece));
+      ASSERT_TRUE(to.records.merge_chunk(chunk));
     }
     if (to.next_slot == 0) ++snapshots;
   }
@@ -227,7 +237,7 @@ class random_replicas {
   }
 
   std::mt19937_64 random_;
-  std::map<dot, std::string> bundles_;
+  std::map<dot, std::string> batches_;
   std::vector<replica> replicas_;
 };
 

@@ -1,3 +1,5 @@
+// Unit tests for request_view, which buffers the changes of one request on top of a CRDT record
+// store.
 #include "runtime/crdt/request_view.hpp"
 
 #include <gmock/gmock.h>
@@ -11,20 +13,20 @@ namespace {
 const dot view_first{{1}, 1};
 const dot view_second{{1}, 2};
 
-/// x and y, written by one entry.
+/// Returns a store with the records x and y, both written by one entry.
 record_store two_records() {
-  record_store made;
+  record_store store;
   const entry first{view_first,
                     {1},
                     "a",
                     {},
                     {{change_kind::put, "x", "1", {}}, {change_kind::put, "y", "2", {}}},
                     {}};
-  EXPECT_TRUE(made.apply(first));
-  return made;
+  EXPECT_TRUE(store.apply(first));
+  return store;
 }
 
-std::map<std::string, std::string> shown_by(record_view& view) {
+std::map<std::string, std::string> scan_visible_records(record_view& view) {
   std::map<std::string, std::string> all;
   std::uint32_t next = 0;
   do {
@@ -37,9 +39,9 @@ std::map<std::string, std::string> shown_by(record_view& view) {
   return all;
 }
 
-using shown_records = std::map<std::string, std::string>;
+using visible_records = std::map<std::string, std::string>;
 
-TEST(RequestView, ShowsWhatItsRequestChangedAndLeavesTheRecords) {
+TEST(RequestView, ReadsItsOwnWritesWithoutChangingTheStore) {
   const auto all = two_records();
   request_view view{all, 7};
   EXPECT_FALSE(view.has_changes());
@@ -47,29 +49,29 @@ TEST(RequestView, ShowsWhatItsRequestChangedAndLeavesTheRecords) {
   view.put("z", "new");
   view.erase("y");
   view.erase("not there");
-  EXPECT_EQ(shown_by(view), (shown_records{{"x", "changed"}, {"z", "new"}}));
+  EXPECT_EQ(scan_visible_records(view), (visible_records{{"x", "changed"}, {"z", "new"}}));
   EXPECT_EQ(view.changes(view_second).size(), 3u);
   view.clear();
   view.put("y", "again");
-  EXPECT_EQ(shown_by(view), (shown_records{{"y", "again"}}));
+  EXPECT_EQ(scan_visible_records(view), (visible_records{{"y", "again"}}));
   request_view other{all, 7};
-  EXPECT_EQ(shown_by(other), (shown_records{{"x", "1"}, {"y", "2"}}));
+  EXPECT_EQ(scan_visible_records(other), (visible_records{{"x", "1"}, {"y", "2"}}));
 }
 
-TEST(RequestView, NamesOnceForEachRecordWhatItsChangeWasBuiltOn) {
+TEST(RequestView, EmitsOneChangePerRecordWithItsBaseVersion) {
   const auto all = two_records();
   request_view view{all, 7};
   view.put("x", "a");
   view.put("x", "b");
   view.put("z", "c");
   view.erase("y");
-  const auto told = view.changes(view_second);
-  ASSERT_EQ(told.size(), 3u);
-  EXPECT_EQ(told[0].value, "b");
-  EXPECT_EQ(told[0].base, view_first);
-  EXPECT_EQ(told[1].base, dot{});
-  EXPECT_EQ(told[2].kind, change_kind::erase);
-  EXPECT_EQ(told[2].base, view_first);
+  const auto emitted = view.changes(view_second);
+  ASSERT_EQ(emitted.size(), 3u);
+  EXPECT_EQ(emitted[0].value, "b");
+  EXPECT_EQ(emitted[0].base, view_first);
+  EXPECT_EQ(emitted[1].base, dot{});
+  EXPECT_EQ(emitted[2].kind, change_kind::erase);
+  EXPECT_EQ(emitted[2].base, view_first);
   view.clear();
   view.put("y", "d");
   const auto fresh = view.changes(view_second);
@@ -78,19 +80,19 @@ TEST(RequestView, NamesOnceForEachRecordWhatItsChangeWasBuiltOn) {
   EXPECT_EQ(fresh[1].key, "y");
 }
 
-TEST(RequestView, MarksChangeWithTheRecords) {
+TEST(RequestView, RevisionChangesWhenTheRecordChanges) {
   auto all = two_records();
-  const auto mark = [&](std::string_view key) { return request_view{all, 7}.revision(key); };
-  const auto x = mark("x");
-  const auto y = mark("y");
-  const auto none = mark("none");
-  EXPECT_EQ(mark("x"), x);
-  EXPECT_EQ(mark("none"), none);
+  const auto revision_of = [&](std::string_view key) { return request_view{all, 7}.revision(key); };
+  const auto x = revision_of("x");
+  const auto y = revision_of("y");
+  const auto none = revision_of("none");
+  EXPECT_EQ(revision_of("x"), x);
+  EXPECT_EQ(revision_of("none"), none);
   entry next{view_second, {2}, "a", all.applied(), {{change_kind::put, "x", "1", view_first}}, {}};
   EXPECT_TRUE(all.apply(next));
-  EXPECT_NE(mark("x"), x);
-  EXPECT_EQ(mark("y"), y);
-  EXPECT_NE(mark("none"), none);
+  EXPECT_NE(revision_of("x"), x);
+  EXPECT_EQ(revision_of("y"), y);
+  EXPECT_NE(revision_of("none"), none);
 }
 
 }  // namespace

@@ -7,15 +7,17 @@ understudy_executable(cluster_hashes SOURCES print_hashes.cpp ${cluster_sources}
                       LINK understudy::testkit test_leader_follower_schemas)
 set_target_properties(cluster_hashes PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
-# The same runs by code that is not optimised. Not a golden file of hashes, which every change of behaviour would make stale.
-# What a run executes is compiled anew, and comes before the same functions of the libraries, which have the rest.
+# Builds the same simulation without optimisation, so that a test can compare the trace hashes of
+# both builds. A golden file of hashes would go stale with every change of behaviour. The sources
+# that a simulation executes are recompiled at -O0, and the linker prefers these definitions to
+# those in the libraries.
 if(NOT UNDERSTUDY_SANITIZE AND NOT UNDERSTUDY_MUTANTS)
   set(executed)
   foreach(folder actors/client actors/leader_follower actors/replica messages actors/node/health runtime/storage/log runtime/storage/loss_journal runtime/node
-                 runtime/service runtime/simulation runtime/storage/snapshot runtime/storage/state runtime/supervision)
+                 runtime/cluster runtime/service runtime/simulation runtime/storage/snapshot runtime/storage/state runtime/supervision)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${folder}/*.cpp)
     if(NOT sources)
-      message(FATAL_ERROR "${folder} has no source: name the folders whose code a simulated run executes")
+      message(FATAL_ERROR "${folder} has no source files; update the list of folders whose code the simulation executes")
     endif()
     list(APPEND executed ${sources})
   endforeach()

@@ -1,6 +1,7 @@
 #pragma once
-/// Runs of a whole leader-follower cluster with clients under brutal faults, as one number each:
-/// the hash of every event, frame, log line and fault. Equal numbers are equal runs, byte for byte.
+/// Reduces a simulated leader-follower cluster run, with clients and brutal faults, to one trace
+/// hash. The hash covers every event, frame, log line and fault, so equal hashes mean identical
+/// runs.
 
 #include <cstdint>
 
@@ -8,7 +9,8 @@ namespace understudy::test {
 
 constexpr std::uint64_t hashed_seeds = 50;
 
-/// Five nodes, three virtual seconds of faults, then healed, expected to live, and checked.
+/// Runs five nodes through three virtual seconds of faults, heals the cluster, checks liveness and
+/// returns the trace hash.
 std::uint64_t cluster_hash(std::uint64_t seed);
 
 }  // namespace understudy::test

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Two builds of cluster_hashes must print the same. usage: compare_hashes.sh PROGRAM OTHER_PROGRAM SEEDS
+# Checks that two builds of cluster_hashes print the same trace hashes.
+# usage: compare_hashes.sh PROGRAM OTHER_PROGRAM SEEDS
 set -eu
 one=$(mktemp) && other=$(mktemp)
 trap 'rm -f "$one" "$other"' EXIT

@@ -1,4 +1,5 @@
-// Prints "seed hash" of each run, for a comparison between builds. usage: cluster_hashes [SEEDS=50]
+// Prints "seed hash" for each simulated run, so that two builds can be compared.
+// usage: cluster_hashes [SEEDS=50]
 #include "tests/determinism/cluster_hashes.hpp"
 
 #include <cstdio>

@@ -10,33 +10,42 @@
 
 namespace {
 
-enum asked { clock_of, time_of_day, seconds, chance, entropy, process, count };
+enum syscall_kind {
+  call_clock_gettime,
+  call_gettimeofday,
+  call_time,
+  call_getrandom,
+  call_getentropy,
+  call_getpid,
+  count
+};
 constexpr std::array<const char*, count> names{"clock_gettime", "gettimeofday", "time",
                                                "getrandom",     "getentropy",   "getpid"};
 std::atomic<bool> counting{false};
 std::array<std::atomic<unsigned>, count> counts{};
 
-void note(asked what) {
-  if (counting.load(std::memory_order_relaxed)) ++counts[what];
+void count_call(syscall_kind call) {
+  if (counting.load(std::memory_order_relaxed)) ++counts[call];
 }
 
 }  // namespace
 
-// The names of the C library: a definition in the program comes first wherever they are called.
+// These definitions interpose the C library's functions, because the dynamic linker prefers symbols
+// of the executable.
 extern "C" {
 
 int clock_gettime(clockid_t which, timespec* into) noexcept {
-  note(clock_of);
+  count_call(call_clock_gettime);
   return static_cast<int>(syscall(SYS_clock_gettime, which, into));
 }
 
 int gettimeofday(timeval* into, void* zone) noexcept {
-  note(time_of_day);
+  count_call(call_gettimeofday);
   return static_cast<int>(syscall(SYS_gettimeofday, into, zone));
 }
 
 time_t time(time_t* into) noexcept {
-  note(seconds);
+  count_call(call_time);
   timespec now{};
   syscall(SYS_clock_gettime, CLOCK_REALTIME, &now);
   if (into != nullptr) *into = now.tv_sec;
@@ -44,17 +53,17 @@ time_t time(time_t* into) noexcept {
 }
 
 ssize_t getrandom(void* into, std::size_t size, unsigned flags) {
-  note(chance);
+  count_call(call_getrandom);
   return syscall(SYS_getrandom, into, size, flags);
 }
 
 int getentropy(void* into, std::size_t size) {
-  note(entropy);
+  count_call(call_getentropy);
   return syscall(SYS_getrandom, into, size, 0) == static_cast<long>(size) ? 0 : -1;
 }
 
 pid_t getpid() noexcept {
-  note(process);
+  count_call(call_getpid);
   return static_cast<pid_t>(syscall(SYS_getpid));
 }
 
@@ -62,16 +71,16 @@ pid_t getpid() noexcept {
 
 namespace understudy::test {
 
-reality_probe::reality_probe() {
+syscall_counter::syscall_counter() {
   for (auto& each : counts) each = 0;
   counting = true;
 }
 
-reality_probe::~reality_probe() {
+syscall_counter::~syscall_counter() {
   counting = false;
 }
 
-std::string reality_probe::seen() const {
+std::string syscall_counter::summary() const {
   std::string text;
   for (std::size_t i = 0; i < count; ++i)
     if (counts[i] > 0)

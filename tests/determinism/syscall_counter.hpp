@@ -1,22 +1,24 @@
 #pragma once
-/// Counts calls that ask the machine instead of the seed: clock_gettime, gettimeofday, time,
-/// getrandom, getentropy, getpid. Linked into a test program it stands in front of the C library
-/// for everything in the process, the C++ library and CAF included, and passes on to the kernel.
+/// Counts calls to sources of nondeterminism: clock_gettime, gettimeofday, time, getrandom,
+/// getentropy and getpid. When linked into a test program, this module interposes these C library
+/// functions for the whole process, including the C++ library and CAF, and forwards each call to
+/// the kernel.
 
 #include <string>
 
 namespace understudy::test {
 
-/// Counts while it exists; one at a time.
-class reality_probe {
+/// Counts calls during the lifetime of the object. At most one counter may exist at a time.
+class syscall_counter {
  public:
-  reality_probe();
-  ~reality_probe();
-  reality_probe(const reality_probe&) = delete;
-  reality_probe& operator=(const reality_probe&) = delete;
+  syscall_counter();
+  ~syscall_counter();
+  syscall_counter(const syscall_counter&) = delete;
+  syscall_counter& operator=(const syscall_counter&) = delete;
 
-  /// "clock_gettime 3 getpid 1"; empty when nothing was asked.
-  std::string seen() const;
+  /// Returns the counts, such as "clock_gettime 3 getpid 1", or an empty string if there was no
+  /// call.
+  std::string summary() const;
 };
 
 }  // namespace understudy::test

@@ -13,9 +13,9 @@ namespace understudy::test {
 
 namespace {
 
-class simulated_world final : public disk_world {
+class simulated_disk_backend final : public disk_backend {
  public:
-  explicit simulated_world(std::uint64_t capacity) { image_.capacity(capacity); }
+  explicit simulated_disk_backend(std::uint64_t capacity) { image_.capacity(capacity); }
   disk& port() override { return *port_; }
 
  private:
@@ -23,36 +23,36 @@ class simulated_world final : public disk_world {
   std::shared_ptr<disk> port_ = sim::make_disk_port(std::make_shared<sim::disk_access>(image_));
 };
 
-/// A file system in memory, mounted while this exists; 0 bytes: none, a directory as it is.
-class mounted {
+/// Mounts a tmpfs of `bytes` bytes for the lifetime of this object. Mounts nothing if `bytes` is 0.
+class tmpfs_mount {
  public:
-  mounted(std::string path, std::uint64_t bytes) : path_(std::move(path)) {
+  tmpfs_mount(std::string path, std::uint64_t bytes) : path_(std::move(path)) {
     if (bytes == 0) return;
     const auto size = "size=" + std::to_string(bytes);
     if (::mount("tmpfs", path_.c_str(), "tmpfs", 0, size.c_str()) != 0)
       throw std::runtime_error{std::string{"mount tmpfs: "} + std::strerror(errno)};
     mounted_ = true;
   }
-  ~mounted() {
+  ~tmpfs_mount() {
     if (mounted_) ::umount2(path_.c_str(), MNT_DETACH);
   }
-  mounted(const mounted&) = delete;
-  mounted& operator=(const mounted&) = delete;
+  tmpfs_mount(const tmpfs_mount&) = delete;
+  tmpfs_mount& operator=(const tmpfs_mount&) = delete;
 
  private:
   std::string path_;
   bool mounted_ = false;
 };
 
-class live_world final : public disk_world {
+class live_disk_backend final : public disk_backend {
  public:
-  explicit live_world(std::uint64_t capacity)
-      : on_{home_.path(), capacity}, disk_(*live_disk::open_directory(home_ / "data")) {}
+  explicit live_disk_backend(std::uint64_t capacity)
+      : mount_{home_.path(), capacity}, disk_(*live_disk::open_directory(home_ / "data")) {}
   disk& port() override { return *disk_; }
 
  private:
   temporary_directory home_;
-  mounted on_;
+  tmpfs_mount mount_;
   std::shared_ptr<live_disk> disk_;
 };
 
@@ -62,18 +62,18 @@ std::string to_string(disk_kind kind) {
   return kind == disk_kind::live ? "Live" : "Simulated";
 }
 
-std::unique_ptr<disk_world> make_disk(disk_kind kind) {
-  if (kind == disk_kind::live) return std::make_unique<live_world>(0);
-  return std::make_unique<simulated_world>(0);
+std::unique_ptr<disk_backend> make_disk(disk_kind kind) {
+  if (kind == disk_kind::live) return std::make_unique<live_disk_backend>(0);
+  return std::make_unique<simulated_disk_backend>(0);
 }
 
-std::unique_ptr<disk_world> make_small_disk(disk_kind kind, std::uint64_t bytes,
-                                            std::string& why_not) {
-  if (kind == disk_kind::simulated) return std::make_unique<simulated_world>(bytes);
+std::unique_ptr<disk_backend> make_small_disk(disk_kind kind, std::uint64_t bytes,
+                                              std::string& skip_reason) {
+  if (kind == disk_kind::simulated) return std::make_unique<simulated_disk_backend>(bytes);
   try {
-    return std::make_unique<live_world>(bytes);
+    return std::make_unique<live_disk_backend>(bytes);
   } catch (const std::runtime_error& e) {
-    why_not = e.what();
+    skip_reason = e.what();
     return nullptr;
   }
 }

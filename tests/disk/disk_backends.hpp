@@ -1,6 +1,6 @@
 #pragma once
-/// The worlds in which the disk port's contract is held: POSIX files in a directory of the test's
-/// own, and the simulated disk.
+/// The disk implementations that the disk contract tests run against: POSIX files in a temporary
+/// directory, and the simulated disk.
 
 #include "runtime/ports/disk.hpp"
 
@@ -10,19 +10,20 @@
 
 namespace understudy::test {
 
-class disk_world {
+/// Owns a disk and the resources behind the disk.
+class disk_backend {
  public:
-  virtual ~disk_world() = default;
+  virtual ~disk_backend() = default;
   virtual disk& port() = 0;
 };
 
 enum class disk_kind { simulated, live };
 std::string to_string(disk_kind kind);
 
-std::unique_ptr<disk_world> make_disk(disk_kind kind);
-/// A disk with room for about this many bytes. Null: this machine does not let the test make one;
-/// `why_not` says why.
-std::unique_ptr<disk_world> make_small_disk(disk_kind kind, std::uint64_t bytes,
-                                            std::string& why_not);
+std::unique_ptr<disk_backend> make_disk(disk_kind kind);
+/// Creates a disk with a capacity of about `bytes`. Returns null and stores the reason in the last
+/// argument if the test cannot mount a tmpfs on this machine.
+std::unique_ptr<disk_backend> make_small_disk(disk_kind kind, std::uint64_t bytes,
+                                              std::string& skip_reason);
 
 }  // namespace understudy::test

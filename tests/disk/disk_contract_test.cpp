@@ -1,5 +1,6 @@
-// What logs and snapshots may rely on of any disk (runtime/ports/disk.hpp): the simulated one is
-// worth as much as it behaves like the real one.
+// Contract tests for the disk port (runtime/ports/disk.hpp), on which logs and snapshots rely.
+// Every test runs on real files and on the simulated disk, because simulation results are only
+// valid if both disks behave alike.
 #include "tests/disk/disk_backends.hpp"
 
 #include <gtest/gtest.h>
@@ -21,19 +22,19 @@ std::string content(file& f) {
 }
 
 template <class T>
-errc code_of(const result<T>& said) {
-  return said ? errc::none : said.error().code;
+errc code_of(const result<T>& outcome) {
+  return outcome ? errc::none : outcome.error().code;
 }
 
 struct Disk : testing::TestWithParam<disk_kind> {
-  std::unique_ptr<disk_world> world = make_disk(GetParam());
-  disk& port = world->port();
+  std::unique_ptr<disk_backend> backend = make_disk(GetParam());
+  disk& port = backend->port();
 
   std::unique_ptr<file> make(const std::string& path, std::string_view text = "") {
-    auto made = port.open(path, open_mode::create);
-    if (!made) throw std::runtime_error{made.error().text};
-    EXPECT_TRUE((*made)->write_at(0, bytes(text)));
-    return std::move(*made);
+    auto created = port.open(path, open_mode::create);
+    if (!created) throw std::runtime_error{created.error().text};
+    EXPECT_TRUE((*created)->write_at(0, bytes(text)));
+    return std::move(*created);
   }
   std::string content_of(const std::string& path) {
     auto opened = port.open(path, open_mode::read);
@@ -41,18 +42,18 @@ struct Disk : testing::TestWithParam<disk_kind> {
   }
   std::vector<std::string> names(const std::string& directory) {
     auto all = *port.list(directory);
-    std::erase(all, "lock");  // of the live disk, in the data directory itself
+    std::erase(all, "lock");  // the live disk's lock file in the data directory
     return all;
   }
 };
 const std::string missing = to_string(errc::not_found);
 
-TEST_P(Disk, KnowsTheMachinesRun) {
+TEST_P(Disk, HasAStableNonZeroBootId) {
   EXPECT_NE(port.boot_id(), 0u);
   EXPECT_EQ(port.boot_id(), port.boot_id());
 }
 
-TEST_P(Disk, ReadsBackWhatWasWrittenAtAnyOffset) {
+TEST_P(Disk, ReadsBackWritesAtAnyOffset) {
   auto f = make("x");
   ASSERT_TRUE(f->write_at(10'000, bytes("world")));
   ASSERT_TRUE(f->write_at(0, bytes("hello")));
@@ -65,7 +66,7 @@ TEST_P(Disk, ReadsBackWhatWasWrittenAtAnyOffset) {
   EXPECT_EQ(text.find_first_not_of('\0', 5), 10'000u);
 }
 
-TEST_P(Disk, WritesZerosOverWhatWasThere) {
+TEST_P(Disk, OverwritesDataWithZeros) {
   auto f = make("x", std::string(9000, 'a'));
   ASSERT_TRUE(f->write_at(100, bytes(std::string(8000, '\0'))));
   ASSERT_TRUE(f->write_at(9000, bytes(std::string(5000, '\0'))));
@@ -73,7 +74,7 @@ TEST_P(Disk, WritesZerosOverWhatWasThere) {
                              std::string(5000, '\0'));
 }
 
-TEST_P(Disk, ReadsFewerBytesOnlyAtTheEnd) {
+TEST_P(Disk, ReturnsShortReadsOnlyAtEndOfFile) {
   auto f = make("x", "abc");
   std::array<std::byte, 2> two{};
   EXPECT_EQ(*f->read_at(0, two), 2u);
@@ -82,7 +83,7 @@ TEST_P(Disk, ReadsFewerBytesOnlyAtTheEnd) {
   EXPECT_EQ(*f->read_at(1'000'000, two), 0u);
 }
 
-TEST_P(Disk, ShowsZerosWhereACutFileGrowsAgain) {
+TEST_P(Disk, ZeroFillsWhenATruncatedFileGrows) {
   auto f = make("x", "abcdef");
   ASSERT_TRUE(f->truncate(3));
   EXPECT_EQ(*f->size(), 3u);
@@ -90,19 +91,19 @@ TEST_P(Disk, ShowsZerosWhereACutFileGrowsAgain) {
   EXPECT_EQ(content(*f), std::string("abc\0\0\0", 6));
 }
 
-TEST_P(Disk, ReservesZerosBehindWhatIsThere) {
+TEST_P(Disk, ReserveExtendsAFileWithZeros) {
   auto f = make("x", "abc");
   ASSERT_TRUE(f->reserve(9000));
   EXPECT_EQ(*f->size(), 9000u);
   EXPECT_EQ(content(*f), "abc" + std::string(8997, '\0'));
   ASSERT_TRUE(f->write_at(5, bytes("d")));
-  ASSERT_TRUE(f->reserve(6)) << "never cuts it";
+  ASSERT_TRUE(f->reserve(6)) << "reserve() never shrinks a file";
   ASSERT_TRUE(f->reserve(0));
   EXPECT_EQ(*f->size(), 9000u);
   EXPECT_EQ(content(*f).substr(0, 6), std::string("abc\0\0d", 6));
 }
 
-TEST_P(Disk, MakesAFileOnlyWhenAskedTo) {
+TEST_P(Disk, CreatesAFileOnlyInCreateMode) {
   EXPECT_EQ(code_of(port.open("x", open_mode::read)), errc::not_found);
   EXPECT_EQ(code_of(port.open("x", open_mode::read_write)), errc::not_found);
   EXPECT_EQ(code_of(port.open("nowhere/x", open_mode::create)), errc::not_found);
@@ -110,7 +111,7 @@ TEST_P(Disk, MakesAFileOnlyWhenAskedTo) {
   EXPECT_EQ(content(**port.open("x", open_mode::create)), "abc");
 }
 
-TEST_P(Disk, WritesNothingThroughAFileOpenedForReading) {
+TEST_P(Disk, RejectsWritesToAReadOnlyFile) {
   make("x", "abc");
   auto f = std::move(*port.open("x", open_mode::read));
   EXPECT_EQ(code_of(f->write_at(0, bytes("b"))), errc::io_failed);
@@ -126,13 +127,13 @@ TEST_P(Disk, ReplacesTheTargetOfARename) {
   ASSERT_TRUE(port.sync_directory(""));
   EXPECT_EQ(content_of("y"), "new");
   EXPECT_EQ(content_of("x"), missing);
-  EXPECT_EQ(content(*before), "old") << "who has it open keeps it";
+  EXPECT_EQ(content(*before), "old") << "an open handle still reads the replaced file";
   ASSERT_TRUE(f->write_at(3, bytes("er")));
   EXPECT_EQ(content_of("y"), "newer");
   EXPECT_EQ(names(""), (std::vector<std::string>{"y"}));
 }
 
-TEST_P(Disk, RenamesDirectoriesWithWhatIsInThem) {
+TEST_P(Disk, RenamesADirectoryWithItsContents) {
   ASSERT_TRUE(port.make_directory("a/b"));
   make("a/b/x", "abc");
   ASSERT_TRUE(port.rename("a", "c"));
@@ -140,7 +141,7 @@ TEST_P(Disk, RenamesDirectoriesWithWhatIsInThem) {
   EXPECT_EQ(content_of("a/b/x"), missing);
 }
 
-TEST_P(Disk, SaysWhatARenameMisses) {
+TEST_P(Disk, RenameReportsAMissingSourceOrDirectory) {
   make("x");
   EXPECT_EQ(code_of(port.rename("y", "z")), errc::not_found);
   EXPECT_EQ(code_of(port.rename("x", "nowhere/x")), errc::not_found);
@@ -148,7 +149,7 @@ TEST_P(Disk, SaysWhatARenameMisses) {
   EXPECT_EQ(names(""), (std::vector<std::string>{"x"}));
 }
 
-TEST_P(Disk, KeepsARemovedFileForWhoHasItOpen) {
+TEST_P(Disk, KeepsARemovedFileUsableThroughOpenHandles) {
   auto f = make("x", "abc");
   ASSERT_TRUE(port.remove("x"));
   EXPECT_EQ(content_of("x"), missing);
@@ -168,7 +169,7 @@ TEST_P(Disk, RemovesOnlyEmptyDirectories) {
   EXPECT_TRUE(names("").empty());
 }
 
-TEST_P(Disk, ListsOneDirectoryInOrder) {
+TEST_P(Disk, ListsDirectChildrenInSortedOrder) {
   ASSERT_TRUE(port.make_directory("log/deep"));
   make("log/2");
   make("log/10");
@@ -180,9 +181,9 @@ TEST_P(Disk, ListsOneDirectoryInOrder) {
   EXPECT_EQ(code_of(port.list("logs")), errc::io_failed);
 }
 
-TEST_P(Disk, TellsFilesAndDirectoriesApart) {
+TEST_P(Disk, DistinguishesFilesFromDirectories) {
   ASSERT_TRUE(port.make_directory("a"));
-  ASSERT_TRUE(port.make_directory("a")) << "again does no harm";
+  ASSERT_TRUE(port.make_directory("a")) << "make_directory() is idempotent";
   make("x");
   EXPECT_EQ(code_of(port.make_directory("x")), errc::io_failed);
   EXPECT_EQ(code_of(port.open("a", open_mode::create)), errc::io_failed);
@@ -191,14 +192,14 @@ TEST_P(Disk, TellsFilesAndDirectoriesApart) {
   EXPECT_EQ(code_of(port.rename("a", "x")), errc::io_failed);
 }
 
-TEST_P(Disk, SyncsDirectoriesThatThereAre) {
+TEST_P(Disk, SyncsOnlyExistingDirectories) {
   ASSERT_TRUE(port.make_directory("a"));
   EXPECT_TRUE(port.sync_directory("a"));
   EXPECT_TRUE(port.sync_directory(""));
   EXPECT_EQ(code_of(port.sync_directory("nowhere")), errc::not_found);
 }
 
-TEST_P(Disk, RefusesPathsThatLeaveIt) {
+TEST_P(Disk, RejectsPathsOutsideItsRoot) {
   EXPECT_FALSE(port.open("../x", open_mode::create));
   EXPECT_FALSE(port.open("/x", open_mode::create));
   make("a");
@@ -206,11 +207,11 @@ TEST_P(Disk, RefusesPathsThatLeaveIt) {
   EXPECT_FALSE(port.make_directory("../y"));
 }
 
-// 256 KiB: what is there stays, and what is freed can be used again.
-TEST_P(Disk, SaysThatItIsFullAndLosesNothing) {
-  std::string why_not;
-  auto small = make_small_disk(GetParam(), 256 << 10, why_not);
-  if (!small) GTEST_SKIP() << "needs the right to mount: " << why_not;
+// On a full disk of 256 KiB, existing data stays readable and freed space is reusable.
+TEST_P(Disk, ReportsDiskFullWithoutLosingData) {
+  std::string skip_reason;
+  auto small = make_small_disk(GetParam(), 256 << 10, skip_reason);
+  if (!small) GTEST_SKIP() << "needs the right to mount: " << skip_reason;
   auto kept = std::move(*small->port().open("kept", open_mode::create));
   ASSERT_TRUE(kept->write_at(0, bytes("abc")));
   auto f = std::move(*small->port().open("x", open_mode::create));
@@ -227,10 +228,10 @@ TEST_P(Disk, SaysThatItIsFullAndLosesNothing) {
   ASSERT_TRUE(kept->sync());
 }
 
-TEST_P(Disk, ReservesOnlyWhatThereIsRoomFor) {
-  std::string why_not;
-  auto small = make_small_disk(GetParam(), 256 << 10, why_not);
-  if (!small) GTEST_SKIP() << "needs the right to mount: " << why_not;
+TEST_P(Disk, ReserveFailsWithoutSpaceAndOtherwiseGuaranteesIt) {
+  std::string skip_reason;
+  auto small = make_small_disk(GetParam(), 256 << 10, skip_reason);
+  if (!small) GTEST_SKIP() << "needs the right to mount: " << skip_reason;
   auto f = std::move(*small->port().open("x", open_mode::create));
   EXPECT_EQ(code_of(f->reserve(1 << 20)), errc::disk_full);
   f.reset();
@@ -241,7 +242,8 @@ TEST_P(Disk, ReservesOnlyWhatThereIsRoomFor) {
   while (rest->write_at(*rest->size(), bytes(std::string(4 << 10, 'x')))) {
   }
   const std::string block(64 << 10, 'y');
-  EXPECT_TRUE(reserved->write_at(0, bytes(block))) << "its space is its own";
+  EXPECT_TRUE(reserved->write_at(0, bytes(block)))
+      << "reserved space stays writable on a full disk";
   EXPECT_EQ(content(*reserved), block);
 }
 

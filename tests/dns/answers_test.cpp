@@ -1,4 +1,5 @@
-// Question + zone + who lives -> answer.
+// Unit tests for the authoritative DNS responder: the response to each query type, given a zone and
+// the health of the zone's backends. Also covers EDNS and truncation.
 #include "tests/dns/sample_zone.hpp"
 
 #include <gmock/gmock.h>
@@ -18,30 +19,31 @@ const std::string soa =
 
 struct Answers : testing::Test {
   answer get(const std::string& name, ldns_rr_type type) {
-    return ask(table.get(), make_query(name, type));
+    return run_query(table.get(), make_query(name, type));
   }
   zone z = sample_zone();
   std::shared_ptr<const answer_table> table = table_of(z);
 };
 
-TEST_F(Answers, NameTheLivingInTheOrderOfTheTurn) {
+TEST_F(Answers, ListHealthyBackendsInWeightedRotation) {
   EXPECT_THAT(
       get("www.example.test.", LDNS_RR_TYPE_A).texts(answers),
       ElementsAre("www.example.test. 1 IN A 10.0.0.1", "www.example.test. 1 IN A 10.0.0.2"));
   EXPECT_THAT(get("www.example.test.", LDNS_RR_TYPE_AAAA).texts(answers),
               ElementsAre("www.example.test. 1 IN AAAA fd00::6"));
   int first = 0;
-  std::uint32_t turn = 0;
+  std::uint32_t rotation = 0;
   for (int i = 0; i < 400; ++i) {
     bytes into(datagram_max);
     const auto done = respond(table.get(), make_query("www.example.test.", LDNS_RR_TYPE_A),
-                              transport::udp, turn, into);
-    first += into[done.size - 1 - 16] == 1;  // the last byte of the first of two addresses
+                              transport::udp, rotation, into);
+    // Checks the last byte of the first of the two addresses.
+    first += into[done.size - 1 - 16] == 1;
   }
-  EXPECT_EQ(first, 300);  // weights 3 and 1
+  EXPECT_EQ(first, 300);  // The weights are 3 and 1.
 }
 
-TEST_F(Answers, AreHeadedAsAnAuthoritysAre) {
+TEST_F(Answers, HaveAuthoritativeHeaderFlags) {
   const auto got = get("www.example.test.", LDNS_RR_TYPE_A);
   const auto* head = got.parsed.get();
   EXPECT_EQ(ldns_pkt_id(head), 0x1234);
@@ -49,7 +51,7 @@ TEST_F(Answers, AreHeadedAsAnAuthoritysAre) {
   EXPECT_FALSE(ldns_pkt_tc(head) || ldns_pkt_ra(head) || ldns_pkt_ad(head) || ldns_pkt_edns(head));
 }
 
-TEST_F(Answers, LeaveOutTheDead) {
+TEST_F(Answers, OmitUnhealthyBackends) {
   table = table_of(z, {"web1", "web6"});
   EXPECT_THAT(get("www.example.test.", LDNS_RR_TYPE_A).texts(answers),
               ElementsAre("www.example.test. 1 IN A 10.0.0.2"));
@@ -60,16 +62,16 @@ TEST_F(Answers, LeaveOutTheDead) {
   EXPECT_EQ(none.code(), LDNS_RCODE_NOERROR);
   EXPECT_THAT(none.texts(authority), ElementsAre(soa));
   EXPECT_EQ(get("web1.example.test.", LDNS_RR_TYPE_A).texts(answers).size(),
-            1u);  // the machine's name
+            1u);  // A backend's own host name resolves regardless of health.
 }
 
-TEST_F(Answers, NameEverybodyWhenAllAreDownAndTheZoneFailsOpen) {
+TEST_F(Answers, ListAllBackendsWhenAllAreDownAndZoneFailsOpen) {
   table = table_of(z, {"web1", "web2", "web6"});
   EXPECT_EQ(get("www.example.test.", LDNS_RR_TYPE_A).texts(answers).size(), 2u);
   EXPECT_EQ(get("www.example.test.", LDNS_RR_TYPE_AAAA).texts(answers).size(), 1u);
 }
 
-TEST_F(Answers, AreFailuresWhenAllAreDownAndTheZoneSaysSo) {
+TEST_F(Answers, AreServfailWhenAllAreDownAndPolicyIsServfail) {
   z.all_down = all_down_policy::servfail;
   table = table_of(z, {"web1", "web2", "web6"});
   for (auto type : {LDNS_RR_TYPE_A, LDNS_RR_TYPE_AAAA}) {
@@ -81,7 +83,7 @@ TEST_F(Answers, AreFailuresWhenAllAreDownAndTheZoneSaysSo) {
   EXPECT_EQ(get("www.example.test.", LDNS_RR_TYPE_MX).code(), LDNS_RCODE_NOERROR);
 }
 
-TEST_F(Answers, OfSrvBringTheAddressesAlong) {
+TEST_F(Answers, IncludeAdditionalAddressesForSrv) {
   const auto got = get("_http._tcp.www.example.test.", LDNS_RR_TYPE_SRV);
   EXPECT_THAT(got.texts(answers),
               ElementsAre("_http._tcp.www.example.test. 1 IN SRV 0 3 8001 web1.example.test.",
@@ -92,7 +94,7 @@ TEST_F(Answers, OfSrvBringTheAddressesAlong) {
                                                  "web6.example.test. 60 IN AAAA fd00::6"));
 }
 
-TEST_F(Answers, OfTheZoneItself) {
+TEST_F(Answers, IncludeSoaAndNsAtZoneApex) {
   EXPECT_THAT(
       get("example.test.", LDNS_RR_TYPE_SOA).texts(answers),
       ElementsAre(
@@ -106,13 +108,13 @@ TEST_F(Answers, OfTheZoneItself) {
               ElementsAre("ns2.example.test. 60 IN AAAA fd00::2"));
 }
 
-TEST_F(Answers, TellNoSuchNameFromNoSuchRecord) {
+TEST_F(Answers, DistinguishNxdomainFromNodata) {
   const auto no_name = get("nobody.www.example.test.", LDNS_RR_TYPE_A);
   EXPECT_EQ(no_name.code(), LDNS_RCODE_NXDOMAIN);
   EXPECT_TRUE(ldns_pkt_aa(no_name.parsed.get()));
   EXPECT_THAT(no_name.texts(authority), ElementsAre(soa));
   for (auto name : {"www.example.test.", "_tcp.www.example.test.",
-                    "example.test."}) {  // _tcp has names below it
+                    "example.test."}) {  // _tcp.www is an empty non-terminal.
     const auto no_record = get(name, LDNS_RR_TYPE_MX);
     EXPECT_EQ(no_record.code(), LDNS_RCODE_NOERROR) << name;
     EXPECT_THAT(no_record.texts(answers), IsEmpty()) << name;
@@ -121,7 +123,7 @@ TEST_F(Answers, TellNoSuchNameFromNoSuchRecord) {
   EXPECT_EQ(get("*.example.test.", LDNS_RR_TYPE_A).code(), LDNS_RCODE_NXDOMAIN);
 }
 
-TEST_F(Answers, KeepTheCaseOfTheQuestion) {
+TEST_F(Answers, PreserveCaseOfQuestion) {
   const auto got = get("wWw.ExAmPlE.tEsT.", LDNS_RR_TYPE_A);
   const auto query = make_query("wWw.ExAmPlE.tEsT.", LDNS_RR_TYPE_A);
   EXPECT_EQ(bytes(got.raw.begin() + 12, got.raw.begin() + 12 + 22),
@@ -130,32 +132,33 @@ TEST_F(Answers, KeepTheCaseOfTheQuestion) {
   EXPECT_EQ(get("nO.ExAmPlE.tEsT.", LDNS_RR_TYPE_A).code(), LDNS_RCODE_NXDOMAIN);
 }
 
-TEST_F(Answers, RefuseWhatIsNotTheirs) {
+TEST_F(Answers, AreRefusedForOtherZonesClassesAndTransfers) {
   for (auto name : {"example.com.", ".", "test.", "notexample.test.", "www.example.test.com."})
     EXPECT_EQ(get(name, LDNS_RR_TYPE_A).code(), LDNS_RCODE_REFUSED) << name;
   EXPECT_EQ(
-      ask(table.get(), make_query("www.example.test.", LDNS_RR_TYPE_A, LDNS_RR_CLASS_CH)).code(),
+      run_query(table.get(), make_query("www.example.test.", LDNS_RR_TYPE_A, LDNS_RR_CLASS_CH))
+          .code(),
       LDNS_RCODE_REFUSED);
   for (auto type : {LDNS_RR_TYPE_AXFR, LDNS_RR_TYPE_IXFR, LDNS_RR_TYPE_TSIG, LDNS_RR_TYPE_OPT})
     EXPECT_EQ(get("example.test.", type).code(), LDNS_RCODE_REFUSED) << type;
   EXPECT_FALSE(ldns_pkt_aa(get("example.com.", LDNS_RR_TYPE_A).parsed.get()));
 }
 
-TEST_F(Answers, ToAnyAreOneSmallRecord) {
+TEST_F(Answers, AreMinimalForAnyQueries) {
   EXPECT_THAT(get("www.example.test.", LDNS_RR_TYPE_ANY).texts(answers),
               ElementsAre("www.example.test. 60 IN HINFO \"RFC8482\" \"\""));
   EXPECT_EQ(get("none.example.test.", LDNS_RR_TYPE_ANY).code(), LDNS_RCODE_NXDOMAIN);
 }
 
-TEST_F(Answers, SpeakEdnsWithThoseWhoDo) {
-  const auto got =
-      ask(table.get(), with_edns(make_query("www.example.test.", LDNS_RR_TYPE_A), 4096, 0, true));
+TEST_F(Answers, UseEdnsWhenQueryDoes) {
+  const auto got = run_query(
+      table.get(), with_edns(make_query("www.example.test.", LDNS_RR_TYPE_A), 4096, 0, true));
   EXPECT_TRUE(ldns_pkt_edns(got.parsed.get()) && ldns_pkt_edns_do(got.parsed.get()));
   EXPECT_EQ(ldns_pkt_edns_udp_size(got.parsed.get()), datagram_max);
   EXPECT_EQ(got.texts(answers).size(), 2u);
   const auto newer =
-      ask(table.get(), with_edns(make_query("www.example.test.", LDNS_RR_TYPE_A), 4096, 1));
-  EXPECT_EQ(newer.done.code, rcode::bad_version);
+      run_query(table.get(), with_edns(make_query("www.example.test.", LDNS_RR_TYPE_A), 4096, 1));
+  EXPECT_EQ(newer.summary.code, rcode::bad_version);
   EXPECT_EQ(ldns_pkt_edns_extended_rcode(newer.parsed.get()), 1);
   EXPECT_EQ(ldns_pkt_edns_version(newer.parsed.get()), 0);
 }
@@ -170,13 +173,14 @@ struct Truncation : testing::Test {
   }
   answer get(std::uint16_t edns, transport via = transport::udp) {
     auto query = make_query("many.example.test.", LDNS_RR_TYPE_A);
-    return ask(table.get(), edns == 0 ? query : with_edns(query, edns), via);
+    return run_query(table.get(), edns == 0 ? query : with_edns(query, edns), via);
   }
   zone z = sample_zone();
   std::shared_ptr<const answer_table> table;
 };
 
-TEST_F(Truncation, IsEmptyAndSaysSo) {  // 70 records of 16 bytes
+TEST_F(Truncation,
+       SetsTcFlagAndOmitsAllAnswers) {  // The full answer has 70 records of 16 bytes each.
   for (std::uint16_t size :
        {std::uint16_t{0}, std::uint16_t{100}, std::uint16_t{512}, std::uint16_t{1100}}) {
     const auto got = get(size);
@@ -186,13 +190,13 @@ TEST_F(Truncation, IsEmptyAndSaysSo) {  // 70 records of 16 bytes
   }
 }
 
-TEST_F(Truncation, DoesNotHappenWhereThereIsRoom) {
+TEST_F(Truncation, DoesNotOccurWhenAnswerFits) {
   for (std::uint16_t size : {std::uint16_t{1232}, std::uint16_t{65535}})
     EXPECT_EQ(get(size).texts(answers).size(), 70u) << size;
   EXPECT_EQ(get(0, transport::tcp).texts(answers).size(), 70u);
 }
 
-TEST_F(Truncation, ClampsWhatTheClientAllows) {
+TEST_F(Truncation, ClampsClientUdpPayloadSize) {
   z.backends.resize(z.backends.size() + 10, {"x", "many", "", "10.2.0.1", 80, 1});
   for (std::size_t i = 0; i < 10; ++i) z.backends[73 + i].name = "x" + std::to_string(i);
   table = table_of(z);
@@ -200,8 +204,9 @@ TEST_F(Truncation, ClampsWhatTheClientAllows) {
   EXPECT_FALSE(ldns_pkt_tc(get(0, transport::tcp).parsed.get()));
 }
 
-// Clients without EDNS that never ask over TCP (haproxy) would find no server.
-TEST_F(Truncation, IsNotForAdditionalRecords) {
+// Additional records that do not fit are omitted without setting TC. Otherwise, a client that uses
+// neither EDNS nor TCP (such as haproxy) would find no server.
+TEST_F(Truncation, IsNotCausedByAdditionalRecords) {
   z.answers_max = 8;
   z.backends.clear();
   for (int i = 1; i <= 8; ++i)
@@ -211,25 +216,27 @@ TEST_F(Truncation, IsNotForAdditionalRecords) {
   const auto query = make_query("_http._tcp.www.example.test.", LDNS_RR_TYPE_SRV);
   std::size_t before = 0;
   for (const std::uint16_t size : std::initializer_list<std::uint16_t>{0, 512, 560, 1232}) {
-    const auto got = ask(table.get(), size == 0 ? query : with_edns(query, size));
+    const auto got = run_query(table.get(), size == 0 ? query : with_edns(query, size));
     ASSERT_NE(got.parsed, nullptr) << size;
     EXPECT_FALSE(ldns_pkt_tc(got.parsed.get())) << size;
     EXPECT_EQ(got.texts(answers).size(), 8u) << size;
     EXPECT_LE(got.raw.size(), size == 0 ? 512u : size);
     const auto more = got.texts(LDNS_SECTION_ADDITIONAL).size();
-    EXPECT_GE(more + (size == 512 ? 1 : 0), before) << size << ": OPT takes the room of one";
+    EXPECT_GE(more + (size == 512 ? 1 : 0), before)
+        << size << ": the OPT record displaces one additional record";
     before = more;
   }
   EXPECT_EQ(before, 8u);
-  EXPECT_EQ(ask(table.get(), query, transport::tcp).texts(LDNS_SECTION_ADDITIONAL).size(), 8u);
+  EXPECT_EQ(run_query(table.get(), query, transport::tcp).texts(LDNS_SECTION_ADDITIONAL).size(),
+            8u);
 }
 
-TEST(BeforeTheFirstTable, EverythingFails) {
-  EXPECT_EQ(ask(nullptr, make_query("www.example.test.", LDNS_RR_TYPE_A)).code(),
+TEST(BeforeTheFirstTable, QueriesGetServfail) {
+  EXPECT_EQ(run_query(nullptr, make_query("www.example.test.", LDNS_RR_TYPE_A)).code(),
             LDNS_RCODE_SERVFAIL);
 }
 
-TEST(TruncatedResponse, HasTheQuestionAlone) {
+TEST(TruncatedResponse, ContainsOnlyTheQuestion) {
   bytes into(datagram_max);
   const auto query = make_query("www.example.test.", LDNS_RR_TYPE_A);
   const auto done = respond_truncated(query, into);

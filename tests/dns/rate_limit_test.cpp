@@ -1,4 +1,4 @@
-// What one network may have.
+// Unit tests for DNS response rate limiting, which applies one budget to each client network.
 #include "runtime/dns/rate_limit.hpp"
 
 #include <gtest/gtest.h>
@@ -22,20 +22,20 @@ struct RateLimit : testing::Test {
   }
 };
 
-TEST_F(RateLimit, HoldsPerSecond) {
+TEST_F(RateLimit, LimitsResponsesPerSecond) {
   EXPECT_EQ(sent({10, 0, 0, 1}, 1000), 100);
   now += 500ms;
   EXPECT_EQ(sent({10, 0, 0, 1}, 1000), 50);
-  now += 1h;  // silence saves up one second, not an hour
+  now += 1h;  // An idle network accumulates at most one second of budget.
   EXPECT_EQ(sent({10, 0, 0, 1}, 1000), 100);
 }
 
-TEST_F(RateLimit, IsSharedByANetworkAndByNobodyElse) {
+TEST_F(RateLimit, IsSharedOnlyWithinOneNetwork) {
   EXPECT_EQ(sent({10, 0, 0, 1}, 60) + sent({10, 0, 0, 200}, 60), 100);
   EXPECT_EQ(sent({10, 0, 1, 1}, 60), 60);
 }
 
-TEST_F(RateLimit, TakesIpv6NetworksOf56Bits) {
+TEST_F(RateLimit, GroupsIpv6ClientsBy56BitPrefix) {
   std::array<std::uint8_t, 16> one{0xfd, 0, 0, 0, 0, 0, 1, 1};
   auto neighbour = one;
   neighbour[7] = 2;
@@ -46,7 +46,7 @@ TEST_F(RateLimit, TakesIpv6NetworksOf56Bits) {
   EXPECT_EQ(limiter.check(foreign, now), limit_action::send);
 }
 
-TEST_F(RateLimit, LetsEverySecondOneTryTcp) {
+TEST_F(RateLimit, TruncatesEverySecondLimitedResponse) {
   sent({10, 0, 0, 1}, 100);
   int truncated = 0;
   for (int i = 0; i < 100; ++i)

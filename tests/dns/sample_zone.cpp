@@ -15,19 +15,20 @@ zone sample_zone() {
 }
 
 std::shared_ptr<const answer_table> table_of(const zone& z, const std::vector<std::string>& dead) {
-  std::vector<bool> living;
+  std::vector<bool> healthy;
   for (const auto& each : z.backends)
-    living.push_back(std::find(dead.begin(), dead.end(), each.name) == dead.end());
-  return answer_table::build(z, living, 7);
+    healthy.push_back(std::find(dead.begin(), dead.end(), each.name) == dead.end());
+  return answer_table::build(z, healthy, 7);
 }
 
 bytes make_query(const std::string& name, ldns_rr_type type, ldns_rr_class klass) {
-  ldns_pkt* made = ldns_pkt_query_new(ldns_dname_new_frm_str(name.c_str()), type, klass, LDNS_RD);
-  const packet owned{made, &ldns_pkt_free};
-  ldns_pkt_set_id(made, 0x1234);
+  ldns_pkt* query_packet =
+      ldns_pkt_query_new(ldns_dname_new_frm_str(name.c_str()), type, klass, LDNS_RD);
+  const packet owned{query_packet, &ldns_pkt_free};
+  ldns_pkt_set_id(query_packet, 0x1234);
   std::uint8_t* wire = nullptr;
   std::size_t size = 0;
-  ldns_pkt2wire(&wire, made, &size);
+  ldns_pkt2wire(&wire, query_packet, &size);
   bytes query(wire, wire + size);
   std::free(wire);
   return query;
@@ -41,11 +42,12 @@ bytes with_edns(bytes query, std::uint16_t size, std::uint8_t version, bool dnss
   return query;
 }
 
-answer ask(const answer_table* table, const bytes& query, transport via, std::uint32_t turn) {
+answer run_query(const answer_table* table, const bytes& query, transport via,
+                 std::uint32_t rotation) {
   answer got;
   got.raw.resize(via == transport::udp ? datagram_max : message_max);
-  got.done = respond(table, query, via, turn, got.raw);
-  got.raw.resize(got.done.size);
+  got.summary = respond(table, query, via, rotation, got.raw);
+  got.raw.resize(got.summary.size);
   ldns_pkt* parsed = nullptr;
   if (ldns_wire2pkt(&parsed, got.raw.data(), got.raw.size()) == LDNS_STATUS_OK)
     got.parsed.reset(parsed);

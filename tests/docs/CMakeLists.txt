@@ -1,4 +1,4 @@
-# The pages: their links, the settings and programs that they show, and what they tell their reader to type.
+# Tests of the documentation: links, example configurations, example programs and shell commands.
 understudy_schemas(TARGET docs_schemas FILES bank.capnp)
 understudy_test(docs_programs_test LABEL sim SOURCES pages_test.cpp bank_test.cpp
                 LINK understudy::testkit understudy::checkers docs_schemas)
@@ -6,9 +6,13 @@ understudy_test(docs_programs_test LABEL sim SOURCES pages_test.cpp bank_test.cp
 add_test(NAME docs_links_test COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/links_test.sh ${PROJECT_SOURCE_DIR})
 add_test(NAME docs_settings_test
          COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/settings_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
-set_tests_properties(docs_links_test docs_settings_test PROPERTIES LABELS unit)
+add_test(NAME docs_reference_test
+         COMMAND ${CMAKE_COMMAND} -DOUTPUT=${CMAKE_CURRENT_BINARY_DIR}/reference
+                 -P ${PROJECT_SOURCE_DIR}/cmake/BuildReference.cmake)
+set_tests_properties(docs_links_test docs_settings_test docs_reference_test PROPERTIES LABELS unit)
 
-# A page of commands needs namespaces of its own, which some containers forbid: then its test is skipped.
+# A page test needs private Linux namespaces. The test is skipped in a container that forbids
+# namespaces.
 foreach(page README first-service services partitions active-active active-passive checkers conflicts dns faults
              lab leaderless reads singleton testing)
   set(file docs/${page}.md)

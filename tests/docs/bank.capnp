@@ -1,27 +1,27 @@
 @0xd1f0a9b37c52e684;
-# The bank of docs/services.md and docs/partitions.md.
+# The schema of the bank example in docs/services.md and docs/partitions.md.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("bank");
 
-struct Account {          # the record that is kept for each name
+struct Account {          # The record that is stored for each account name.
   balance @0 :Int64;
 }
 
-struct Pay {              # a request: pay in
+struct Pay {              # A request that deposits money.
   to @0 :Text;
   amount @1 :Int64;
 }
 
-struct Move {             # a request about two accounts
+struct Move {             # A request that changes two accounts.
   from @0 :Text;
   to @1 :Text;
   amount @2 :Int64;
 }
 
-struct Count {            # a request about all: how many accounts are there?
+struct Count {            # A request that counts all accounts.
 }
 
-struct Total {            # the reply to each
+struct Total {            # The reply to every request.
   value @0 :Int64;
 }

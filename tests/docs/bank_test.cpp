@@ -1,4 +1,5 @@
-// The bank of docs/services.md and docs/partitions.md: page_test.sh compares them with this file.
+// The bank example of docs/services.md and docs/partitions.md, tested in a simulated cluster.
+// page_test.sh checks that the code on both pages matches this file.
 #include <understudy/service.hpp>
 #include <understudy/testing.hpp>
 
@@ -30,7 +31,7 @@ understudy::service bank_service() {
         to.edit().setBalance(to.read().getBalance() + move.getAmount());
         left.setValue(from.read().getBalance());
       });
-  // About two accounts: both must be in one partition.
+  // Move accesses two accounts, which must be in the same partition.
   s.declare_keys<Move>([](Move::Reader move) {
     return understudy::key_set{.keys = {move.getFrom().cStr(), move.getTo().cStr()}};
   });
@@ -39,7 +40,7 @@ understudy::service bank_service() {
         accounts.read_only();
         total.setValue(static_cast<std::int64_t>(accounts.size()));
       });
-  // About all accounts: each partition counts its own, and the counts are added.
+  // Count runs in every partition, and the function below adds up the replies.
   s.declare_keys<Count>([](Count::Reader) {
     return understudy::all_partitions<Total>(
         [](const std::vector<Total::Reader>& each, Total::Builder all) {
@@ -56,8 +57,8 @@ auto pay(const char* to, std::int64_t amount) {
   };
 }
 
-// What a request about several records does in one partition, and where it is refused.
-TEST(BankPage, MovesMoneyWithinAPartitionAndCountsInAll) {
+// A multi-key request succeeds within one partition and is rejected if the keys span partitions.
+TEST(BankPage, MovesMoneyWithinPartitionAndCountsAcrossPartitions) {
   understudy::simulated_cluster cluster{
       {.nodes = 3, .seed = understudy::test_seed(), .partitions = 8}, bank_service};
   ASSERT_TRUE(cluster.wait_for_leader());

@@ -1,13 +1,16 @@
 #!/bin/sh
-# links_test.sh SOURCE: every link between the pages leads to a page and a heading that exist, and every page is in the
-# map (docs/README.md). What the pages name in the code is there (files, metrics), and so are the pages that the code names.
+# Usage: links_test.sh SOURCE
+#
+# Checks the cross-references of the documentation:
+# - Every link points to an existing page and heading, and docs/README.md lists every page.
+# - Every file and metric that a page names exists, and so does every page that the code names.
+# - Every metric and configuration key is documented.
 set -eu
 cd "$1"
 
 pages=$(find README.md CHANGELOG.md docs -name '*.md')
 
-# First all headings, as the names that links use; then all links.
-# shellcheck disable=SC2086
+# The first pass collects the anchors of all headings. The second pass checks the links.
 awk '
   function name_of(heading) {
     sub(/^#+ /, "", heading)
@@ -52,7 +55,8 @@ grep -rhoE 'docs/[a-z/-]+\.md' messages runtime actors apps tests cmake Makefile
   [ -e "$page" ] || { echo "the code names $page, which does not exist"; exit 1; }
 done
 
-# In one string each: a name that is gone is looked for in vain.
+# Collect all file names and all metric names in one string each, then look up every name that a
+# page mentions.
 files=$(find messages runtime actors apps tests cmake -type f | tr '\n' ' ')
 names=$(grep -rhoE 'understudy_[a-z_]+' runtime actors apps cmake | sort -u | tr '\n' ' ')
 # shellcheck disable=SC2016,SC2086
@@ -63,14 +67,14 @@ grep -ohE '`[a-zA-Z0-9_/]+\.(hpp|cpp|capnp|sh)`|`understudy_[a-z_]+' $pages | tr
   esac
 done
 
-# Metrics that are made with a name and a text. Others only read them.
+# Every metric that the code registers must be listed in docs/metrics.md.
 grep -rhozE 'make_(counter|gauge|histogram)\(\s*"understudy_[a-z_]+"' runtime actors apps | tr '\0' '\n' |
   grep -oE 'understudy_[a-z_]+' | sort -u | while read -r metric; do
   grep -q "^| \`$metric\`" docs/metrics.md || { echo "docs/metrics.md lacks $metric"; exit 1; }
 done
 
-# Keys of configurations.
+# Every configuration key must occur on some page.
 grep -ohE '"[a-z]+_[a-z_]+"' runtime/config/*_config.[ch]pp runtime/config/config.cpp runtime/config/check_reader.cpp apps/*/*_config.cpp |
   tr -d '"' | sort -u | while read -r key; do
-  grep -rqw -- "$key" docs || { echo "no page knows the key $key"; exit 1; }
+  grep -rqw -- "$key" docs || { echo "no page documents the key $key"; exit 1; }
 done

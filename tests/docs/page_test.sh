@@ -1,23 +1,26 @@
 #!/bin/sh
-# page_test.sh SOURCE BUILD PAGE: does what a page tells its reader to do, in an empty directory.
+# Usage: page_test.sh SOURCE BUILD PAGE
 #
-# Comments before a code block, which readers do not see, say what it is:
-#   <!-- file: NAME -->       the reader writes this file
-#   <!-- run -->              the reader types these commands; all must succeed
-#   <!-- run: exit code 1 --> ... with that exit code
-#   <!-- run: background -->  ... in a terminal of its own: a cluster, which has to come up
-#   <!-- run: 4711 is the process of a --> ... with the number that the cluster has printed for node a
-#   <!-- prints -->           the last commands print these lines; numbers may differ
-#   <!-- shows: FILE -->      it is the whole of a file of the project
-#   <!-- in: FILE -->         its lines are in a file of the project, but for lines with "..."
+# Follows the instructions of a documentation page in an empty directory. An HTML comment before a
+# code block selects the action for the block:
+#   <!-- file: NAME -->       Writes the block to the file NAME.
+#   <!-- run -->              Runs the commands. All commands must succeed.
+#   <!-- run: exit code 1 --> Runs the commands and expects that exit code.
+#   <!-- run: background -->  Starts a cluster in the background and waits until every node is up.
+#   <!-- run: 4711 is the process of a --> Runs the commands with 4711 replaced by the pid of node a.
+#   <!-- prints -->           The previous commands must have printed these lines. Numbers may differ.
+#   <!-- shows: FILE -->      The block must equal the project's file FILE.
+#   <!-- in: FILE -->         Each line of the block must occur in FILE, except lines with "...".
 #
-# Ports, processes and /run are the test's own, so that it neither meets another cluster nor leaves one behind.
+# The test runs in private network, pid and mount namespaces, so the test neither collides with
+# another cluster nor leaves processes behind.
 set -eu
 
 if [ -z "${OWN_WORLD:-}" ]; then
   as_root=$([ "$(id -u)" = 0 ] || echo --map-root-user)
   # shellcheck disable=SC2086
-  unshare $as_root --net --pid --fork true || exit 77  # skipped: a container that forbids it
+  # Skip the test if the container forbids namespaces.
+  unshare $as_root --net --pid --fork true || exit 77
   # shellcheck disable=SC2086
   OWN_WORLD=yes exec unshare $as_root --net --pid --fork --kill-child --mount-proc sh "$0" "$@"
 fi
@@ -40,7 +43,7 @@ finish() {
 }
 trap finish EXIT
 
-# The page's commands are given from the top of the project, with everything built.
+# The commands of a page assume the project's root directory and a finished build.
 cd "$work"
 mkdir build steps
 ln -s "$build/bin" "$build/tests" build/
@@ -53,7 +56,7 @@ awk '/^<!-- (file|run|prints|shows|in)/ {mark = substr($0, 6, length($0) - 9); n
      /^```/ && on {on = 0; mark = ""; next}
      on {print >step}' "$source/$page"
 
-# Whoever types `make` has it built by then.
+# Removes the `make` commands from a step, because the project is already built.
 without_make() {
   sed -e 's/^make run$/build\/bin\/kv cluster --config demo.toml/' -e '/^make /d' "$1"
 }
@@ -68,12 +71,12 @@ start_cluster() {
   sh -c "exec $(without_make "$1")" >cluster.log 2>&1 &
   cluster=$!
   until grep -q '^every node is up$' cluster.log; do
-    kill -0 "$cluster" || { echo "the cluster ended"; exit 1; }
+    kill -0 "$cluster" || { echo "the cluster exited"; exit 1; }
     sleep 0.1
   done
 }
 
-# run STEP CODE: the step's commands end with that exit code.
+# run STEP CODE: runs the commands of STEP and expects the exit code CODE.
 run() {
   code=0
   without_make "$1" >"$1.sh"
@@ -87,7 +90,7 @@ printed() {
   numbers_aside <"$1" >expected
   { cat "$last.out" && echo && cat "$last.log"; } | numbers_aside >found
   while read -r line; do
-    [ -z "$line" ] || grep -qxF -e "$line" found || { echo "$page: this is not printed: $line"; exit 1; }
+    [ -z "$line" ] || grep -qxF -e "$line" found || { echo "$page: missing output line: $line"; exit 1; }
   done <expected
 }
 
@@ -99,7 +102,7 @@ lines_in() {
   done <"$1"
 }
 
-[ -n "$(ls steps)" ] || { echo "$page says nothing to do"; exit 1; }
+[ -n "$(ls steps)" ] || { echo "$page has no marked code blocks"; exit 1; }
 for mark in steps/*.mark; do
   step=${mark%.mark}
   what=$(cat "$mark")
@@ -116,6 +119,6 @@ for mark in steps/*.mark; do
       ;;
     run) run "$step" 0 ;;
     prints) printed "$step" ;;
-    *) echo "$page: what is \"$what\"?" && exit 1 ;;
+    *) echo "$page: unknown marker \"$what\"" && exit 1 ;;
   esac
 done

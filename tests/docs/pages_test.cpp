@@ -1,13 +1,12 @@
-// The programs that the pages show and no other test has: page_test.sh compares them with the
-// pages.
-#include "runtime/checkers/history/history_file.hpp"
-#include "runtime/checkers/linearizability.hpp"
+// Example programs of the documentation that no other test contains. page_test.sh checks that the
+// code on the pages matches this file.
+#include <understudy/checkers.hpp>
 
 #include <gtest/gtest.h>
 
 #include <sstream>
 
-// As a beginner writes it: what is left out has its default.
+// The examples omit the fields that keep their default values.
 #pragma GCC diagnostic ignored "-Wmissing-field-initializers"
 
 namespace {
@@ -17,7 +16,7 @@ namespace checkers = understudy::checkers;
 struct counter_model {
   using state = std::int64_t;
   state initial() const { return 0; }
-  /// The state after `op`. Nothing: in state `now` it cannot have returned what it returned.
+  /// Returns the state after `op`, or nullopt if the output of `op` is impossible in state `now`.
   std::optional<state> step(state now, const checkers::operation& op) const {
     const auto next = now + std::get<std::int64_t>(op.input);
     const bool agrees = op.outcome == checkers::operation_outcome::open ||
@@ -27,7 +26,7 @@ struct counter_model {
   std::size_t hash(state s) const { return static_cast<std::size_t>(s); }
 };
 
-// docs/checkers.md
+// The examples of docs/checkers.md.
 TEST(CheckersPage, ChecksARegister) {
   checkers::history h;
   const auto write = h.invoke({.process = 1, .f = "write", .key = "x", .input = std::int64_t{3}});
@@ -42,7 +41,7 @@ TEST(CheckersPage, ChecksARegister) {
   EXPECT_TRUE(checkers::write_history(kept, h));
 }
 
-TEST(CheckersPage, ChecksAModelOfOnesOwn) {
+TEST(CheckersPage, ChecksACustomModel) {
   checkers::history h;
   const auto add = h.invoke({.process = 1, .f = "add", .key = "hits", .input = std::int64_t{2}});
   h.complete(add, {.outcome = checkers::operation_outcome::done, .output = std::int64_t{1}});

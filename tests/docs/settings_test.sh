@@ -1,6 +1,8 @@
 #!/bin/sh
-# settings_test.sh SOURCE BUILD: the programs accept every piece of configuration that the pages show. What a piece
-# lacks to be a whole file, such as nodes, is added.
+# Usage: settings_test.sh SOURCE BUILD
+#
+# Checks that the programs accept every configuration snippet of the documentation. The script first
+# completes each snippet to a whole file, for example by adding nodes.
 set -eu
 source=$1 build=$2
 work=$(mktemp -d)
@@ -12,7 +14,8 @@ awk -v work="$work" '
   /^```$/ {on = 0}
   on {print >name}' $(find "$source/README.md" "$source/docs" -name '*.md')
 
-# The program that knows the tables of a piece. Pieces of other files, such as fault plans, have tests of their own.
+# Prints the program and the command that parse the tables of a snippet. Prints nothing for other
+# kinds of files, such as fault plans, which have separate tests.
 program_of() {
   case $(grep -oE '^\[+[a-z.-]+' "$1" | tr -d '[' | tr '\n' ' ') in
     *vip*) echo "guard check" ;;
@@ -29,7 +32,7 @@ make_whole() {
   grep -q '^\[cluster\]' "$1" || printf '\n[cluster]\nname = "x"\ninsecure = true\n' >"$1.whole"
   cat "$1" >>"$1.whole"
   case $2 in kv*) grep -q '^\[service.kv\]' "$1" || needs_service=yes ;; esac
-  # A table [[node]] that shows only one key goes on here.
+  # If the snippet ends in a [[node]] table that shows only one key, append the required keys.
   if grep -q '^\[\[node\]\]' "$1" && ! grep -q '^name = ' "$1"; then
     printf 'name = "z"\naddress = "127.0.0.1:7109"\ndata = "z"\n' >>"$1.whole"
   fi
@@ -52,5 +55,5 @@ for piece in "$work"/*.toml; do
   checked=$((checked + 1))
   [ $code != 2 ] || { wrong=1; head -n 1 "$piece"; cat "$work/told"; }
 done
-echo "$checked pieces of configuration"
+echo "$checked configuration snippets"
 [ $checked -ge 15 ] && exit $wrong

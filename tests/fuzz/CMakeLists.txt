@@ -1,5 +1,6 @@
-# Fuzz targets. Every build replays the known inputs. With UNDERSTUDY_FUZZERS (`make sanitize`), clang builds the targets
-# with libFuzzer and sanitizers, whatever compiler the rest is built with, and ctest runs them on new inputs.
+# Fuzz targets. Every build replays the seeds and the regression inputs. With UNDERSTUDY_FUZZERS
+# (`make sanitize`), clang also builds the targets with libFuzzer and sanitizers, regardless of the
+# project's compiler, and ctest runs each fuzzer.
 if(UNDERSTUDY_FUZZERS)
   find_program(FUZZ_COMPILER NAMES clang++-14 clang++ REQUIRED)
 endif()
@@ -9,7 +10,8 @@ set(schema_root ${CMAKE_BINARY_DIR}/schemas)
 set(fuzz_flags -std=c++20 -O1 -g -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all
     -I${PROJECT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR}/runtime/include -isystem ${schema_root})
 
-# One source, by its path from the root, as an object of the fuzzer's own build.
+# Compiles ${base}/${source} with the fuzzer flags and appends the object file to the list that
+# `result` names.
 function(fuzz_object base source schemas result)
   string(MAKE_C_IDENTIFIER ${source} name)
   set(object ${CMAKE_CURRENT_BINARY_DIR}/${name}.o)
@@ -21,7 +23,7 @@ function(fuzz_object base source schemas result)
   set(${result} ${${result}} ${object} PARENT_SCOPE)
 endfunction()
 
-# The libFuzzer program, and its run by ctest.
+# Builds the libFuzzer executable and registers a ctest test that runs the executable.
 function(fuzz_program name work)
   set(program ${CMAKE_BINARY_DIR}/tests/${name}_fuzz)
   set(objects)
@@ -43,9 +45,11 @@ function(fuzz_program name work)
                        FIXTURES_REQUIRED ${name}_seeds)
 endfunction()
 
-# fuzz_target(name SOURCES paths-from-root... LINK libraries... PRODUCT paths... SCHEMAS ... LIBRARIES -lx...)
-# PRODUCT, SCHEMAS and LIBRARIES: what libFuzzer's program is made of in place of LINK.
-# tests/fuzz/<name>_seeds.cpp writes the seeds; former crashes lie in regressions/<name>.
+# Defines a fuzz target with its seed generator and its replay test:
+#   fuzz_target(name SOURCES paths-from-root... LINK libraries... PRODUCT paths... SCHEMAS ... LIBRARIES -lx...)
+# The libFuzzer executable is built from PRODUCT, SCHEMAS and LIBRARIES instead of LINK.
+# tests/fuzz/<name>_seeds.cpp writes the seeds. Inputs that caused crashes are kept in
+# regressions/<name>.
 function(fuzz_target name)
   cmake_parse_arguments(arg "" "" "SOURCES;PRODUCT;SCHEMAS;LINK;LIBRARIES" ${ARGN})
   set(work ${CMAKE_CURRENT_BINARY_DIR}/${name})

@@ -1,6 +1,6 @@
-/// Fuzz target: what a peer sends of the records that several replicas write. The first byte says
-/// what: a bundle of entries, or a piece of a snapshot. Whatever is taken must be whole: a copy of
-/// the records holds the same.
+// Fuzz target for the CRDT data that a peer sends. The first input byte selects whether the rest is
+// an entry batch or a snapshot chunk. After accepting any input, the record store must still
+// produce a snapshot that yields the same record count and version vector.
 #include "runtime/crdt/records.hpp"
 
 #include <cstdint>
@@ -12,12 +12,13 @@ using namespace understudy::crdt;
 
 const origin_id own{1};
 
-/// A record of one version, one with parts, and one that was written by two.
+/// Returns a store with a single-version record, a record with cells, and a record with two
+/// siblings.
 record_store some_records() {
   record_store all;
-  cell_delta made{false, {{"c", false, {}, std::nullopt, cell_change::counter_increment{5, 5}}}};
+  cell_delta delta{false, {{"c", false, {}, std::nullopt, cell_change::counter_increment{5, 5}}}};
   std::string parts;
-  made.encode(parts);
+  delta.encode(parts);
   const entry first{{own, 1},
                     {1},
                     "a",
@@ -31,30 +32,30 @@ record_store some_records() {
   return all;
 }
 
-void expect_a_copy_holds_the_same(record_store& all) {
+void check_snapshot_round_trip(record_store& all) {
   if (!all.is_consistent()) return;
   record_store copy;
   std::uint32_t next = 0;
   do {
-    std::string piece;
+    std::string chunk;
     understudy::scan_budget budget;
-    next = all.write_chunk(next, 1 << 20, budget, piece);
-    if (!copy.merge_chunk(piece)) std::abort();
+    next = all.write_chunk(next, 1 << 20, budget, chunk);
+    if (!copy.merge_chunk(chunk)) std::abort();
   } while (next != 0);
   if (copy.size() != all.size() || copy.applied() != all.applied()) std::abort();
 }
 
-void take_bundle(std::string_view bytes) {
+void fuzz_entry_batch(std::string_view bytes) {
   auto all = some_records();
   entry_batch_reader from{bytes};
   entry read;
   for (auto more = from.next(read); more && *more; more = from.next(read)) (void)all.apply(read);
-  expect_a_copy_holds_the_same(all);
+  check_snapshot_round_trip(all);
 }
 
-void take_piece(std::string_view bytes) {
+void fuzz_snapshot_chunk(std::string_view bytes) {
   auto all = some_records();
-  if (all.merge_chunk(bytes)) expect_a_copy_holds_the_same(all);
+  if (all.merge_chunk(bytes)) check_snapshot_round_trip(all);
 }
 
 }  // namespace
@@ -62,6 +63,6 @@ void take_piece(std::string_view bytes) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size < 1) return 0;
   const std::string_view input{reinterpret_cast<const char*>(data) + 1, size - 1};
-  data[0] % 2 == 0 ? take_bundle(input) : take_piece(input);
+  data[0] % 2 == 0 ? fuzz_entry_batch(input) : fuzz_snapshot_chunk(input);
   return 0;
 }

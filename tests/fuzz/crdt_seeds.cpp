@@ -1,5 +1,5 @@
-/// Writes the seed corpus of versions_fuzz into the directory given: a bundle and a piece of a
-/// snapshot, as a peer sends them.
+// Writes the seed corpus of crdt_fuzz to the directory given as the argument: one entry batch and
+// one snapshot chunk, encoded as a peer sends them.
 #include "runtime/crdt/records.hpp"
 #include "tests/fuzz/seed_file.hpp"
 
@@ -9,13 +9,13 @@ namespace {
 
 using namespace understudy::crdt;
 
-std::string bundle() {
+std::string sample_batch() {
   const dot seen{{1}, 1};
   version_vector saw;
   saw.advance_to(seen);
-  cell_delta made{true, {{"c", true, {{{1}, 5}}, "set", cell_change::counter_increment{2, 2}}}};
+  cell_delta delta{true, {{"c", true, {{{1}, 5}}, "set", cell_change::counter_increment{2, 2}}}};
   std::string parts;
-  made.encode(parts);
+  delta.encode(parts);
   std::string bytes;
   entry_batch_writer to{bytes};
   to.add({{{3}, 1},
@@ -35,7 +35,7 @@ std::string bundle() {
   return bytes;
 }
 
-std::string piece(const std::string& of) {
+std::string sample_chunk(const std::string& of) {
   record_store all;
   const entry first{{{1}, 1}, {1}, "a", {}, {{change_kind::put, "x", "1", {}}}, {}};
   (void)all.apply(first);
@@ -53,8 +53,8 @@ std::string piece(const std::string& of) {
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
   const understudy::fuzz::seed_directory seeds{argv[1]};
-  const auto entries = '\0' + bundle();
-  const auto records = '\1' + piece(bundle());
+  const auto entries = '\0' + sample_batch();
+  const auto records = '\1' + sample_chunk(sample_batch());
   seeds.write("bundle", std::as_bytes(std::span{entries}));
   seeds.write("piece", std::as_bytes(std::span{records}));
   return seeds.complete() ? 0 : 1;

@@ -35,13 +35,13 @@ capnp::StructSchema schema_for(std::uint64_t type) {
   return known_schemas()[type % known_schemas().size()];
 }
 
-class walker {
+class field_traverser {
  public:
-  explicit walker(std::size_t values_max) : left_(values_max) {}
+  explicit field_traverser(std::size_t values_max) : remaining_(values_max) {}
 
   void read(capnp::DynamicValue::Reader value) {
-    if (left_ == 0) return;
-    --left_;
+    if (remaining_ == 0) return;
+    --remaining_;
     switch (value.getType()) {
       case capnp::DynamicValue::STRUCT: return read_struct(value.as<capnp::DynamicStruct>());
       case capnp::DynamicValue::LIST: return read_list(value.as<capnp::DynamicList>());
@@ -61,10 +61,10 @@ class walker {
 
  private:
   void read_list(capnp::DynamicList::Reader list) {
-    for (unsigned i = 0; i < list.size() && left_ > 0; ++i) read(list[i]);
+    for (unsigned i = 0; i < list.size() && remaining_ > 0; ++i) read(list[i]);
   }
 
-  // Entries of an append, and records, are messages of their own.
+  // Data fields can contain nested messages, such as log entries and records.
   void read_data(capnp::Data::Reader data) {
     touch(data);
     const auto words = data.size() / sizeof(capnp::word);
@@ -76,21 +76,21 @@ class walker {
     read_struct(reader.getRoot<capnp::DynamicStruct>(capnp::Schema::from<message::LogEntry>()));
   }
 
-  // Every byte is read, so that one outside the message is found.
+  // Reads every byte, so that a sanitizer detects data that lies outside the message.
   void touch(kj::ArrayPtr<const kj::byte> bytes) {
     for (auto each : bytes) sum_ = sum_ + each;
   }
 
-  std::size_t left_;
+  std::size_t remaining_;
   volatile unsigned sum_ = 0;
 };
 
 }  // namespace
 
-void walk(const frame& f, std::size_t values_max) {
+void traverse_frame(const frame& f, std::size_t values_max) {
   capnp::FlatArrayMessageReader reader{f.words(), reader_options(f.words().size())};
   auto body = reader.getRoot<message::Envelope>().getBody();
-  walker{values_max}.read_struct(body.getAs<capnp::DynamicStruct>(schema_for(f.type())));
+  field_traverser{values_max}.read_struct(body.getAs<capnp::DynamicStruct>(schema_for(f.type())));
 }
 
 }  // namespace understudy::fuzz

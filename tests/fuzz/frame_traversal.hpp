@@ -1,6 +1,6 @@
 #pragma once
-/// Reads every field of a frame whose type is one of this project's schemas, as its handlers
-/// would, by Cap'n Proto's reflection. Throws kj::Exception where a handler's reading would.
+/// Reads every field of a frame through Cap'n Proto reflection, to exercise all reads that a
+/// message handler could make. Throws kj::Exception wherever a handler's read would throw.
 
 #include "messages/frame.hpp"
 
@@ -8,8 +8,8 @@
 
 namespace understudy::fuzz {
 
-/// Reads the body as its type, or as any of the known types when its own is unknown.
-/// Stops after `values_max` values: the time for one input is bounded.
-void walk(const frame& f, std::size_t values_max = 100'000);
+/// Reads the frame's body with the schema of the frame's type. An unknown type is mapped to one of
+/// the known schemas. Stops after `values_max` values to bound the time per input.
+void traverse_frame(const frame& f, std::size_t values_max = 100'000);
 
 }  // namespace understudy::fuzz

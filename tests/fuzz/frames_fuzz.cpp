@@ -1,5 +1,6 @@
-/// Fuzz target: bytes from a peer. The first byte chooses what the rest is (a stream as it
-/// comes from a socket, or one payload under a valid header), the second in what pieces it arrives.
+// Fuzz target for the bytes that a peer sends. The first input byte selects whether the rest is a
+// raw socket stream or one payload that gets a valid header. The second byte sets the read size.
+// The result must not depend on the read size.
 #include "messages/wire.hpp"
 #include "tests/fuzz/frame_traversal.hpp"
 
@@ -25,27 +26,27 @@ void read_back(const understudy::frame& f) {
 
 struct outcome {
   std::size_t frames = 0;
-  std::size_t refused = 0;
+  std::size_t rejected = 0;
   understudy::frame_error ended = understudy::frame_error::none;
 
   bool operator==(const outcome&) const = default;
 };
 
-outcome read_in_pieces(std::span<const std::byte> stream, std::size_t piece, bool look) {
+outcome read_in_chunks(std::span<const std::byte> stream, std::size_t chunk, bool traverse_fields) {
   understudy::wire_reader reader{{.bytes_max = 1u << 20, .nesting_max = 32}};
   outcome result;
   const auto each = [&](const understudy::frame& f) {
     ++result.frames;
-    if (!look) return;
+    if (!traverse_fields) return;
     read_back(f);
     try {
-      understudy::fuzz::walk(f);
-    } catch (const kj::Exception&) {  // what dispatch reports as malformed
+      understudy::fuzz::traverse_frame(f);
+    } catch (const kj::Exception&) {  // dispatch reports such a frame as malformed
     }
   };
-  for (std::size_t at = 0; at < stream.size(); at += piece)
-    result.ended = reader.consume(stream.subspan(at, std::min(piece, stream.size() - at)), each,
-                                  [&](understudy::frame_error) { ++result.refused; });
+  for (std::size_t at = 0; at < stream.size(); at += chunk)
+    result.ended = reader.consume(stream.subspan(at, std::min(chunk, stream.size() - at)), each,
+                                  [&](understudy::frame_error) { ++result.rejected; });
   require(reader.buffered() <= stream.size());
   return result;
 }
@@ -63,11 +64,11 @@ std::vector<std::byte> under_valid_header(std::span<const std::byte> payload) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size < 2) return 0;
   const auto input = std::as_bytes(std::span{data, size}).subspan(2);
-  const std::size_t piece = 1u + data[1];
+  const std::size_t chunk = 1u + data[1];
   const auto stream =
       data[0] % 2 == 0 ? std::vector(input.begin(), input.end()) : under_valid_header(input);
   if (stream.empty()) return 0;
-  const auto whole = read_in_pieces(stream, stream.size(), true);
-  require(whole == read_in_pieces(stream, piece, false));
+  const auto whole = read_in_chunks(stream, stream.size(), true);
+  require(whole == read_in_chunks(stream, chunk, false));
   return 0;
 }

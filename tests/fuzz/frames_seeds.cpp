@@ -1,5 +1,5 @@
-/// Writes the seed corpus of frames_fuzz into the directory given: real frames of every kind, each
-/// as a stream and as a payload.
+// Writes the seed corpus of frames_fuzz to the directory given as the argument. The corpus has
+// valid frames of several types, each as a separate payload and all together as one stream.
 #include "tests/fuzz/seed_file.hpp"
 #include "tests/messages/frame_samples.hpp"
 
@@ -67,7 +67,7 @@ understudy::frame node_status() {
 std::vector<understudy::frame> samples() {
   return {understudy::test::hello_frame("a"),
           understudy::test::append_frame(3, 40),
-          understudy::test::append_frame(30, 60, 1),  // of several segments
+          understudy::test::append_frame(30, 60, 1),  // has several segments
           sample<understudy::message::VoteRequest>([](auto request) { request.setLastIndex(3); }),
           sample<understudy::message::TimeoutNow>([](auto) {}),
           submit(),

@@ -1,5 +1,6 @@
-// Inputs that once crashed a fuzz target, and its seeds, each whole and cut: in every build, also
-// where clang is missing.
+// Runs a fuzz target without libFuzzer, so that builds without clang also cover the target. The
+// inputs are the regression inputs that once caused a crash, and the seeds (complete, truncated and
+// corrupted).
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -31,12 +32,12 @@ std::filesystem::path directory_from(const char* variable) {
   return value == nullptr ? "" : value;
 }
 
-TEST(FuzzReplay, ReadsEveryFormerCrash) {
+TEST(FuzzReplay, ReplaysEveryRegressionInput) {
   for (const auto& each : inputs_in(directory_from("FUZZ_REGRESSIONS")))
     LLVMFuzzerTestOneInput(each.data(), each.size());
 }
 
-TEST(FuzzReplay, ReadsTheSeedsWholeAndCut) {
+TEST(FuzzReplay, ReplaysEveryPrefixOfEachSeed) {
   const auto seeds = inputs_in(directory_from("FUZZ_SEEDS"));
   EXPECT_FALSE(seeds.empty());
   for (const auto& each : seeds)
@@ -44,7 +45,7 @@ TEST(FuzzReplay, ReadsTheSeedsWholeAndCut) {
       LLVMFuzzerTestOneInput(each.data(), size);
 }
 
-TEST(FuzzReplay, ReadsTheSeedsWithEachByteDamaged) {
+TEST(FuzzReplay, ReplaysTheSeedsWithEachByteCorrupted) {
   for (auto each : inputs_in(directory_from("FUZZ_SEEDS")))
     for (auto& byte : each)
       for (unsigned change : {0x01u, 0x80u, 0xffu}) {

@@ -1,5 +1,5 @@
-/// Fuzz target: bytes from a Redis client. What they mean must not depend on the pieces that they
-/// arrive in; the first byte is the size of a piece.
+// Fuzz target for the RESP parser, which reads the bytes that a Redis client sends. The parse
+// result must not depend on how the input is split into reads. The first byte sets the read size.
 #include "apps/kv/resp/resp_parser.hpp"
 
 #include <algorithm>
@@ -17,7 +17,8 @@ struct outcome {
   bool operator==(const outcome&) const = default;
 };
 
-/// Takes what is whole off the front of `received`. False: the connection would be closed.
+/// Parses and removes all complete commands at the front of `received`. Returns false on a protocol
+/// error, after which the server would close the connection.
 bool parse(kv::resp_parser& parser, std::string& received, outcome& into) {
   for (;;) {
     const auto result = parser.next(received);
@@ -36,12 +37,12 @@ bool parse(kv::resp_parser& parser, std::string& received, outcome& into) {
   }
 }
 
-outcome parse_in_pieces(std::string_view input, std::size_t piece) {
+outcome parse_in_chunks(std::string_view input, std::size_t chunk) {
   kv::resp_parser parser{1u << 20};
   outcome result;
   std::string received;
-  for (std::size_t at = 0; at < input.size(); at += piece) {
-    received += input.substr(at, piece);
+  for (std::size_t at = 0; at < input.size(); at += chunk) {
+    received += input.substr(at, chunk);
     if (!parse(parser, received, result)) break;
   }
   return result;
@@ -52,6 +53,6 @@ outcome parse_in_pieces(std::string_view input, std::size_t piece) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size < 2) return 0;
   const std::string_view input{reinterpret_cast<const char*>(data) + 1, size - 1};
-  if (parse_in_pieces(input, input.size()) != parse_in_pieces(input, 1u + data[0])) std::abort();
+  if (parse_in_chunks(input, input.size()) != parse_in_chunks(input, 1u + data[0])) std::abort();
   return 0;
 }

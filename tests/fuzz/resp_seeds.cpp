@@ -1,4 +1,5 @@
-/// Writes the seed corpus of resp_fuzz into the directory given: commands as clients send them.
+// Writes the seed corpus of resp_fuzz to the directory given as the argument: valid and invalid
+// Redis commands.
 #include "tests/fuzz/seed_file.hpp"
 
 #include <string>
@@ -18,8 +19,8 @@ int main(int argc, char** argv) {
            "*1048577\r\n",
            "get 'open\r\n",
        }) {
-    for (char piece : {'\0', '\3', '\377'}) {
-      const auto input = piece + std::string{seed};
+    for (char chunk : {'\0', '\3', '\377'}) {
+      const auto input = chunk + std::string{seed};
       seeds.write("commands-" + std::to_string(number++), std::as_bytes(std::span{input}));
     }
   }

@@ -1,5 +1,5 @@
 #pragma once
-/// A directory of inputs for a fuzz target: one file each.
+/// Writes the seed corpus of a fuzz target to a directory, with one file per input.
 
 #include <cstddef>
 #include <filesystem>
@@ -11,21 +11,21 @@ namespace understudy::fuzz {
 
 class seed_directory {
  public:
-  explicit seed_directory(std::filesystem::path where) : where_(std::move(where)) {
-    std::filesystem::create_directories(where_);
+  explicit seed_directory(std::filesystem::path where) : directory_(std::move(where)) {
+    std::filesystem::create_directories(directory_);
   }
 
   void write(const std::string& name, std::span<const std::byte> bytes) const {
-    std::ofstream out{where_ / name, std::ios::binary};
+    std::ofstream out{directory_ / name, std::ios::binary};
     out.write(reinterpret_cast<const char*>(bytes.data()),
               static_cast<std::streamsize>(bytes.size()));
     complete_ = complete_ && out.flush().good();
   }
-  /// False: a file could not be written.
+  /// Returns false if any write() has failed.
   bool complete() const { return complete_; }
 
  private:
-  std::filesystem::path where_;
+  std::filesystem::path directory_;
   mutable bool complete_ = true;
 };
 

@@ -1,4 +1,5 @@
-// Rise and fall.
+// Unit tests for `check_history`, which applies the rise and fall thresholds to health check
+// results.
 #include "runtime/cluster/health_check.hpp"
 
 #include <gtest/gtest.h>
@@ -6,7 +7,7 @@
 namespace understudy {
 namespace {
 
-TEST(CheckHistory, KnowsNothingBeforeTheFirstResult) {
+TEST(CheckHistory, IsUnknownBeforeFirstResult) {
   EXPECT_EQ((check_history{2, 3}).state(), check_state::unknown);
 }
 
@@ -19,12 +20,12 @@ TEST(CheckHistory, IsDecidedByTheFirstResult) {
   EXPECT_EQ(bad.state(), check_state::down);
 }
 
-TEST(CheckHistory, FallsAfterFallBadResultsInARow) {
+TEST(CheckHistory, GoesDownAfterFallConsecutiveFailures) {
   check_history h{2, 3};
   h.record(true);
   EXPECT_FALSE(h.record(false));
   EXPECT_FALSE(h.record(false));
-  EXPECT_FALSE(h.record(true));  // in a row, or not at all
+  EXPECT_FALSE(h.record(true));  // A success resets the count of failures.
   EXPECT_FALSE(h.record(false));
   EXPECT_FALSE(h.record(false));
   EXPECT_TRUE(h.record(false));
@@ -32,7 +33,7 @@ TEST(CheckHistory, FallsAfterFallBadResultsInARow) {
   EXPECT_FALSE(h.record(false));
 }
 
-TEST(CheckHistory, RisesAfterRiseGoodResultsInARow) {
+TEST(CheckHistory, GoesUpAfterRiseConsecutiveSuccesses) {
   check_history h{2, 1};
   h.record(false);
   EXPECT_FALSE(h.record(true));

@@ -1,4 +1,5 @@
-// The checker against a prober that answers what the test says, in virtual time.
+// Tests the health checker actor with a scripted prober and a manual clock: probe scheduling and
+// the reporting of state changes.
 #include "actors/node/health/health_checker.hpp"
 #include "runtime/caf/post.hpp"
 #include "tests/support/manual_node.hpp"
@@ -14,26 +15,26 @@ namespace {
 using namespace std::chrono_literals;
 
 struct scripted_prober final : prober {
-  bool well = true;
-  bool silent = false;
-  std::vector<std::pair<endpoint, std::chrono::milliseconds>> asked;
+  bool healthy = true;
+  bool unresponsive = false;
+  std::vector<std::pair<endpoint, std::chrono::milliseconds>> probes;
 
-  void run(const probe_request& what, std::chrono::milliseconds timeout, caf::actor receiver,
+  void run(const probe_request& request, std::chrono::milliseconds timeout, caf::actor receiver,
            std::function<void(const probe_result&)> then) override {
-    asked.emplace_back(what.address, timeout);
-    if (silent) return;
-    caf::anon_send(receiver, task{[then, result = probe_result{well, well ? "" : "refused"}] {
+    probes.emplace_back(request.address, timeout);
+    if (unresponsive) return;
+    caf::anon_send(receiver, task{[then, result = probe_result{healthy, healthy ? "" : "refused"}] {
                      then(result);
                    }});
   }
 };
 
-caf::behavior keep_changes(caf::event_based_actor*, std::vector<check_changed>* heard) {
-  return {local_handlers{[heard](const check_changed& change) { heard->push_back(change); }}};
+caf::behavior record_changes(caf::event_based_actor*, std::vector<check_changed>* received) {
+  return {local_handlers{[received](const check_changed& change) { received->push_back(change); }}};
 }
 
 struct Checker : testing::Test {
-  Checker() { watcher = node.system().spawn(keep_changes, &changes); }
+  Checker() { watcher = node.system().spawn(record_changes, &changes); }
   ~Checker() override {
     for (const auto& each : {checker, watcher}) caf::anon_send_exit(each, caf::exit_reason::kill);
     node.run();
@@ -56,20 +57,20 @@ struct Checker : testing::Test {
   caf::actor checker;
 };
 
-TEST_F(Checker, SaysTheFirstStateAtOnceAndNothingWhileItStays) {
+TEST_F(Checker, ReportsFirstStateAndThenOnlyChanges) {
   start(1);
   node.advance(1s);
   ASSERT_EQ(changes.size(), 1u);
   EXPECT_EQ(changes[0].target, "t0");
   EXPECT_EQ(changes[0].state, check_state::up);
-  EXPECT_EQ(prober->asked.size(), 11u);
-  EXPECT_EQ(prober->asked[0].second, 40ms);
+  EXPECT_EQ(prober->probes.size(), 11u);
+  EXPECT_EQ(prober->probes[0].second, 40ms);
 }
 
-TEST_F(Checker, SaysDownWithinFallIntervals) {
+TEST_F(Checker, ReportsDownAfterFallIntervals) {
   start(1);
-  node.advance(1001ms);  // just after a probe
-  prober->well = false;
+  node.advance(1001ms);  // Stops just after a probe.
+  prober->healthy = false;
   node.advance(298ms);
   EXPECT_EQ(changes.size(), 1u);
   node.advance(1ms);
@@ -78,10 +79,10 @@ TEST_F(Checker, SaysDownWithinFallIntervals) {
   EXPECT_EQ(changes[1].reason, "refused");
 }
 
-TEST_F(Checker, SaysUpAgainAfterRise) {
-  prober->well = false;
+TEST_F(Checker, ReportsUpAfterRiseIntervals) {
+  prober->healthy = false;
   start(1);
-  prober->well = true;
+  prober->healthy = true;
   node.advance(199ms);
   EXPECT_EQ(changes.size(), 1u);
   node.advance(1ms);
@@ -89,22 +90,22 @@ TEST_F(Checker, SaysUpAgainAfterRise) {
   EXPECT_EQ(changes[1].state, check_state::up);
 }
 
-TEST_F(Checker, AsksAllAtOnceAndThenSpreadsThemOverTheInterval) {
+TEST_F(Checker, ProbesAllTargetsAtStartThenStaggersProbes) {
   start(4);
-  EXPECT_EQ(prober->asked.size(), 4u);
+  EXPECT_EQ(prober->probes.size(), 4u);
   node.advance(50ms);
-  EXPECT_EQ(prober->asked.size(), 6u);
+  EXPECT_EQ(prober->probes.size(), 6u);
   node.advance(49ms);
-  EXPECT_EQ(prober->asked.size(), 7u);
-  node.advance(51ms);  // the last comes, and the next round begins
-  EXPECT_EQ(prober->asked.size(), 10u);
+  EXPECT_EQ(prober->probes.size(), 7u);
+  node.advance(51ms);  // The last target is probed, and the next round starts.
+  EXPECT_EQ(prober->probes.size(), 10u);
 }
 
-TEST_F(Checker, HasOneProbeOfATargetUnderWay) {
-  prober->silent = true;
+TEST_F(Checker, KeepsOneProbeInFlightPerTarget) {
+  prober->unresponsive = true;
   start(1);
   node.advance(1s);
-  EXPECT_EQ(prober->asked.size(), 1u);
+  EXPECT_EQ(prober->probes.size(), 1u);
 }
 
 }  // namespace

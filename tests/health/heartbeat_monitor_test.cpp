@@ -1,3 +1,5 @@
+// Tests the heartbeat monitor, a node's failure detector, with a manual clock and injected
+// heartbeats: suspicion, local pauses, restarts, clock offsets and notifications to watchers.
 #include "actors/node/health/heartbeat_monitor.hpp"
 #include "tests/health/manual_node.hpp"
 
@@ -28,7 +30,7 @@ class watcher_actor final : public caf::event_based_actor {
   std::vector<node_status_changed>& to_;
 };
 
-// Members a (this node), b and c; timing of the local profile.
+// The monitor runs on node a of the cluster {a, b, c}, with the timing of the "local" profile.
 struct HeartbeatMonitor : testing::Test {
   test::manual_node a{{"a", "b", "c"}};
   std::shared_ptr<node_status_table> table = std::make_shared<node_status_table>();
@@ -42,27 +44,27 @@ struct HeartbeatMonitor : testing::Test {
   }
 
   template <class Body>
-  void arrives(const std::string& from, std::uint64_t incarnation) {
+  void receive(const std::string& from, std::uint64_t incarnation) {
     a.node->registry->deliver(
         make_frame<Body>({0, {node_id_of(from), monitor_key()}, monitor_key(), {}},
                          [&](typename Body::Builder body) { body.setIncarnation(incarnation); }));
     a.run();
   }
   void heartbeat(const std::string& from, std::uint64_t incarnation = 1) {
-    arrives<message::Heartbeat>(from, incarnation);
+    receive<message::Heartbeat>(from, incarnation);
   }
-  // Both others beat every 20 ms.
+  // Delivers heartbeats from b and c every 20 ms for the given duration.
   void heartbeats_for(duration d) {
     for (duration passed{}; passed < d; passed += milliseconds{20}) {
       heartbeat("b");
       heartbeat("c");
-      a.pass(milliseconds{20});
+      a.advance(milliseconds{20});
     }
   }
   void only_c_heartbeats_for(duration d) {
     for (duration passed{}; passed < d; passed += milliseconds{20}) {
       heartbeat("c");
-      a.pass(milliseconds{20});
+      a.advance(milliseconds{20});
     }
   }
   node_status state_of(const std::string& name) {
@@ -76,15 +78,15 @@ struct HeartbeatMonitor : testing::Test {
     a.run();
     return watcher;
   }
-  void end(const caf::actor& who) {
-    caf::anon_send_exit(who, caf::exit_reason::kill);
+  void kill_actor(const caf::actor& target) {
+    caf::anon_send_exit(target, caf::exit_reason::kill);
     a.run();
   }
 };
 
-TEST_F(HeartbeatMonitor, BeatsToEveryOtherMemberAtTheInterval) {
+TEST_F(HeartbeatMonitor, SendsHeartbeatsToAllPeersEveryInterval) {
   a.net->sent.clear();
-  a.pass(milliseconds{100});
+  a.advance(milliseconds{100});
   EXPECT_EQ(a.net->sent.size(), 2u * 5u);
   for (const auto& [to, f] : a.net->sent) {
     EXPECT_NE(to, a.node->id);
@@ -92,7 +94,7 @@ TEST_F(HeartbeatMonitor, BeatsToEveryOtherMemberAtTheInterval) {
   }
 }
 
-TEST_F(HeartbeatMonitor, NamesANodeWhoseClockIsOffOnce) {
+TEST_F(HeartbeatMonitor, LogsClockOffsetOnce) {
   const auto heartbeats = [&](std::int64_t ahead_ms) {
     for (int i = 0; i < 300; ++i) {
       for (const std::string from : {"b", "c"})
@@ -103,43 +105,43 @@ TEST_F(HeartbeatMonitor, NamesANodeWhoseClockIsOffOnce) {
               heartbeat.setWallMillis(a.time->wall_ms() + (from == "c" ? ahead_ms : 0));
             }));
       a.run();
-      a.pass(milliseconds{50});
+      a.advance(milliseconds{50});
     }
     return std::exchange(a.log->events, {});
   };
-  EXPECT_THAT(heartbeats(500), ElementsAre(HasSubstr("b is heard"), HasSubstr("c is heard")));
+  EXPECT_THAT(heartbeats(500),
+              ElementsAre(HasSubstr("b is reachable"), HasSubstr("c is reachable")));
   EXPECT_THAT(
       heartbeats(60'000),
       ElementsAre("the clock of c is 60.0 s ahead of the other nodes' clocks (seen from a)"));
   EXPECT_THAT(heartbeats(60'000), IsEmpty());
-  EXPECT_THAT(a.node->metrics->text(),
-              HasSubstr("understudy_clock_ahead_seconds{member=\"c\"} 60"));
-  EXPECT_THAT(heartbeats(0), ElementsAre("the clock of c is right again (seen from a)"));
+  EXPECT_THAT(a.node->metrics->text(), HasSubstr("understudy_clock_offset_seconds{node=\"c\"} 60"));
+  EXPECT_THAT(heartbeats(0), ElementsAre("the clock of c is in sync again (seen from a)"));
 }
 
-TEST_F(HeartbeatMonitor, KnowsNothingOfAMemberThatItNeverHeard) {
-  a.pass(seconds{10});
+TEST_F(HeartbeatMonitor, NodeIsUnknownBeforeFirstHeartbeat) {
+  a.advance(seconds{10});
   EXPECT_EQ(state_of("b").state, node_state::unknown);
   EXPECT_FALSE(state_of("b").last_contact);
   EXPECT_THAT(a.log->events, IsEmpty());
 }
 
-TEST_F(HeartbeatMonitor, CallsAMemberAliveWhenItIsHeard) {
+TEST_F(HeartbeatMonitor, NodeIsAliveAfterHeartbeat) {
   heartbeat("b");
   EXPECT_EQ(state_of("b").state, node_state::alive);
   EXPECT_EQ(state_of("b").last_contact, a.time->now());
   EXPECT_EQ(state_of("c").state, node_state::unknown);
 }
 
-TEST_F(HeartbeatMonitor, SuspectsAMemberThatFellSilentWithinTheMaximum) {
+TEST_F(HeartbeatMonitor, SuspectsNodeWithinHeartbeatTimeout) {
   heartbeats_for(seconds{2});
   only_c_heartbeats_for(milliseconds{400});
   EXPECT_EQ(state_of("b").state, node_state::suspected);
-  EXPECT_THAT(state_of("b").reason, HasSubstr("was not heard for "));
+  EXPECT_THAT(state_of("b").reason, HasSubstr("sent no heartbeat for "));
   EXPECT_EQ(state_of("c").state, node_state::alive);
 }
 
-TEST_F(HeartbeatMonitor, TellsThoseEarlyWhoWantItSo) {
+TEST_F(HeartbeatMonitor, NotifiesEarlyWatchersBeforeSuspicion) {
   std::vector<std::string> early;
   struct early_watcher final : caf::event_based_actor {
     early_watcher(caf::actor_config& config, std::vector<std::string>& to)
@@ -169,55 +171,57 @@ TEST_F(HeartbeatMonitor, TellsThoseEarlyWhoWantItSo) {
   a.run();
   heartbeat("b");
   EXPECT_THAT(early, ElementsAre("unknown, ended", "alive"));
-  EXPECT_THAT(changes, IsEmpty()) << "the others hear nothing of all that";
-  end(watcher);
-  end(usual);
+  EXPECT_THAT(changes, IsEmpty()) << "ordinary watchers must get no early notifications";
+  kill_actor(watcher);
+  kill_actor(usual);
 }
 
-TEST_F(HeartbeatMonitor, DoesNotSuspectForASilenceOfAFewBeats) {
+TEST_F(HeartbeatMonitor, ToleratesAFewMissedHeartbeats) {
   heartbeats_for(seconds{2});
   only_c_heartbeats_for(milliseconds{140});
   EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
-// Its intervals vary so much that phi alone would wait for longer.
-TEST_F(HeartbeatMonitor, SuspectsAtTheMaximumWhateverPhiSays) {
+// The heartbeat intervals of b vary so much that the phi accrual detector alone would wait longer
+// than the heartbeat timeout.
+TEST_F(HeartbeatMonitor, SuspectsAtHeartbeatTimeoutRegardlessOfPhi) {
   for (int i = 0; i < 50; ++i) {
     heartbeat("b");
-    a.pass(milliseconds{i % 2 == 0 ? 20 : 160});
+    a.advance(milliseconds{i % 2 == 0 ? 20 : 160});
   }
   heartbeat("b");
-  a.pass(milliseconds{380});
+  a.advance(milliseconds{380});
   EXPECT_EQ(state_of("b").state, node_state::alive);
-  a.pass(milliseconds{40});
+  a.advance(milliseconds{40});
   EXPECT_EQ(state_of("b").state, node_state::suspected);
 }
 
-TEST_F(HeartbeatMonitor, HearsAMemberAgain) {
+TEST_F(HeartbeatMonitor, SuspectedNodeIsAliveAfterHeartbeat) {
   heartbeats_for(seconds{1});
   only_c_heartbeats_for(seconds{1});
   auto before = state_of("b").version;
   heartbeat("b");
   EXPECT_EQ(state_of("b").state, node_state::alive);
   EXPECT_GT(state_of("b").version, before);
-  EXPECT_EQ(state_of("b").reason, "is heard again");
+  EXPECT_EQ(state_of("b").reason, "is reachable again");
 }
 
-// SIGSTOP of this node, or a starved machine: the silence was its own.
-TEST_F(HeartbeatMonitor, SuspectsNobodyAfterItWasItselfNotScheduled) {
+// The local node is paused, as by SIGSTOP or CPU starvation. The missing heartbeats are not the
+// peers' fault.
+TEST_F(HeartbeatMonitor, SuspectsNoNodeAfterLocalPause) {
   heartbeats_for(seconds{1});
-  a.stop_for(seconds{30});
-  a.pass(milliseconds{20});
+  a.pause_for(seconds{30});
+  a.advance(milliseconds{20});
   EXPECT_EQ(state_of("b").state, node_state::alive);
   heartbeats_for(seconds{1});
   EXPECT_EQ(state_of("b").state, node_state::alive);
   EXPECT_EQ(state_of("c").state, node_state::alive);
 }
 
-TEST_F(HeartbeatMonitor, SuspectsAgainOnceItHasListenedForTheMaximum) {
+TEST_F(HeartbeatMonitor, RestartsHeartbeatTimeoutAfterLocalPause) {
   heartbeats_for(seconds{1});
-  a.stop_for(seconds{30});
-  a.pass(milliseconds{0});
+  a.pause_for(seconds{30});
+  a.advance(milliseconds{0});
   only_c_heartbeats_for(milliseconds{380});
   EXPECT_EQ(state_of("b").state, node_state::alive);
   only_c_heartbeats_for(milliseconds{60});
@@ -225,41 +229,41 @@ TEST_F(HeartbeatMonitor, SuspectsAgainOnceItHasListenedForTheMaximum) {
   EXPECT_EQ(state_of("c").state, node_state::alive);
 }
 
-TEST_F(HeartbeatMonitor, SuspectsAtOnceWhoSaysGoodbye) {
+TEST_F(HeartbeatMonitor, SuspectsNodeImmediatelyOnLeave) {
   heartbeats_for(seconds{1});
-  arrives<message::Leave>("b", 1);
+  receive<message::Leave>("b", 1);
   EXPECT_EQ(state_of("b").state, node_state::suspected);
-  EXPECT_EQ(state_of("b").reason, "said goodbye");
-  heartbeat("b");  // overtaken by the goodbye
+  EXPECT_EQ(state_of("b").reason, "has shut down");
+  heartbeat("b");  // A delayed heartbeat that was sent before the Leave message.
   EXPECT_EQ(state_of("b").state, node_state::suspected);
   heartbeat("b", 2);
   EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
-TEST_F(HeartbeatMonitor, IgnoresTheGoodbyeOfAnEarlierIncarnation) {
+TEST_F(HeartbeatMonitor, IgnoresLeaveOfEarlierIncarnation) {
   heartbeat("b", 2);
-  arrives<message::Leave>("b", 1);
+  receive<message::Leave>("b", 1);
   EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
-TEST_F(HeartbeatMonitor, HearsAMemberThatSaidGoodbyeAndStayed) {
+TEST_F(HeartbeatMonitor, NodeIsAliveIfHeartbeatsContinueLongAfterLeave) {
   heartbeats_for(seconds{1});
-  arrives<message::Leave>("b", 1);
-  a.pass(seconds{1});
+  receive<message::Leave>("b", 1);
+  a.advance(seconds{1});
   heartbeat("b");
   EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
-TEST_F(HeartbeatMonitor, TellsOfARestart) {
+TEST_F(HeartbeatMonitor, DetectsRestart) {
   heartbeat("b", 1);
   heartbeat("b", 2);
   EXPECT_EQ(state_of("b").reason, "was restarted");
   auto version = state_of("b").version;
-  heartbeat("b", 1);  // late
+  heartbeat("b", 1);  // A delayed heartbeat of the previous incarnation.
   EXPECT_EQ(state_of("b").version, version);
 }
 
-TEST_F(HeartbeatMonitor, SuspectsAtOnceWhenNothingListensAtAMembersAddress) {
+TEST_F(HeartbeatMonitor, SuspectsNodeImmediatelyOnConnectionRefused) {
   heartbeats_for(seconds{1});
   post(monitor, link_down{node_id_of("b"), false});
   a.run();
@@ -272,20 +276,20 @@ TEST_F(HeartbeatMonitor, SuspectsAtOnceWhenNothingListensAtAMembersAddress) {
   EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
-TEST_F(HeartbeatMonitor, SaysNothingOfAMemberThatWasNeverThere) {
+TEST_F(HeartbeatMonitor, IgnoresConnectionRefusedBeforeFirstHeartbeat) {
   post(monitor, link_down{node_id_of("b"), true});
   a.run();
   EXPECT_EQ(state_of("b").state, node_state::unknown);
 }
 
-TEST_F(HeartbeatMonitor, IgnoresStrangersAndBeatsWithoutIncarnation) {
-  heartbeat("stranger");
+TEST_F(HeartbeatMonitor, IgnoresForeignNodesAndHeartbeatsWithoutIncarnation) {
+  heartbeat("foreign");
   heartbeat("b", 0);
   EXPECT_EQ(state_of("b").state, node_state::unknown);
   EXPECT_EQ(table->snapshot().size(), 2u);
 }
 
-TEST_F(HeartbeatMonitor, TellsAWatcherTheStatesAtOnceAndThenEveryChange) {
+TEST_F(HeartbeatMonitor, SendsWatcherCurrentStatesAndThenChanges) {
   heartbeat("b");
   auto watcher = watch();
   ASSERT_EQ(changes.size(), 2u);
@@ -295,12 +299,12 @@ TEST_F(HeartbeatMonitor, TellsAWatcherTheStatesAtOnceAndThenEveryChange) {
   ASSERT_EQ(changes.size(), 3u);
   EXPECT_EQ(changes[2].node, node_id_of("c"));
   EXPECT_GT(changes[2].version, changes[0].version);
-  end(watcher);
-  arrives<message::Leave>("b", 1);
+  kill_actor(watcher);
+  receive<message::Leave>("b", 1);
   EXPECT_EQ(changes.size(), 3u);
 }
 
-TEST_F(HeartbeatMonitor, SaysGoodbyeWhenItsNodeStops) {
+TEST_F(HeartbeatMonitor, SendsLeaveOnShutdown) {
   a.net->sent.clear();
   caf::anon_send_exit(monitor, caf::exit_reason::user_shutdown);
   a.run();
@@ -308,11 +312,12 @@ TEST_F(HeartbeatMonitor, SaysGoodbyeWhenItsNodeStops) {
   EXPECT_EQ(a.net->sent[0].second.type(), capnp::typeId<message::Leave>());
 }
 
-TEST_F(HeartbeatMonitor, WritesPlainSentences) {
+TEST_F(HeartbeatMonitor, LogsStateChangesAsEvents) {
   heartbeats_for(seconds{1});
-  arrives<message::Leave>("b", 1);
-  EXPECT_THAT(a.log->events, ElementsAre("b is heard (seen from a)", "c is heard (seen from a)",
-                                         "b said goodbye (seen from a)"));
+  receive<message::Leave>("b", 1);
+  EXPECT_THAT(a.log->events,
+              ElementsAre("b is reachable (seen from a)", "c is reachable (seen from a)",
+                          "b has shut down (seen from a)"));
 }
 
 }  // namespace

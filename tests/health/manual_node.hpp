@@ -1,6 +1,6 @@
 #pragma once
-/// A node whose time stands until the test moves it, with a network that keeps what was
-/// sent. Actors run in the test's thread.
+/// A test node whose clock advances only when the test requests it, and whose network records all
+/// sent frames. Actors run on the test's thread.
 
 #include "runtime/caf/post.hpp"
 #include "runtime/caf/systems.hpp"
@@ -22,10 +22,11 @@ class manual_clock final : public clock {
   void after(duration delay, caf::actor receiver, task work) override {
     due_.emplace(now_ + delay, timer{std::move(receiver), std::move(work)});
   }
-  /// Drops every timer: they hold actors, which hold the node and with it this clock.
+  /// Drops all timers to break a reference cycle: timers hold actors, actors hold the node, and the
+  /// node holds this clock.
   void drop_timers() { due_.clear(); }
   bool due_before(time_point t) const { return !due_.empty() && due_.begin()->first <= t; }
-  /// Moves to the first timer's time and sends its task.
+  /// Advances the clock to the earliest timer and posts the timer's task.
   void fire_first() {
     auto at = due_.begin();
     now_ = std::max(now_, at->first);
@@ -43,7 +44,7 @@ class manual_clock final : public clock {
   std::multimap<time_point, timer> due_;
 };
 
-struct kept_network final : network {
+struct frame_recorder final : network {
   std::vector<std::pair<node_id, frame>> sent;
   errc send(node_id to, const frame& f) override {
     sent.emplace_back(to, f);
@@ -51,10 +52,10 @@ struct kept_network final : network {
   }
 };
 
-struct kept_log final : log_sink {
+struct event_recorder final : log_sink {
   std::vector<std::string> events;
-  void write(severity level, std::string_view what, std::initializer_list<log_field>) override {
-    if (level == severity::event) events.emplace_back(what);
+  void write(severity level, std::string_view text, std::initializer_list<log_field>) override {
+    if (level == severity::event) events.emplace_back(text);
   }
 };
 
@@ -79,8 +80,8 @@ struct manual_node {
   manual_node& operator=(const manual_node&) = delete;
 
   void run() { system.run(); }
-  /// Time passes; timers fire when they are due.
-  void pass(duration d) {
+  /// Advances the clock by `d`, firing each timer at the timer's due time.
+  void advance(duration d) {
     auto end = time->now() + d;
     while (time->due_before(end)) {
       time->fire_first();
@@ -88,13 +89,14 @@ struct manual_node {
     }
     time->move_to(end);
   }
-  /// Time passes and this node is not scheduled: timers fire late.
-  void stop_for(duration d) { time->move_to(time->now() + d); }
+  /// Advances the clock by `d` without firing timers, as if the process were paused. The timers
+  /// fire late.
+  void pause_for(duration d) { time->move_to(time->now() + d); }
 
   stepped_system system;
   std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
-  std::shared_ptr<kept_network> net = std::make_shared<kept_network>();
-  std::shared_ptr<kept_log> log = std::make_shared<kept_log>();
+  std::shared_ptr<frame_recorder> net = std::make_shared<frame_recorder>();
+  std::shared_ptr<event_recorder> log = std::make_shared<event_recorder>();
   node_ptr node;
 };
 

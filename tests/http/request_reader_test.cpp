@@ -1,3 +1,5 @@
+// Unit tests for the incremental HTTP/1.1 request parser and for message serialization: decoding,
+// size limits, and protection against request smuggling and header injection.
 #include "runtime/net/http/request_reader.hpp"
 
 #include <gtest/gtest.h>
@@ -7,7 +9,7 @@ namespace {
 
 using state = request_reader::state;
 
-/// Reads it in one piece, and byte by byte: both must end in the same.
+/// Parses `text` both at once and byte by byte, and expects the same result with state `expected`.
 request_reader read(const std::string& text, state expected) {
   request_reader whole;
   EXPECT_EQ(whole.feed(text), expected) << text.substr(0, 200);
@@ -21,7 +23,7 @@ request_reader read(const std::string& text, state expected) {
   return whole;
 }
 
-int refused(const std::string& text) {
+int rejection_status(const std::string& text) {
   return read(text, state::rejected).rejection().status;
 }
 
@@ -36,8 +38,8 @@ TEST(RequestReader, DecodesPathQueryAndHeaders) {
   EXPECT_EQ(got.request().headers.at("accept"), "*/*");
 }
 
-// curl -d says that it is a form. Stored text must not become an option.
-TEST(RequestReader, TakesOptionsFromTheUrlOnly) {
+// `curl -d` labels any body as a form. Data in the body must not be parsed as query parameters.
+TEST(RequestReader, ReadsParametersOnlyFromTheUrl) {
   auto got = read(
       "POST /x?a=1 HTTP/1.1\r\nContent-Type: application/x-www-form-urlencoded\r\n"
       "Content-Length: 7\r\n\r\nx&a=2&y",
@@ -46,7 +48,7 @@ TEST(RequestReader, TakesOptionsFromTheUrlOnly) {
   EXPECT_EQ(got.request().query.size(), 1u);
 }
 
-TEST(RequestReader, TakesAPostWithoutALengthForEmpty) {
+TEST(RequestReader, TreatsAPostWithoutContentLengthAsEmpty) {
   EXPECT_EQ(read("POST /x HTTP/1.1\r\nHost: h\r\n\r\n", state::complete).request().body, "");
 }
 
@@ -58,7 +60,7 @@ TEST(RequestReader, ReadsChunks) {
   EXPECT_EQ(got.request().body, "abc0123456789");
 }
 
-TEST(RequestReader, TakesBodiesUpToTheLimitInAnyNumberOfChunks) {
+TEST(RequestReader, AcceptsChunkedBodiesUpToTheSizeLimit) {
   std::string small = "POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
   for (std::size_t i = 0; i < http_body_max / 16; ++i) small += "10\r\n0123456789abcdef\r\n";
   request_reader reader;
@@ -69,42 +71,47 @@ TEST(RequestReader, TakesBodiesUpToTheLimitInAnyNumberOfChunks) {
   EXPECT_EQ(beyond.rejection().status, 413);
 }
 
-TEST(RequestReader, RefusesAHeadOrABodyThatIsTooLarge) {
-  EXPECT_EQ(refused("GET / HTTP/1.1\r\nX: " + std::string(17'000, 'x')), 431);
-  EXPECT_EQ(refused("GET /" + std::string(17'000, 'x')), 431);
+TEST(RequestReader, RejectsOversizedHeadersAndBodies) {
+  EXPECT_EQ(rejection_status("GET / HTTP/1.1\r\nX: " + std::string(17'000, 'x')), 431);
+  EXPECT_EQ(rejection_status("GET /" + std::string(17'000, 'x')), 431);
   std::string many = "GET / HTTP/1.1\r\n";
   for (int i = 0; i < 5'000; ++i) many += "a:b\r\n";
-  EXPECT_EQ(refused(many), 431);
-  EXPECT_EQ(refused("POST / HTTP/1.1\r\nContent-Length: 1048577\r\n\r\n"), 413);
-  EXPECT_EQ(refused("POST / HTTP/1.1\r\nContent-Length: 99999999999999999999999\r\n\r\n"), 413);
-  EXPECT_EQ(refused("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nffffffffffffffffff\r\n"),
+  EXPECT_EQ(rejection_status(many), 431);
+  EXPECT_EQ(rejection_status("POST / HTTP/1.1\r\nContent-Length: 1048577\r\n\r\n"), 413);
+  EXPECT_EQ(rejection_status("POST / HTTP/1.1\r\nContent-Length: 99999999999999999999999\r\n\r\n"),
+            413);
+  EXPECT_EQ(rejection_status(
+                "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nffffffffffffffffff\r\n"),
             413);
 }
 
-TEST(RequestReader, RefusesWhatHasTwoMeanings) {
+TEST(RequestReader, RejectsAmbiguousFraming) {
   const std::string post = "POST / HTTP/1.1\r\n";
-  EXPECT_EQ(refused(post + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n"), 400);
-  EXPECT_EQ(refused(post + "Content-Length: 1\r\nContent-Length: 2\r\n\r\n"), 400);
-  EXPECT_EQ(refused(post + "Content-Length: +1\r\n\r\n"), 400);
-  EXPECT_EQ(refused(post + "Content-Length : 1\r\n\r\n"), 400);
-  EXPECT_EQ(refused(post + "A: b\r\n folded\r\n\r\n"), 400);
-  EXPECT_EQ(refused(post + "Transfer-Encoding: chunked\r\n\r\n1\r\nab\r\n"), 400);
-  EXPECT_EQ(refused(post + "Transfer-Encoding: chunked\r\n\r\n-1\r\n"), 400);
+  EXPECT_EQ(rejection_status(post + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n"),
+            400);
+  EXPECT_EQ(rejection_status(post + "Content-Length: 1\r\nContent-Length: 2\r\n\r\n"), 400);
+  EXPECT_EQ(rejection_status(post + "Content-Length: +1\r\n\r\n"), 400);
+  EXPECT_EQ(rejection_status(post + "Content-Length : 1\r\n\r\n"), 400);
+  EXPECT_EQ(rejection_status(post + "A: b\r\n folded\r\n\r\n"), 400);
+  EXPECT_EQ(rejection_status(post + "Transfer-Encoding: chunked\r\n\r\n1\r\nab\r\n"), 400);
+  EXPECT_EQ(rejection_status(post + "Transfer-Encoding: chunked\r\n\r\n-1\r\n"), 400);
 }
 
-TEST(RequestReader, RefusesWhatItDoesNotSpeak) {
-  EXPECT_EQ(refused("PRI * HTTP/2.0\r\n"), 505);
-  EXPECT_EQ(refused("OPTIONS / HTTP/1.1\r\n"), 405);
-  EXPECT_EQ(refused("hello\r\n"), 400);
-  EXPECT_EQ(refused("GET x HTTP/1.1\r\n"), 400);
-  EXPECT_EQ(refused("GET /%4 HTTP/1.1\r\n"), 400);
-  EXPECT_EQ(refused("GET /a b HTTP/1.1\r\n"), 400);
-  EXPECT_EQ(refused("\x16\x03\x01"), 400) << "https: it sends no line end, and waits";
-  EXPECT_EQ(refused("POST / HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n"), 501);
-  EXPECT_EQ(refused("POST / HTTP/1.1\r\nContent-Encoding: gzip\r\nContent-Length: 1\r\n\r\n"), 415);
+TEST(RequestReader, RejectsUnsupportedAndMalformedRequests) {
+  EXPECT_EQ(rejection_status("PRI * HTTP/2.0\r\n"), 505);
+  EXPECT_EQ(rejection_status("OPTIONS / HTTP/1.1\r\n"), 405);
+  EXPECT_EQ(rejection_status("hello\r\n"), 400);
+  EXPECT_EQ(rejection_status("GET x HTTP/1.1\r\n"), 400);
+  EXPECT_EQ(rejection_status("GET /%4 HTTP/1.1\r\n"), 400);
+  EXPECT_EQ(rejection_status("GET /a b HTTP/1.1\r\n"), 400);
+  EXPECT_EQ(rejection_status("\x16\x03\x01"), 400) << "a TLS client sends no line ending and waits";
+  EXPECT_EQ(rejection_status("POST / HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n"), 501);
+  EXPECT_EQ(
+      rejection_status("POST / HTTP/1.1\r\nContent-Encoding: gzip\r\nContent-Length: 1\r\n\r\n"),
+      415);
 }
 
-TEST(RequestReader, ReadsWhatPeopleAndOldBalancersSend) {
+TEST(RequestReader, AcceptsHttp10BareLineFeedsAndAbsoluteUrls) {
   EXPECT_EQ(read("\r\nGET / HTTP/1.0\n\n", state::complete).request().path, "/");
   auto head = read("HEAD /healthz HTTP/1.0\r\n\r\n", state::complete);
   EXPECT_TRUE(head.is_head());
@@ -114,7 +121,7 @@ TEST(RequestReader, ReadsWhatPeopleAndOldBalancersSend) {
   EXPECT_EQ(whole.request().headers.at("Host"), "h:1");
 }
 
-TEST(RequestReader, InvitesABodyThatIsWaitedFor) {
+TEST(RequestReader, SendsContinueOnlyIfTheClientWaits) {
   const std::string head = "POST / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n";
   request_reader reader;
   EXPECT_EQ(reader.feed(head), state::reading);
@@ -122,17 +129,17 @@ TEST(RequestReader, InvitesABodyThatIsWaitedFor) {
   EXPECT_FALSE(reader.should_send_continue());
   request_reader at_once;
   EXPECT_EQ(at_once.feed(head + "a"), state::reading);
-  EXPECT_FALSE(at_once.should_send_continue()) << "it comes already";
+  EXPECT_FALSE(at_once.should_send_continue()) << "the body is already arriving";
 }
 
-TEST(HttpMessage, NeverBecomesTwo) {
+TEST(HttpMessage, PreventsHeaderInjection) {
   const http_response response{200, "x", "text/plain", {{"A", "b\r\nC: d"}}};
   EXPECT_EQ(serialize_http(response),
             "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 1\r\n"
             "Connection: close\r\nA: b  C: d\r\n\r\nx");
 }
 
-TEST(HttpMessage, ComesBackAsItWasSent) {
+TEST(HttpMessage, SurvivesASerializationRoundTrip) {
   const http_request request{"POST", "/a b?/%", "{}", {{"q", "1&2 +"}}, {{"Idempotency-Key", "k"}}};
   request_reader reader;
   ASSERT_EQ(reader.feed(serialize_http(request, "h:1")), state::complete)

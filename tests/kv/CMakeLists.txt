@@ -8,7 +8,7 @@ if(TARGET us_app)
   understudy_test(kv_gateway_test LABEL unit SOURCES fake_replica.cpp gateway_test.cpp
     LINK understudy::kv_service understudy::app)
 endif()
-# Compares with a real redis-server; skips when none is installed.
+# Compares kv with a real redis-server. The tests are skipped if redis-server is not installed.
 understudy_test(kv_redis_differential_test LABEL unit
   SOURCES differential_cases.cpp frontend_cases.cpp key_cases.cpp raw_client.cpp redis_differential_test.cpp
           redis_process.cpp transaction_cases.cpp value_cases.cpp

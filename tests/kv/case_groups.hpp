@@ -1,5 +1,5 @@
 #pragma once
-/// The parts of differential_cases(), and what they share.
+/// The groups of commands that make up differential_cases(), and constants that the groups share.
 
 #include <initializer_list>
 #include <string>
@@ -10,13 +10,13 @@ namespace kv::test {
 using command_list = std::vector<std::vector<std::string>>;
 
 inline const std::string binary{"\0\r\n\xff bin", 8};
-inline const std::string far = "4000000000";  // seconds: a time to come
-inline const std::string far_ms = "4000000000123";
+inline const std::string future_s = "4000000000";  // A Unix time in the future, in seconds.
+inline const std::string future_ms = "4000000000123";
 inline const std::string past = "1000";
 
 const command_list& value_cases();
 const command_list& key_cases();
-const command_list& edge_cases();
+const command_list& frontend_cases();
 
 command_list joined(std::initializer_list<const command_list*> parts);
 

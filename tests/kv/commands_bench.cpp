@@ -1,4 +1,4 @@
-// What one command costs where it is executed, and what the protocol around it costs.
+// Microbenchmarks for the kv service: command handlers, RESP protocol handling and the expiry task.
 #include "apps/kv/frontend/protocol/connection.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/map_view.hpp"
@@ -13,9 +13,9 @@ namespace {
 
 constexpr int keys = 10'000;
 
-class prepared {
+class prepared_commands {
  public:
-  prepared(const std::vector<std::string>& form) {
+  prepared_commands(const std::vector<std::string>& form) {
     for (int i = 0; i < keys; ++i) {
       auto& message = messages_.emplace_back(std::make_unique<capnp::MallocMessageBuilder>());
       auto into = message->initRoot<Command>().initArguments(static_cast<unsigned>(form.size()));
@@ -41,13 +41,13 @@ class prepared {
 
 void execute(benchmark::State& state, const std::vector<std::string>& form) {
   map_view view;
-  prepared fill{{"SET", "key:", std::string(128, 'v')}};
-  prepared numbers{{"SET", "number:", "1"}};
+  prepared_commands fill{{"SET", "key:", std::string(128, 'v')}};
+  prepared_commands numbers{{"SET", "number:", "1"}};
   for (int i = 0; i < keys; ++i) {
     fill.run(i, view);
     numbers.run(i, view);
   }
-  prepared commands{form};
+  prepared_commands commands{form};
   int i = 0;
   for (auto _ : state) {
     commands.run(i, view);
@@ -68,7 +68,7 @@ void handler_set_expiring(benchmark::State& state) {
   execute(state, {"SET", "key:", std::string(128, 'v'), "EX", "100"});
 }
 
-// Parsing, looking up and answering, without the service.
+// Measures parsing, command lookup and reply encoding, without executing the command.
 void connection_set(benchmark::State& state) {
   connection protocol{session{}};
   server_info server;
@@ -88,10 +88,10 @@ void connection_set(benchmark::State& state) {
   }
 }
 
-// One tick of upkeep over many records of which none expires.
+// Measures one run of the periodic expiry task over many records, none of which expires.
 void periodic_task_idle(benchmark::State& state) {
   map_view view;
-  prepared fill{{"SET", "key:", std::string(128, 'v')}};
+  prepared_commands fill{{"SET", "key:", std::string(128, 'v')}};
   for (int i = 0; i < keys; ++i) fill.run(i, view);
   const auto service = make_service();
   for (int i = 0; i < 64; ++i) service.periodic_tasks().at(0).run(view);

@@ -1,5 +1,5 @@
-// The commands as a client sees them, under a clock that the test moves. Replies that do not depend
-// on time are compared with a Redis server by redis_differential_test.
+// Tests kv commands in process with a manual clock: expiry, scans and size limits.
+// redis_differential_test compares the replies that do not depend on time with a real Redis server.
 #include "tests/kv/in_process_kv.hpp"
 
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 namespace kv::test {
 namespace {
 
-TEST(Expiry, AnExpiredKeyReadsAsAbsentAtOnce) {
+TEST(Expiry, AnExpiredKeyIsImmediatelyAbsent) {
   in_process_kv server;
   EXPECT_EQ(server.command({"SET", "k", "v", "PX", "100"}), "+OK\r\n");
   EXPECT_EQ(server.command({"PTTL", "k"}), ":100\r\n");
@@ -33,7 +33,7 @@ TEST(Expiry, TimesToLiveAreRoundedToTheNearestSecond) {
   EXPECT_EQ(server.command({"TTL", "k"}), ":2\r\n");
 }
 
-TEST(Expiry, CountingAndAppendingKeepIt) {
+TEST(Expiry, InPlaceUpdatesKeepTheTtl) {
   in_process_kv server;
   server.command({"SET", "n", "1", "EX", "10"});
   server.command({"INCR", "n"});
@@ -48,7 +48,7 @@ TEST(Expiry, CountingAndAppendingKeepIt) {
   EXPECT_EQ(server.command({"PTTL", "n"}), ":-1\r\n");
 }
 
-TEST(Expiry, ACounterWhoseTimeHasComeStartsAnew) {
+TEST(Expiry, AnExpiredCounterRestartsFromZero) {
   in_process_kv server;
   server.command({"SET", "n", "41", "PX", "5"});
   server.view.now += 5;
@@ -56,7 +56,7 @@ TEST(Expiry, ACounterWhoseTimeHasComeStartsAnew) {
   EXPECT_EQ(server.command({"TTL", "n"}), ":-1\r\n");
 }
 
-TEST(Expiry, RenameAndCopyTakeItAlong) {
+TEST(Expiry, RenameAndCopyKeepTheTtl) {
   in_process_kv server;
   server.command({"SET", "a", "v", "PX", "500"});
   EXPECT_EQ(server.command({"RENAME", "a", "b"}), "+OK\r\n");
@@ -65,7 +65,7 @@ TEST(Expiry, RenameAndCopyTakeItAlong) {
   EXPECT_EQ(server.command({"PTTL", "c"}), ":500\r\n");
 }
 
-TEST(Expiry, UpkeepRemovesWhatHasExpiredAndNothingElse) {
+TEST(Expiry, PeriodicTaskRemovesOnlyExpiredKeys) {
   in_process_kv server;
   for (int i = 0; i < 5000; ++i) {
     server.command({"SET", "short" + std::to_string(i), "v", "PX", "10"});
@@ -78,7 +78,7 @@ TEST(Expiry, UpkeepRemovesWhatHasExpiredAndNothingElse) {
   EXPECT_EQ(server.command({"DBSIZE"}), ":10000\r\n");
 }
 
-TEST(Expiry, UpkeepTakesAPieceAtATimeAndSaysThatThereIsMore) {
+TEST(Expiry, PeriodicTaskRemovesKeysInBoundedChunks) {
   in_process_kv server;
   for (int i = 0; i < 20'000; ++i) server.command({"SET", std::to_string(i), "v", "PX", "10"});
   for (int i = 0; i < 1000; ++i) server.command({"SET", "ever" + std::to_string(i), "v"});
@@ -86,29 +86,29 @@ TEST(Expiry, UpkeepTakesAPieceAtATimeAndSaysThatThereIsMore) {
   server.view.now += 10;
   int pieces = 0;
   for (bool more = true; more && pieces < 1000; ++pieces) {
-    const auto [size, walked] = std::pair{server.view.size(), server.view.walked};
+    const auto [size, walked] = std::pair{server.view.size(), server.view.visited};
     more = server.periodic_task();
     EXPECT_LE(size - server.view.size(), 300u);
-    EXPECT_LE(server.view.walked - walked, understudy::scan_budget::default_steps + 100);
+    EXPECT_LE(server.view.visited - walked, understudy::scan_budget::default_steps + 100);
   }
   EXPECT_GT(pieces, 50);
   EXPECT_LT(server.view.size(), 3000u) << "few are left for later";
 }
 
-TEST(Expiry, UpkeepChangesNothingWhileNothingExpires) {
+TEST(Expiry, PeriodicTaskWritesNothingWhileNoKeyExpires) {
   in_process_kv server;
   for (int i = 0; i < 1000; ++i) server.command({"SET", "k" + std::to_string(i), "v"});
   const auto before = server.view.writes;
   for (int i = 0; i < 200; ++i) server.periodic_task();
   EXPECT_EQ(server.view.writes, before);
-  // It notices when that ends, though it went to sleep.
+  // The task has backed off while idle, but must still detect keys that expire later.
   for (int i = 0; i < 1000; ++i) server.command({"PEXPIRE", "k" + std::to_string(i), "1"});
   server.view.now += 1;
   for (int i = 0; i < 200; ++i) server.periodic_task();
   EXPECT_EQ(server.view.size(), 0u);
 }
 
-// All keys that a whole SCAN returns; `during` runs between its steps.
+// Runs SCAN to completion and returns all keys found. Calls `during` after each SCAN command.
 template <class During>
 std::set<std::string> scan_all(in_process_kv& server, std::vector<std::string> options,
                                During during) {
@@ -132,7 +132,7 @@ std::set<std::string> scan_all(in_process_kv& server, std::vector<std::string> o
   return found;
 }
 
-TEST(Scan, ReturnsEveryKeyThatIsThereFromItsBeginningToItsEnd) {
+TEST(Scan, ReturnsEveryKeyThatExistsThroughoutTheScan) {
   in_process_kv server;
   std::set<std::string> keys;
   for (int i = 0; i < 3000; ++i) {
@@ -149,29 +149,29 @@ TEST(Scan, ReturnsEveryKeyThatIsThereFromItsBeginningToItsEnd) {
   EXPECT_GT(n, 10);
 }
 
-// As a leader: nobody else is served meanwhile.
-TEST(Scan, LooksAtSomeThousandKeysAtMostWhateverItIsAskedFor) {
+// A leader serves no other request during a scan, so the work per request must be bounded.
+TEST(Scan, VisitsABoundedNumberOfKeysPerRequest) {
   in_process_kv server;
   for (int i = 0; i < 40'000; ++i) server.command({"SET", std::to_string(i), "v", "PX", "10"});
   constexpr std::uint64_t most = understudy::scan_budget::default_steps + 100;
   const auto looks_at = [&](const std::vector<std::string>& command) {
-    const auto before = server.view.walked;
+    const auto before = server.view.visited;
     server.command(command);
-    return server.view.walked - before;
+    return server.view.visited - before;
   };
   EXPECT_LE(looks_at({"SCAN", "0", "COUNT", "1000000"}), most);
   EXPECT_LE(looks_at({"SCAN", "0", "MATCH", "none", "COUNT", "1000000"}), most);
   server.view.now += 10;
   EXPECT_LE(looks_at({"SCAN", "0"}), most);
-  // In one request, without an edge that makes many of them.
+  // Here KEYS and RANDOMKEY run as single requests, because no frontend splits them into SCANs.
   EXPECT_LE(looks_at({"KEYS", "*"}), 4 * most);
   EXPECT_LE(looks_at({"RANDOMKEY"}), 4 * most);
-  const auto refused = "-ERR too many keys to look at in one request: use SCAN\r\n";
+  const auto refused = "-ERR too many keys to scan in one request: use SCAN\r\n";
   EXPECT_EQ(server.command({"KEYS", "*"}), refused);
   EXPECT_EQ(server.command({"RANDOMKEY"}), refused);
 }
 
-TEST(Scan, ChoosesByPatternAndType) {
+TEST(Scan, FiltersByPatternAndType) {
   in_process_kv server;
   for (int i = 0; i < 100; ++i) server.command({"SET", "k" + std::to_string(i), "v"});
   auto nothing = [] {};
@@ -180,7 +180,7 @@ TEST(Scan, ChoosesByPatternAndType) {
   EXPECT_EQ(scan_all(server, {"TYPE", "hash"}, nothing).size(), 0u);
 }
 
-TEST(RandomKey, IsAKeyAndNotAlwaysTheSame) {
+TEST(RandomKey, ReturnsVaryingKeys) {
   in_process_kv server;
   for (int i = 0; i < 50; ++i) server.command({"SET", "k" + std::to_string(i), "v"});
   std::set<std::string> seen;
@@ -188,7 +188,7 @@ TEST(RandomKey, IsAKeyAndNotAlwaysTheSame) {
   EXPECT_GT(seen.size(), 20u);
 }
 
-TEST(Limits, AValueGrowsOnlySoFar) {
+TEST(Limits, AValueCannotGrowBeyondTheSizeLimit) {
   in_process_kv server;
   const std::string large(limits::value_bytes, 'v');
   EXPECT_EQ(server.command({"SET", "k", large}), "+OK\r\n");
@@ -223,7 +223,7 @@ TEST(Service, ReadsChangeNothing) {
   EXPECT_EQ(server.view.writes, before);
 }
 
-TEST(Service, RefusesWhatTheEdgeWouldHaveAnswered) {
+TEST(Service, RejectsFrontendCommandsAndInvalidCommands) {
   auto service = make_service();
   map_view view;
   for (const std::vector<std::string>& arguments :

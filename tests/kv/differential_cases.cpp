@@ -13,7 +13,7 @@ command_list joined(std::initializer_list<const command_list*> parts) {
 }
 
 const command_list& differential_cases() {
-  static const auto all = joined({&value_cases(), &key_cases(), &edge_cases()});
+  static const auto all = joined({&value_cases(), &key_cases(), &frontend_cases()});
   return all;
 }
 
@@ -89,8 +89,8 @@ const std::vector<std::string>& random_words() {
       "REPLACE",
       "EXAT",
       "PXAT",
-      far,
-      far_ms,
+      future_s,
+      future_ms,
       "9223372036854775807",
       "-9223372036854775808",
       "a",
@@ -102,7 +102,7 @@ const std::vector<std::string>& random_words() {
   return words;
 }
 
-bool compares_at_random(std::string_view command) {
+bool is_comparable_in_random_test(std::string_view command) {
   constexpr std::string_view excluded[] = {"ttl",      "pttl", "expire", "pexpire",   "keys",
                                            "setex",    "scan", "psetex", "randomkey", "flushdb",
                                            "flushall", "eval", "evalsha"};

@@ -1,5 +1,5 @@
 #pragma once
-/// What is sent to Redis and to the kv service.
+/// Inputs for redis_differential_test, which sends each input to both Redis and the kv service.
 
 #include <string>
 #include <string_view>
@@ -7,25 +7,26 @@
 
 namespace kv::test {
 
-/// Commands, in an order in which they build on each other.
+/// Returns commands that must run in order, because later commands depend on earlier commands.
 const std::vector<std::vector<std::string>>& differential_cases();
-/// Whole lines.
+/// Returns raw protocol input, mostly inline commands, including line endings.
 const std::vector<std::string>& inline_cases();
-/// Bytes after which the server answers with an error and closes.
+/// Returns inputs that make the server close the connection, usually after an error reply.
 const std::vector<std::string>& protocol_error_cases();
 
 struct sent_line {
   std::size_t client;
-  std::string line;  ///< without its end; or several
+  std::string line;  ///< One or more commands, without the final line ending.
 };
-/// Each begins with no keys and fresh clients.
+/// Returns transaction scenarios. Each scenario starts with an empty database and new connections.
 const std::vector<std::vector<sent_line>>& transaction_cases();
-/// For clients that send them at random.
+/// Returns the commands from which random transactions are generated.
 const std::vector<std::string>& transaction_lines();
 
-/// Arguments for commands put together at random.
+/// Returns the arguments from which random commands are generated.
 const std::vector<std::string>& random_words();
-/// False for commands whose reply depends on time, order or chance.
-bool compares_at_random(std::string_view command);
+/// Returns false for commands that the random test must skip, such as commands whose reply depends
+/// on time, key order or randomness.
+bool is_comparable_in_random_test(std::string_view command);
 
 }  // namespace kv::test

@@ -1,4 +1,5 @@
-// What a key holds is decided by the group, not by the clock of whoever leads.
+// Tests key expiry in a simulated cluster with clock skew. Expiry follows the group clock, and not
+// the wall clock of the current leader.
 #include <understudy/testing.hpp>
 
 #include "apps/kv/commands/commands.hpp"
@@ -22,7 +23,7 @@ using words = std::vector<std::string>;
 using answer = understudy::simulated_call<Reply>;
 
 answer send(understudy::simulated_cluster& cluster, std::string_view at, const words& arguments,
-            unsigned client = 0, const understudy::submit_options& what = {}) {
+            unsigned client = 0, const understudy::submit_options& options = {}) {
   return cluster.client_at(at, client)
       .call<Command, Reply>(
           [&](Command::Builder command) {
@@ -31,7 +32,7 @@ answer send(understudy::simulated_cluster& cluster, std::string_view at, const w
               list.set(
                   i, {reinterpret_cast<const kj::byte*>(arguments[i].data()), arguments[i].size()});
           },
-          what);
+          options);
 }
 
 std::string text_of(const answer& call) {
@@ -45,7 +46,7 @@ std::string text_of(const answer& call) {
   return {reinterpret_cast<const char*>(reply.getBulk().begin()), reply.getBulk().size()};
 }
 
-/// Three nodes; the clock of a is wrong.
+/// Three simulated nodes. The parameter is the offset of the wall clock of node a.
 class Expiry : public ::testing::TestWithParam<milliseconds> {
  protected:
   void SetUp() override {
@@ -53,37 +54,39 @@ class Expiry : public ::testing::TestWithParam<milliseconds> {
     ASSERT_TRUE(cluster.wait_for_leader());
     cluster.advance(1s);
   }
-  std::string run(const words& arguments, const understudy::submit_options& what = {}) {
-    auto call = send(cluster, "b", arguments, 0, what);
+  std::string run(const words& arguments, const understudy::submit_options& options = {}) {
+    auto call = send(cluster, "b", arguments, 0, options);
     EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, 5s));
     return text_of(call);
   }
-  void lead(const std::string& node) { ASSERT_TRUE(cluster.transfer_leadership(node)) << node; }
+  void make_leader(const std::string& node) {
+    ASSERT_TRUE(cluster.transfer_leadership(node)) << node;
+  }
 
   understudy::simulated_cluster cluster{{.seed = understudy::test_seed()}, make_service};
 };
 
-TEST_P(Expiry, AKeyLivesForItsTimeWhoeverLeads) {
-  lead("b");
+TEST_P(Expiry, AKeyKeepsItsTtlAcrossLeaderChanges) {
+  make_leader("b");
   EXPECT_EQ(run({"SET", "k", "v", "EX", "60"}), "OK");
-  lead("a");
+  make_leader("a");
   EXPECT_EQ(run({"GET", "k"}), "v");
   EXPECT_EQ(run({"SET", "by-a", "v", "PX", "60000"}), "OK");
   cluster.advance(15s);
-  lead("c");
+  make_leader("c");
   EXPECT_EQ(run({"GET", "k"}), "v");
   EXPECT_EQ(run({"GET", "by-a"}), "v");
   cluster.advance(46s);
   EXPECT_EQ(run({"GET", "k"}), "nil");
-  lead("a");
+  make_leader("a");
   EXPECT_EQ(run({"GET", "k"}), "nil");
   EXPECT_EQ(run({"GET", "by-a"}), "nil");
 }
 
-TEST_P(Expiry, ALockHasOneOwner) {
-  lead("b");
+TEST_P(Expiry, ALockHasOneHolderAcrossLeaderChanges) {
+  make_leader("b");
   EXPECT_EQ(run({"SET", "lock", "A", "NX", "PX", "30000"}), "OK");
-  lead("a");
+  make_leader("a");
   EXPECT_EQ(run({"SET", "lock", "B", "NX", "PX", "30000"}), "nil");
   cluster.advance(15s);
   EXPECT_EQ(run({"SET", "lock", "B", "NX", "PX", "30000"}), "nil");
@@ -91,8 +94,8 @@ TEST_P(Expiry, ALockHasOneOwner) {
   EXPECT_EQ(run({"SET", "lock", "B", "NX", "PX", "30000"}), "OK");
 }
 
-TEST_P(Expiry, ALockOutlivesAClockThatIsSetUnderItsLeader) {
-  lead("a");
+TEST_P(Expiry, ALockSurvivesAClockJumpOnTheLeader) {
+  make_leader("a");
   EXPECT_EQ(run({"SET", "lock", "A", "NX", "PX", "30000"}), "OK");
   cluster.node("a").clock().jump(-2 * GetParam());
   cluster.advance(10s);
@@ -101,8 +104,8 @@ TEST_P(Expiry, ALockOutlivesAClockThatIsSetUnderItsLeader) {
   EXPECT_EQ(run({"SET", "lock", "B", "NX", "PX", "30000"}), "OK");
 }
 
-TEST_P(Expiry, AReplicaThatAnswersReadsSeesTheGroupsTime) {
-  lead("b");
+TEST_P(Expiry, FollowerReadsUseTheGroupClock) {
+  make_leader("b");
   EXPECT_EQ(run({"SET", "k", "v", "EX", "10"}), "OK");
   cluster.advance(1s);
   for (const auto& how :
@@ -122,8 +125,8 @@ TEST_P(Expiry, AReplicaThatAnswersReadsSeesTheGroupsTime) {
   }
 }
 
-TEST_P(Expiry, GoesOnWhileAllAreDown) {
-  lead("a");
+TEST_P(Expiry, TtlsElapseWhileAllNodesAreDown) {
+  make_leader("a");
   EXPECT_EQ(run({"SET", "an-hour", "v", "EX", "3600"}), "OK");
   EXPECT_EQ(run({"SET", "two-days", "v", "EX", "172800"}), "OK");
   for (const auto& node : cluster.nodes()) cluster.node(node).crash();
@@ -134,13 +137,13 @@ TEST_P(Expiry, GoesOnWhileAllAreDown) {
   EXPECT_EQ(run({"GET", "two-days"}), "v");
 }
 
-INSTANTIATE_TEST_SUITE_P(AClockThatIsOff, Expiry,
-                         ::testing::Values(60s, -60s, 2h, -2h, 100h, -100h));
+INSTANTIATE_TEST_SUITE_P(ClockOffsets, Expiry, ::testing::Values(60s, -60s, 2h, -2h, 100h, -100h));
 
-/// What clients saw of keys that end by themselves, each set once. Times are those of the run.
-class key_watch {
+/// A workload that checks expiry as clients observe it: a lock has one holder at a time, no key
+/// expires early, and no expired key reappears. Each key is set once. All times are simulated time.
+class expiry_checker {
  public:
-  explicit key_watch(understudy::simulated_cluster& cluster) : cluster_(cluster) {}
+  explicit expiry_checker(understudy::simulated_cluster& cluster) : cluster_(cluster) {}
 
   void take_lock(const std::string& node) {
     if (paused(node)) return;
@@ -149,9 +152,10 @@ class key_watch {
     call.then([this, begun](const answer& ended) {
       if (text_of(ended) != "OK") return;
       const auto now = cluster_.now();
-      for (const auto& [since, told] : owners_)
-        EXPECT_GE(std::max(now - since, told - begun), lived(2s)) << "the lock has two owners";
-      owners_.emplace_back(begun, now);
+      for (const auto& [since, acquired_at] : acquisitions_)
+        EXPECT_GE(std::max(now - since, acquired_at - begun), lifetime_min(2s))
+            << "the lock has two holders";
+      acquisitions_.emplace_back(begun, now);
     });
   }
   void set_key(const std::string& node) {
@@ -174,7 +178,8 @@ class key_watch {
       const bool came_back = text == "v" && key.gone && begun > *key.gone;
       EXPECT_FALSE(came_back) << "k" << number;
       if (text != "nil") return;
-      EXPECT_GE(cluster_.now() - *key.set, lived(1500ms)) << "k" << number << " ended early";
+      EXPECT_GE(cluster_.now() - *key.set, lifetime_min(1500ms))
+          << "k" << number << " expired early";
       key.gone = std::min(key.gone.value_or(cluster_.now()), cluster_.now());
       ++gone;
     });
@@ -185,26 +190,31 @@ class key_watch {
 
  private:
   struct key {
-    std::optional<understudy::duration> set;   ///< when its SET was sent, which is done
-    std::optional<understudy::duration> gone;  ///< when the first answer said so
+    /// When the key's SET was sent. Empty until the SET is acknowledged.
+    std::optional<understudy::duration> set;
+    std::optional<understudy::duration> gone;  ///< When a read first returned nil.
   };
-  /// Corrections take one part in a hundred, and a new leader knows the time to a few messages.
-  static understudy::duration lived(understudy::duration asked) { return asked * 99 / 100 - 20ms; }
+  /// Returns the shortest acceptable lifetime for a TTL. Clock corrections change the rate by up to
+  /// 1%, and a new leader's group clock can be off by a few message delays.
+  static understudy::duration lifetime_min(understudy::duration ttl) {
+    return ttl * 99 / 100 - 20ms;
+  }
 
-  /// A client there would be paused, too.
+  /// Returns true if `node` is paused, in which case a client on that node would be paused too.
   bool paused(const std::string& node) { return cluster_.node(node).paused(); }
 
   understudy::simulated_cluster& cluster_;
   std::vector<key> keys_;
   std::vector<std::pair<understudy::duration, understudy::duration>>
-      owners_;  ///< who asked then, and got it then
+      acquisitions_;  ///< For each lock acquisition, the times of the request and the reply.
 };
 
-/// The plan of a seed in which only one clock is wrong, and that by hours.
+/// Returns the seed's fault plan, changed so that only the wall clock of node a jumps, by hours.
 understudy::fault_plan with_one_wrong_clock(const understudy::cluster_options& how) {
   auto plan = understudy::fault_plan_of(how);
   std::erase_if(plan.faults, [](const understudy::fault& f) {
-    return f.kind == understudy::fault_kind::clock_drift;  // monotonic clocks are relied on
+    // Expiry relies on accurate monotonic clocks.
+    return f.kind == understudy::fault_kind::clock_drift;
   });
   for (auto& each : plan.faults)
     if (each.kind == understudy::fault_kind::clock_jump) each.nodes = {"a"};
@@ -215,13 +225,13 @@ understudy::fault_plan with_one_wrong_clock(const understudy::cluster_options& h
   return plan;
 }
 
-TEST(ExpirySweep, KeysLiveForTheirTimeAndStayGone) {
+TEST(ExpirySweep, KeysNeverExpireEarlyOrReappear) {
   understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 15s}, 12,
                     [](const understudy::cluster_options& how) {
                       auto with = how;
                       with.plan = with_one_wrong_clock(how);
                       understudy::simulated_cluster cluster{with, make_service};
-                      key_watch watch{cluster};
+                      expiry_checker watch{cluster};
                       std::size_t turn = 0;
                       cluster.run_every(37ms, [&] {
                         ++turn;

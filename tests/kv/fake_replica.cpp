@@ -21,7 +21,7 @@ std::string reads_of(message::SubmitBatch::Reader batch) {
   return "bounded " + std::to_string(batch.getStalenessMicros()) + after;
 }
 
-void fill_fixed(message::Reply::Builder reply, const replica_script::answer& fixed) {
+void fill_fixed(message::Reply::Builder reply, const replica_script::fixed_outcome& fixed) {
   reply.setOutcome(fixed.outcome);
   reply.setReason(fixed.reason);
   reply.setText(fixed.text.c_str());
@@ -44,7 +44,7 @@ void replica_script::release() {
   wake();
 }
 
-void replica_script::answer_with(std::optional<answer> fixed) {
+void replica_script::reply_with(std::optional<fixed_outcome> fixed) {
   std::lock_guard lock{mutex_};
   fixed_ = std::move(fixed);
 }
@@ -77,10 +77,10 @@ caf::behavior fake_replica::make_behavior() {
   register_as(replica_key("kv"));
   {
     std::lock_guard lock{script_->mutex_};
-    // Weak: the script outlives the actors.
+    // The reference is weak because the script outlives the actor system.
     script_->wake_ = [this, weak = caf::actor_cast<caf::weak_actor_ptr>(this)] {
       if (auto self = caf::actor_cast<caf::actor>(weak.lock()))
-        caf::anon_send(self, task{[this] { answer_held(); }});
+        caf::anon_send(self, task{[this] { reply_to_held(); }});
     };
   }
   return serve(dispatch_table{{
@@ -93,11 +93,11 @@ caf::behavior fake_replica::make_behavior() {
           }),
       on<message::WatchLeader>([](message::WatchLeader::Reader, const understudy::sender&) {}),
       on_frame<message::SubmitBatch>(
-          [this](const frame& batch, const understudy::sender& from) { take(batch, from); }),
+          [this](const frame& batch, const understudy::sender& from) { on_batch(batch, from); }),
   }});
 }
 
-void fake_replica::take(const frame& batch, const understudy::sender& from) {
+void fake_replica::on_batch(const frame& batch, const understudy::sender& from) {
   opened_frame opened{batch};
   const auto submitted = opened.body<message::SubmitBatch>();
   const auto count = submitted.getRequests().size();
@@ -114,15 +114,15 @@ void fake_replica::take(const frame& batch, const understudy::sender& from) {
   if (held)
     held_.emplace_back(batch, from.reply_address());
   else
-    answer(batch, from.reply_address());
+    send_replies(batch, from.reply_address());
 }
 
-void fake_replica::answer_held() {
-  for (const auto& [batch, to] : std::exchange(held_, {})) answer(batch, to);
+void fake_replica::reply_to_held() {
+  for (const auto& [batch, to] : std::exchange(held_, {})) send_replies(batch, to);
 }
 
-void fake_replica::answer(const frame& batch, const understudy::address& to) {
-  std::optional<replica_script::answer> fixed;
+void fake_replica::send_replies(const frame& batch, const understudy::address& to) {
+  std::optional<replica_script::fixed_outcome> fixed;
   {
     std::lock_guard lock{script_->mutex_};
     fixed = script_->fixed_;

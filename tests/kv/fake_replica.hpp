@@ -1,6 +1,6 @@
 #pragma once
-/// Stands in for the kv service's seat on a node: executes requests on records in memory, at once
-/// or when the test says so, or answers with an outcome that the test chose.
+/// A fake replica of the kv service for frontend tests. The replica executes requests on in-memory
+/// records, either immediately or when the test releases them, or replies with a fixed outcome.
 
 #include <understudy/actor.hpp>
 
@@ -20,28 +20,28 @@
 
 namespace kv::test {
 
-/// What the test and the seat tell each other; the seat runs on another thread.
+/// Lets a test control and observe a fake_replica, which runs on another thread. Thread-safe.
 class replica_script {
  public:
-  struct answer {
+  struct fixed_outcome {
     understudy::message::Outcome outcome;
     understudy::message::Reason reason;
     std::string text;
   };
 
-  /// Requests are kept instead of answered until release().
+  /// Makes the replica queue requests without replying until release() is called.
   void hold();
   void release();
-  /// Every request gets this outcome; nullopt: executed again.
-  void answer_with(std::optional<answer> fixed);
-  /// The sizes of the batches that came so far.
+  /// Makes every request get the outcome `fixed`. Passing nullopt restores normal execution.
+  void reply_with(std::optional<fixed_outcome> fixed);
+  /// Returns the number of requests in each batch received so far.
   std::vector<std::size_t> batches() const;
-  /// When those batches want to be answered.
+  /// Returns the acknowledgement mode of each batch received so far.
   std::vector<understudy::message::Acknowledge> modes() const;
-  /// Who may answer those batches: "leader", or "bounded 50000 after 2" in microseconds. The answer
-  /// to the n-th batch has the index n.
+  /// Returns the read mode of each batch, such as "leader" or "bounded 50000 after 2" (staleness
+  /// bound in microseconds, then minimum index). The reply to the n-th batch carries log index n.
   std::vector<std::string> reads() const;
-  /// Waits until so many requests have come in all. False: not in time.
+  /// Waits until a total of `count` requests has arrived. Returns false after 60 s.
   bool wait_for_requests(std::size_t count) const;
 
  private:
@@ -53,7 +53,7 @@ class replica_script {
   std::vector<std::string> reads_;
   std::size_t requests_ = 0;
   bool held_ = false;
-  std::optional<answer> fixed_;
+  std::optional<fixed_outcome> fixed_;
   std::function<void()> wake_;
 };
 
@@ -66,9 +66,9 @@ class fake_replica final : public understudy::node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  void take(const understudy::frame& batch, const understudy::sender& from);
-  void answer(const understudy::frame& batch, const understudy::address& to);
-  void answer_held();
+  void on_batch(const understudy::frame& batch, const understudy::sender& from);
+  void send_replies(const understudy::frame& batch, const understudy::address& to);
+  void reply_to_held();
 
   std::shared_ptr<replica_script> script_;
   understudy::service service_ = make_service();

@@ -1,4 +1,5 @@
-// What the edge answers itself: wrong counts, unknown commands, connections.
+// Differential test cases that the frontend handles without the service: wrong argument counts,
+// unknown commands and connection commands.
 #include "tests/kv/case_groups.hpp"
 
 namespace kv::test {
@@ -127,7 +128,7 @@ const command_list frontend_commands = {
 
 }  // namespace
 
-const command_list& edge_cases() {
+const command_list& frontend_cases() {
   static const auto all = joined({&wrong_counts, &unknown, &frontend_commands});
   return all;
 }

@@ -14,28 +14,28 @@
 
 namespace kv::test {
 
-void waiting_log::write(understudy::severity, std::string_view what,
+void waiting_log::write(understudy::severity, std::string_view event,
                         std::initializer_list<understudy::log_field> fields) {
   std::lock_guard lock{mutex_};
   auto& added = lines_.emplace_back();
-  added.what = what;
+  added.event = event;
   for (const auto& each : fields) added.fields.emplace_back(each.name, each.value);
   changed_.notify_all();
 }
 
-bool waiting_log::wait_for(const std::string& what) {
+bool waiting_log::wait_for(const std::string& event) {
   std::unique_lock lock{mutex_};
   return changed_.wait_for(lock, std::chrono::seconds{60}, [&] {
     for (const auto& each : lines_)
-      if (each.what == what) return true;
+      if (each.event == event) return true;
     return false;
   });
 }
 
-std::string waiting_log::field(const std::string& what, const std::string& name) {
+std::string waiting_log::field(const std::string& event, const std::string& name) {
   std::lock_guard lock{mutex_};
   for (const auto& each : lines_)
-    if (each.what == what)
+    if (each.event == event)
       for (const auto& [key, value] : each.fields)
         if (key == name) return value;
   return {};
@@ -50,7 +50,8 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   node->incarnation = 1;
   node->nodes = {{node->id, "a"}};
   node->timing.request_timeout = request_timeout;
-  node->timing.election_timeout_min = request_timeout;  // held requests are not to be sent again
+  // Prevents the client from retrying requests that the fake replica holds.
+  node->timing.election_timeout_min = request_timeout;
   node->ports.clock = std::make_shared<understudy::live_clock>(system_.actors());
   node->ports.random = std::make_shared<understudy::live_random>();
   node->ports.log = log_;
@@ -61,11 +62,11 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   caf::actor_config config{system_.loop()};
   replica_ =
       system_.actors().spawn_class<fake_replica, caf::no_spawn_options>(config, node_, script_);
-  on_loop([] {});  // the seat is listed before the edge looks for it
+  on_loop([] {});  // Wait for the replica to register before starting the frontend.
   auto started = redis_frontend(options).start(system_.actors(), node_, {host, 0}, {});
   if (!started) throw std::runtime_error{started.error().text};
   frontend_ = *started;
-  port_ = understudy::parse_endpoint(log_->field("redis_listens", "at"))->port;
+  port_ = understudy::parse_endpoint(log_->field("redis_listening", "at"))->port;
 }
 
 frontend_node::~frontend_node() {
@@ -73,15 +74,15 @@ frontend_node::~frontend_node() {
   caf::anon_send_exit(replica_, caf::exit_reason::user_shutdown);
 }
 
-void frontend_node::read_disk(bool reads) {
+void frontend_node::set_loading(bool loading) {
   const auto key = understudy::loading_key(understudy::replica_key("kv"));
-  if (reads)
+  if (loading)
     node_->registry->add(key, replica_);
   else
     node_->registry->remove(key, replica_);
 }
 
-void frontend_node::ask_frontend_to_stop() {
+void frontend_node::request_frontend_stop() {
   caf::anon_send_exit(frontend_, caf::exit_reason::user_shutdown);
 }
 
@@ -95,7 +96,7 @@ bool frontend_node::wait_for_frontend() {
 }
 
 void frontend_node::stop_frontend() {
-  ask_frontend_to_stop();
+  request_frontend_stop();
   wait_for_frontend();
 }
 

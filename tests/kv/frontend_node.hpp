@@ -1,5 +1,7 @@
 #pragma once
-/// A node with a Redis edge on a free loopback port and a fake seat behind it.
+/// A test node that runs the Redis frontend on a free loopback port, backed by a fake replica.
+
+#include <understudy/app.hpp>
 
 #include "apps/kv/frontend/redis_frontend.hpp"
 #include "runtime/live/live_system.hpp"
@@ -15,19 +17,20 @@
 
 namespace kv::test {
 
-/// Log lines, to wait for.
+/// A log sink that records events, so that a test can wait for an event and inspect its fields.
 class waiting_log final : public understudy::log_sink {
  public:
-  void write(understudy::severity level, std::string_view what,
+  void write(understudy::severity level, std::string_view event,
              std::initializer_list<understudy::log_field> fields) override;
-  /// Waits for a line of this name; false: not in time.
-  bool wait_for(const std::string& what);
-  /// The value of a field of the first line of this name; empty when there is none.
-  std::string field(const std::string& what, const std::string& name);
+  /// Waits until an event with the given name is logged. Returns false after 60 s.
+  bool wait_for(const std::string& event);
+  /// Returns the first value logged for the field `name` of the given event, or "" if there is
+  /// none.
+  std::string field(const std::string& event, const std::string& name);
 
  private:
   struct line {
-    std::string what;
+    std::string event;
     std::vector<std::pair<std::string, std::string>> fields;
   };
   std::mutex mutex_;
@@ -44,13 +47,15 @@ class frontend_node {
   std::uint16_t port() const { return port_; }
   replica_script& replica() { return *script_; }
   waiting_log& log() { return *log_; }
-  /// As if the replica read its disk, or no longer. Before the first command.
-  void read_disk(bool reads);
-  /// Ends the edge in order; waits until it is gone.
+  /// Sets whether the replica appears to be loading data from disk. Enable this state before
+  /// sending the first command.
+  void set_loading(bool loading);
+  /// Stops the frontend gracefully and waits for the frontend to exit.
   void stop_frontend();
-  void ask_frontend_to_stop();
+  void request_frontend_stop();
   bool wait_for_frontend();
-  /// Runs `f` on the loop and waits: nothing else happens there meanwhile.
+  /// Runs `f` on the event loop and waits for completion. The loop handles no other event
+  /// meanwhile.
   void on_loop(std::function<void()> f);
   understudy::result<caf::actor> start_another(const understudy::endpoint& where);
 

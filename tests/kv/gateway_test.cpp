@@ -1,4 +1,5 @@
-// What clients of HTTP ask of kv: a command about all keys is many requests there too.
+// Tests the HTTP gateway with a fake kv replica. Like the Redis frontend, the gateway splits a
+// command over all keys into many bounded requests.
 #include "actors/node/admin/gateway.hpp"
 #include "apps/kv/commands/command_context.hpp"
 #include "runtime/live/live_clock.hpp"
@@ -17,7 +18,7 @@
 namespace kv::test {
 namespace {
 
-class no_lines final : public understudy::log_sink {
+class null_log final : public understudy::log_sink {
  public:
   void write(understudy::severity, std::string_view,
              std::initializer_list<understudy::log_field>) override {}
@@ -33,7 +34,7 @@ class Gateway : public testing::Test {
     for (auto& actor : {replica_, gateway_}) caf::anon_send_exit(actor, caf::exit_reason::kill);
   }
 
-  understudy::call_outcome ask(const std::vector<std::string>& command) {
+  understudy::call_outcome execute(const std::vector<std::string>& command) {
     auto body = std::make_shared<capnp::MallocMessageBuilder>();
     auto into = body->initRoot<Command>().initArguments(static_cast<unsigned>(command.size()));
     for (unsigned i = 0; i < command.size(); ++i) into.set(i, as_data(command[i]));
@@ -50,18 +51,18 @@ class Gateway : public testing::Test {
 
  private:
   understudy::node_ptr make_node() {
-    auto made = std::make_shared<understudy::node_context>();
-    made->cluster = "test";
-    made->name = "a";
-    made->id = understudy::node_id_of("a");
-    made->nodes = {{made->id, "a"}};
-    made->timing.request_timeout = std::chrono::seconds{30};
-    made->ports.clock = std::make_shared<understudy::live_clock>(system_);
-    made->ports.random = std::make_shared<understudy::live_random>();
-    made->ports.log = std::make_shared<no_lines>();
-    made->metrics = std::make_shared<understudy::metrics>();
-    made->registry = std::make_shared<understudy::actor_registry>();
-    return made;
+    auto context = std::make_shared<understudy::node_context>();
+    context->cluster = "test";
+    context->name = "a";
+    context->id = understudy::node_id_of("a");
+    context->nodes = {{context->id, "a"}};
+    context->timing.request_timeout = std::chrono::seconds{30};
+    context->ports.clock = std::make_shared<understudy::live_clock>(system_);
+    context->ports.random = std::make_shared<understudy::live_random>();
+    context->ports.log = std::make_shared<null_log>();
+    context->metrics = std::make_shared<understudy::metrics>();
+    context->registry = std::make_shared<understudy::actor_registry>();
+    return context;
   }
 
   caf::actor_system_config config_;
@@ -72,13 +73,13 @@ class Gateway : public testing::Test {
                                                   understudy::make_partitioning(make_service(), 1));
 };
 
-TEST_F(Gateway, MakesManyRequestsOfACommandAboutAllKeys) {
+TEST_F(Gateway, SplitsKeysCommandIntoManyRequests) {
   constexpr unsigned count = 20'000;
   std::vector<std::string> set{"MSET"};
   for (unsigned i = 0; i < count; ++i) set.insert(set.end(), {std::to_string(i), "v"});
-  ASSERT_EQ(ask(set).kind, understudy::outcome_kind::done);
+  ASSERT_EQ(execute(set).kind, understudy::outcome_kind::done);
   const auto before = script_->batches().size();
-  const auto outcome = ask({"KEYS", "*"});
+  const auto outcome = execute({"KEYS", "*"});
   ASSERT_EQ(outcome.kind, understudy::outcome_kind::done) << outcome.text;
   capnp::FlatArrayMessageReader reply{understudy::as_words(outcome.reply),
                                       understudy::record_reader_options()};
@@ -86,10 +87,10 @@ TEST_F(Gateway, MakesManyRequestsOfACommandAboutAllKeys) {
   EXPECT_GE(script_->batches().size() - before, count / understudy::scan_budget::default_steps);
 }
 
-TEST_F(Gateway, TellsWhyOneOfThemWasNotExecuted) {
-  script_->answer_with(
+TEST_F(Gateway, ReportsTheReasonWhenAScanRequestIsRejected) {
+  script_->reply_with(
       {{understudy::message::Outcome::REJECTED, understudy::message::Reason::FAILED, "not now"}});
-  const auto outcome = ask({"KEYS", "*"});
+  const auto outcome = execute({"KEYS", "*"});
   EXPECT_EQ(outcome.kind, understudy::outcome_kind::rejected);
   EXPECT_EQ(outcome.text, "not now");
 }

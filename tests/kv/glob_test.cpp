@@ -1,3 +1,4 @@
+// Unit tests for the glob patterns of KEYS and SCAN: compatibility with Redis and worst-case cost.
 #include "apps/kv/scans/glob.hpp"
 
 #include <gtest/gtest.h>
@@ -13,7 +14,7 @@ struct golden {
   bool matches;
 };
 
-// Compared with a Redis 7.0 server by redis_differential_test.
+// redis_differential_test also compares glob matching with a Redis 7.0 server.
 constexpr golden table[] = {
     {"*", "a", true},
     {"*", "", false},
@@ -56,7 +57,7 @@ TEST(Glob, MatchesAsRedisDoes) {
         << each.pattern << " on " << each.text;
 }
 
-TEST(Glob, ManyStarsCostNoMoreThanPatternTimesText) {
+TEST(Glob, ManyStarsDoNotCauseExponentialBacktracking) {
   std::string pattern;
   for (int i = 0; i < 2000; ++i) pattern += "a*";
   EXPECT_FALSE(glob_match(pattern + "b", std::string(20'000, 'a')));

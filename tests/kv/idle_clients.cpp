@@ -62,7 +62,7 @@ void idle_clients::serve(int orders, int reports) {
   if (::read(orders, &wanted, sizeof wanted) == sizeof wanted) {
     const auto connected = connect_all(wanted);
     if (::write(reports, &connected, sizeof connected) == sizeof connected)
-      (void)!::read(orders, &wanted, 1);  // until the other side closes
+      (void)!::read(orders, &wanted, 1);  // Blocks until the parent closes the pipe.
   }
   ::_exit(0);
 }

@@ -1,6 +1,6 @@
 #pragma once
-/// Many idle connections, held by a process of their own: together with the server's side they
-/// would exceed the open files of one. Make it before any thread is started.
+/// Holds many idle connections in a child process, because both ends together would exceed the open
+/// file limit of one process. The constructor forks, so call it before starting any thread.
 
 #include <cstdint>
 #include <sys/types.h>
@@ -11,9 +11,9 @@ class idle_clients {
  public:
   idle_clients();
   ~idle_clients();
-  /// Connects so many; returns how many succeeded. Once.
+  /// Opens `count` connections to `port` and returns the number that succeeded. Call at most once.
   std::uint32_t connect(std::uint16_t port, std::uint32_t count);
-  /// Closes them.
+  /// Closes all connections and waits for the child process to exit.
   void release();
 
  private:

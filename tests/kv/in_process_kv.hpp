@@ -1,6 +1,6 @@
 #pragma once
-/// The kv service and its clients' conversations with it in this process: bytes in, bytes out. No
-/// socket, no actor, no replication.
+/// Runs the kv service and its Redis protocol handling in process, without sockets, actors or
+/// replication. Tests pass in request bytes and get back reply bytes.
 
 #include "apps/kv/frontend/protocol/connection.hpp"
 #include "tests/kv/map_view.hpp"
@@ -24,18 +24,20 @@ class in_process_kv {
     server_.now = [this] { return understudy::time_point{std::chrono::milliseconds{view.now}}; };
   }
 
-  /// What a client gets for these bytes; the first, if no other is named.
+  /// Sends `bytes` on the connection with index `client`, and returns the reply bytes.
   std::string send(std::string_view bytes, std::size_t client = 0) {
     while (connections_.size() <= client) connections_.emplace_back(session{});
     auto& protocol = connections_[client];
     protocol.receive({bytes.data(), bytes.size()});
     do {
-      std::vector<std::pair<std::uint32_t, std::string>> batch;  // with the replies
+      // Command indexes and serialized replies.
+      std::vector<std::pair<std::uint32_t, std::string>> batch;
       protocol.process_input(
           server_, [&](std::uint32_t i, std::span<const std::string_view> arguments,
                        const transaction* all) {
-            batch.emplace_back(
-                i, all != nullptr ? execute(*all) : answer({arguments.begin(), arguments.end()}));
+            batch.emplace_back(i, all != nullptr
+                                      ? execute(*all)
+                                      : execute_command({arguments.begin(), arguments.end()}));
             return nullptr;
           });
       protocol.release_input();
@@ -51,8 +53,8 @@ class in_process_kv {
   std::string command(const std::vector<std::string>& arguments) {
     return send(as_resp(arguments));
   }
-  /// A command's reply as a Cap'n Proto stream message.
-  std::string answer(const std::vector<std::string>& arguments) {
+  /// Executes a command directly and returns the Reply as a serialized Cap'n Proto message.
+  std::string execute_command(const std::vector<std::string>& arguments) {
     capnp::MallocMessageBuilder request;
     auto into = request.initRoot<Command>().initArguments(static_cast<unsigned>(arguments.size()));
     for (unsigned at = 0; at < arguments.size(); ++at)
@@ -61,7 +63,7 @@ class in_process_kv {
     return run<Command>(request);
   }
   bool closing() const { return connections_.front().closing(); }
-  /// Runs the service's upkeep once. True: it has more to do now.
+  /// Runs the service's periodic expiry task once. Returns true if the task has more work now.
   bool periodic_task() { return service_.periodic_tasks().at(0).run(view); }
 
   static std::string as_resp(const std::vector<std::string>& arguments) {

@@ -1,4 +1,4 @@
-// Commands on keys, and walks over them.
+// Differential test cases for generic key commands, key scans and lock scripts.
 #include "tests/kv/case_groups.hpp"
 
 namespace kv::test {
@@ -37,11 +37,11 @@ const command_list keys = {
     {"RENAMENX", "k6", "k6"},
     {"GET", "k6"},
     {"DEL", "k3", "k6"},
-    {"EXPIREAT", "k", far},
+    {"EXPIREAT", "k", future_s},
     {"EXPIRETIME", "k"},
-    {"PEXPIREAT", "k", far_ms},
+    {"PEXPIREAT", "k", future_ms},
     {"PEXPIRETIME", "k"},
-    {"EXPIREAT", "none", far},
+    {"EXPIREAT", "none", future_s},
     {"EXPIRETIME", "none"},
     {"PEXPIRETIME", "none"},
     {"TTL", "none"},
@@ -52,20 +52,20 @@ const command_list keys = {
     {"TTL", "k"},
     {"PTTL", "k"},
     {"EXPIRETIME", "k"},
-    {"EXPIREAT", "k", far, "XX"},
-    {"EXPIREAT", "k", far, "GT"},
-    {"EXPIREAT", "k", far, "LT"},
-    {"EXPIREAT", "k", far, "NX"},
+    {"EXPIREAT", "k", future_s, "XX"},
+    {"EXPIREAT", "k", future_s, "GT"},
+    {"EXPIREAT", "k", future_s, "LT"},
+    {"EXPIREAT", "k", future_s, "NX"},
     {"EXPIREAT", "k", "3900000000", "GT"},
     {"EXPIREAT", "k", "3900000000", "LT"},
     {"EXPIRETIME", "k"},
-    {"EXPIREAT", "k", far, "XX", "GT"},
-    {"EXPIREAT", "k", far, "xx", "gt"},
+    {"EXPIREAT", "k", future_s, "XX", "GT"},
+    {"EXPIREAT", "k", future_s, "xx", "gt"},
     {"EXPIRETIME", "k"},
-    {"EXPIREAT", "k", far, "NX", "GT"},
-    {"EXPIREAT", "k", far, "NX", "XX"},
-    {"EXPIREAT", "k", far, "GT", "LT"},
-    {"EXPIREAT", "k", far, "FOO"},
+    {"EXPIREAT", "k", future_s, "NX", "GT"},
+    {"EXPIREAT", "k", future_s, "NX", "XX"},
+    {"EXPIREAT", "k", future_s, "GT", "LT"},
+    {"EXPIREAT", "k", future_s, "FOO"},
     {"EXPIREAT", "k", "x"},
     {"EXPIREAT", "k", "x", "FOO"},
     {"EXPIREAT", "k", "9223372036854775807"},
@@ -97,7 +97,7 @@ const command_list keys = {
     {"EXPIRETIME", "k"},
 };
 
-const command_list walks = {
+const command_list scans = {
     {"DBSIZE"},
     {"FLUSHDB"},
     {"DBSIZE"},
@@ -176,7 +176,7 @@ const command_list scripts = {
 }  // namespace
 
 const command_list& key_cases() {
-  static const auto all = joined({&keys, &walks, &scripts});
+  static const auto all = joined({&keys, &scans, &scripts});
   return all;
 }
 

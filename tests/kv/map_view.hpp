@@ -1,6 +1,5 @@
 #pragma once
-/// Records in memory under a clock that the test moves: what a service's handlers run on when no
-/// pattern is around them.
+/// An in-memory record_view with a manual clock, for running service handlers without replication.
 
 #include <understudy/record.hpp>
 
@@ -21,32 +20,32 @@ class map_view final : public understudy::record_view {
   std::uint32_t scan(std::uint32_t from, understudy::scan_budget& budget,
                      const understudy::record_callback& f) override {
     return state_->scan(from, budget, [&](std::string_view key, std::string_view value) {
-      ++walked;
+      ++visited;
       f(key, value);
     });
   }
   std::int64_t now_ms() const override { return now; }
   understudy::partition_id partition() const override { return part; }
   std::uint64_t revision(std::string_view key) override {
-    return marks_.revision(key, state_->get(key).has_value());
+    return revisions_.revision(key, state_->get(key).has_value());
   }
 
   understudy::partition_id part;
   std::int64_t now = 1'700'000'000'000;
   std::uint64_t writes = 0;
-  std::uint64_t walked = 0;  ///< records that walks have shown
+  std::uint64_t visited = 0;  ///< The total number of records that scans have visited.
 
  private:
   void change(const understudy::state_change& how) {
     state_->apply({&how, 1}, {});
     if (how.kind == understudy::change_kind::cleared)
-      marks_.on_cleared();
+      revisions_.on_cleared();
     else
-      marks_.on_changed(how.key);
+      revisions_.on_changed(how.key);
     ++writes;
   }
 
-  understudy::record_revisions marks_{{1}};
+  understudy::record_revisions revisions_{{1}};
   std::unique_ptr<understudy::state> state_ = understudy::make_memory_state();
 };
 

@@ -1,3 +1,4 @@
+// Unit tests for Redis-compatible parsing and formatting of integers, floats and SCAN cursors.
 #include "apps/kv/commands/numbers.hpp"
 
 #include <gtest/gtest.h>
@@ -7,7 +8,7 @@
 namespace kv {
 namespace {
 
-TEST(Numbers, AnIntegerHasOneSpelling) {
+TEST(Numbers, IntegersMustBeInCanonicalForm) {
   EXPECT_EQ(parse_integer("0"), 0);
   EXPECT_EQ(parse_integer("-1"), -1);
   EXPECT_EQ(parse_integer("9223372036854775807"), std::numeric_limits<std::int64_t>::max());
@@ -17,7 +18,7 @@ TEST(Numbers, AnIntegerHasOneSpelling) {
     EXPECT_EQ(parse_integer(wrong), std::nullopt) << wrong;
 }
 
-TEST(Numbers, AFloatIsWhatStrtoldTakesExceptNaN) {
+TEST(Numbers, FloatsFollowStrtoldExceptForNaN) {
   EXPECT_EQ(parse_float("3.5"), 3.5L);
   EXPECT_EQ(parse_float("+1e3"), 1000.0L);
   EXPECT_EQ(parse_float("0x10"), 16.0L);
@@ -28,7 +29,7 @@ TEST(Numbers, AFloatIsWhatStrtoldTakesExceptNaN) {
   EXPECT_EQ(parse_float(std::string(5120, '1')), std::nullopt);
 }
 
-TEST(Numbers, AFloatIsPrintedWithoutWhatDoesNotMatter) {
+TEST(Numbers, FloatsAreFormattedWithoutTrailingZeros) {
   EXPECT_EQ(format_float(10.5L), "10.5");
   EXPECT_EQ(format_float(5000), "5000");
   EXPECT_EQ(format_float(-0.0L), "0");

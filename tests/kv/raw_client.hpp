@@ -1,5 +1,5 @@
 #pragma once
-/// A TCP client that sees bytes. Every wait has a deadline; a test that meets it fails.
+/// A blocking TCP client that sends and receives raw bytes. A read throws after 60 s without data.
 
 #include <cstdint>
 #include <string>
@@ -15,15 +15,15 @@ class raw_client {
   raw_client(const raw_client&) = delete;
 
   int socket() const { return socket_; }
-  /// Blocks until all of it is taken. False: the other side closed.
+  /// Blocks until all of `bytes` is sent. Returns false if the peer has closed the connection.
   bool send(std::string_view bytes);
-  /// Reads until what was read ends with `end`, or the other side closes.
+  /// Reads until the received data ends with `end`, or until the peer closes the connection.
   std::string read_until(std::string_view end);
-  /// Reads exactly so many bytes, or fewer when the other side closes.
+  /// Reads exactly `bytes` bytes, or fewer if the peer closes the connection.
   std::string read(std::size_t bytes);
-  /// Reads until the other side closes.
+  /// Reads until the peer closes the connection.
   std::string read_to_end();
-  /// The other side will read the end of what was sent.
+  /// Half-closes the connection, so that the peer reads end-of-file.
   void end_sending();
 
  private:
@@ -33,8 +33,8 @@ class raw_client {
   std::string received_;
 };
 
-/// The first line of what comes back.
-inline std::string ask(raw_client& client, std::string_view bytes) {
+/// Sends `bytes` and reads until the received data ends with CRLF.
+inline std::string round_trip(raw_client& client, std::string_view bytes) {
   client.send(bytes);
   return client.read_until("\r\n");
 }

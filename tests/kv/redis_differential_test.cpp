@@ -1,6 +1,6 @@
-// Sends the same bytes to a Redis server and to the kv service in this process, and compares the
-// replies byte for byte. Not compared: what follows from the time that passes (TTL, PTTL), the
-// order of a walk over keys, and what describes the server.
+// Differential test: sends the same bytes to a real Redis server and to the in-process kv service,
+// and compares the replies byte for byte. The comparison excludes time-dependent replies (TTL,
+// PTTL), the order of scanned keys, and descriptions of the server.
 #include "tests/kv/differential_cases.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/raw_client.hpp"
@@ -29,8 +29,8 @@ class RedisDifferential : public testing::Test {
   }
   void connect() { client = std::make_unique<raw_client>(redis->port()); }
 
-  // Redis' reply to these bytes: what comes before the reply to an ECHO after them.
-  std::string ask_redis(const std::string& bytes) {
+  // Sends `bytes` to Redis and returns the replies. A trailing ECHO marks the end of the replies.
+  std::string send_to_redis(const std::string& bytes) {
     const std::string mark = "<end " + std::to_string(++marks) + ">";
     const auto echoed = "$" + std::to_string(mark.size()) + "\r\n" + mark + "\r\n";
     client->send(bytes + in_process_kv::as_resp({"ECHO", mark}));
@@ -40,7 +40,7 @@ class RedisDifferential : public testing::Test {
   }
   void compare(const std::vector<std::string>& command) {
     const auto bytes = in_process_kv::as_resp(command);
-    EXPECT_EQ(server.send(bytes), ask_redis(bytes)) << testing::PrintToString(command);
+    EXPECT_EQ(server.send(bytes), send_to_redis(bytes)) << testing::PrintToString(command);
   }
 
   static std::unique_ptr<redis_process> redis;
@@ -51,27 +51,28 @@ class RedisDifferential : public testing::Test {
 
 std::unique_ptr<redis_process> RedisDifferential::redis;
 
-TEST_F(RedisDifferential, EveryCommandAnswersTheSame) {
-  server.view.now = 2'000'000'000'000;  // later than the points in time that the cases call past
+TEST_F(RedisDifferential, CommandRepliesMatch) {
+  // Later than `past` and earlier than the future times in the cases.
+  server.view.now = 2'000'000'000'000;
   for (const auto& command : differential_cases()) compare(command);
 }
 
-TEST_F(RedisDifferential, EveryCommandAnswersTheSameInResp3) {
+TEST_F(RedisDifferential, CommandRepliesMatchInResp3) {
   const auto hello = in_process_kv::as_resp({"HELLO", "3"});
   server.send(hello);
-  ask_redis(hello);
+  send_to_redis(hello);
   server.view.now = 2'000'000'000'000;
   for (const auto& command : differential_cases())
     if (command.at(0) != "RESET" && command.at(0) != "HELLO") compare(command);
 }
 
-TEST_F(RedisDifferential, InlineCommandsAnswerTheSame) {
+TEST_F(RedisDifferential, InlineCommandRepliesMatch) {
   for (const auto& line : inline_cases())
-    EXPECT_EQ(server.send(line), ask_redis(line)) << testing::PrintToString(line);
+    EXPECT_EQ(server.send(line), send_to_redis(line)) << testing::PrintToString(line);
 }
 
-// After these the server closes: all of the reply is compared.
-TEST_F(RedisDifferential, ProtocolErrorsAnswerTheSame) {
+// The server closes the connection after each input, so the test compares the entire output.
+TEST_F(RedisDifferential, ProtocolErrorRepliesMatch) {
   for (const auto& bytes : protocol_error_cases()) {
     connect();
     client->send(bytes);
@@ -83,8 +84,8 @@ TEST_F(RedisDifferential, ProtocolErrorsAnswerTheSame) {
   }
 }
 
-// Patterns over keys, one key each, so that no order matters.
-TEST_F(RedisDifferential, PatternsMatchTheSame) {
+// Only one key exists at a time, so the order of keys cannot differ.
+TEST_F(RedisDifferential, GlobPatternResultsMatch) {
   std::mt19937 random{7};
   const std::string pattern_letters = "ab*?[]^-\\c";
   const std::string key_letters = "abc]-^[\\";
@@ -102,8 +103,8 @@ TEST_F(RedisDifferential, PatternsMatchTheSame) {
   }
 }
 
-// Both get the same lines of several clients. Redis' reply is read as far as ours is long: what
-// differs in length is seen by the next one at the latest.
+// Sends the commands of two clients to both servers and compares the replies. Only as many bytes
+// are read from Redis as kv returned, so a longer Redis reply fails the next comparison.
 class both_servers {
  public:
   explicit both_servers(std::uint16_t port) : clients_{raw_client{port}, raw_client{port}} {}
@@ -121,7 +122,7 @@ class both_servers {
   in_process_kv server_;
 };
 
-TEST_F(RedisDifferential, TransactionsAnswerTheSame) {
+TEST_F(RedisDifferential, TransactionRepliesMatch) {
   for (const auto& lines : transaction_cases()) {
     both_servers both{redis->port()};
     both.compare({0, "FLUSHALL"});
@@ -131,7 +132,7 @@ TEST_F(RedisDifferential, TransactionsAnswerTheSame) {
   }
 }
 
-TEST_F(RedisDifferential, RandomTransactionsAnswerTheSame) {
+TEST_F(RedisDifferential, RandomTransactionRepliesMatch) {
   std::mt19937 random{13};
   const auto& lines = transaction_lines();
   both_servers both{redis->port()};
@@ -139,23 +140,23 @@ TEST_F(RedisDifferential, RandomTransactionsAnswerTheSame) {
     both.compare({random() % 2, lines[random() % lines.size()]});
 }
 
-// Commands at random over few keys and few arguments, so that they meet each other.
-TEST_F(RedisDifferential, RandomCommandsAnswerTheSame) {
+// The random commands use few distinct keys and arguments, so that the commands interact.
+TEST_F(RedisDifferential, RandomCommandRepliesMatch) {
   std::mt19937 random{11};
   const std::vector<std::string> keys = {"a", "b", "c"};
   const auto& words = random_words();
   std::vector<command> known;
   for (const auto& each : commands())
-    if (each.run != nullptr && compares_at_random(each.name)) known.push_back(each);
+    if (each.run != nullptr && is_comparable_in_random_test(each.name)) known.push_back(each);
   for (int i = 0; i < 20'000; ++i) {
-    const auto& what = known[random() % known.size()];
-    std::vector<std::string> arguments{std::string{what.name}};
-    const auto least = static_cast<std::size_t>(std::abs(what.arity)) - 1;
-    const auto count = least + (what.arity < 0 ? random() % 4 : 0);
+    const auto& spec = known[random() % known.size()];
+    std::vector<std::string> arguments{std::string{spec.name}};
+    const auto least = static_cast<std::size_t>(std::abs(spec.arity)) - 1;
+    const auto count = least + (spec.arity < 0 ? random() % 4 : 0);
     for (std::size_t at = 1; at <= count; ++at) {
-      const bool key = what.first_key != 0 && static_cast<int>(at) >= what.first_key &&
-                       (what.last_key < 0 || static_cast<int>(at) <= what.last_key) &&
-                       (static_cast<int>(at) - what.first_key) % what.key_step == 0;
+      const bool key = spec.first_key != 0 && static_cast<int>(at) >= spec.first_key &&
+                       (spec.last_key < 0 || static_cast<int>(at) <= spec.last_key) &&
+                       (static_cast<int>(at) - spec.first_key) % spec.key_step == 0;
       const auto& from = key ? keys : words;
       arguments.push_back(from[random() % from.size()]);
     }

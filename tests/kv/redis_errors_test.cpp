@@ -1,4 +1,5 @@
-// What clients of the Redis protocol are told when a command is not done.
+// Tests the error replies that the Redis frontend sends for rejected commands and unknown outcomes,
+// over real sockets with a fake replica.
 #include "tests/kv/frontend_node.hpp"
 #include "tests/kv/raw_client.hpp"
 
@@ -7,50 +8,50 @@
 namespace kv::test {
 namespace {
 
-TEST(RedisEdge, SaysWhatBecameOfACommandThatWasNotDone) {
+TEST(RedisFrontend, MapsFailedOutcomesToRedisErrors) {
   using understudy::message::Outcome;
   using understudy::message::Reason;
   frontend_node node;
   raw_client client{node.port()};
-  const std::pair<replica_script::answer, std::string> cases[] = {
+  const std::pair<replica_script::fixed_outcome, std::string> cases[] = {
       {{Outcome::REJECTED, Reason::NO_LEADER, "no leader"},
        "-TRYAGAIN no leader; the command was not executed\r\n"},
       {{Outcome::REJECTED, Reason::OVERLOADED, "too much"},
        "-BUSY too much; the command was not executed\r\n"},
       {{Outcome::REJECTED, Reason::FAILED, "two\r\nlines"}, "-ERR two  lines\r\n"},
       {{Outcome::REJECTED, Reason::DISK_FULL, "b: full"},
-       "-MISCONF no space left on disk: writes are refused until there is (b: full)\r\n"},
+       "-MISCONF no space left on disk: writes are rejected until space is freed (b: full)\r\n"},
       {{Outcome::UNKNOWN, Reason::TIMED_OUT, "no answer"},
        "-UNKNOWN the outcome is not known: the command may or may not have been executed "
        "(no answer)\r\n"},
   };
   for (const auto& [outcome, reply] : cases) {
-    node.replica().answer_with(outcome);
-    EXPECT_EQ(ask(client, "SET k v\r\n"), reply);
+    node.replica().reply_with(outcome);
+    EXPECT_EQ(round_trip(client, "SET k v\r\n"), reply);
   }
-  // The last outcome, of commands that change nothing.
+  // The outcome is still unknown, but read-only commands are safe to retry.
   const std::string harmless =
       "-TRYAGAIN the command timed out and changed nothing (no answer)\r\n";
   for (const auto* command : {"GET k\r\n", "SCAN 0\r\n", "KEYS *\r\n"})
-    EXPECT_EQ(ask(client, command), harmless);
-  EXPECT_EQ(ask(client, "GETDEL k\r\n").substr(0, 9), "-UNKNOWN ");
-  node.replica().answer_with(std::nullopt);
-  EXPECT_EQ(ask(client, "SET k v\r\n"), "+OK\r\n");
+    EXPECT_EQ(round_trip(client, command), harmless);
+  EXPECT_EQ(round_trip(client, "GETDEL k\r\n").substr(0, 9), "-UNKNOWN ");
+  node.replica().reply_with(std::nullopt);
+  EXPECT_EQ(round_trip(client, "SET k v\r\n"), "+OK\r\n");
 }
 
-// As Redis says it: client libraries know this error, and ask again by themselves.
-TEST(RedisEdge, SaysThatTheNodeStillReadsItsDisk) {
+// Redis client libraries recognize the LOADING error and retry automatically.
+TEST(RedisFrontend, RepliesLoadingWhileTheReplicaLoadsData) {
   frontend_node node;
-  node.read_disk(true);
+  node.set_loading(true);
   raw_client client{node.port()};
-  EXPECT_EQ(ask(client, "GET k\r\n"),
+  EXPECT_EQ(round_trip(client, "GET k\r\n"),
             "-LOADING this node is still reading its data from the disk; the command was not "
             "executed\r\n");
-  EXPECT_EQ(ask(client, "PING\r\n"), "+PONG\r\n");
+  EXPECT_EQ(round_trip(client, "PING\r\n"), "+PONG\r\n");
   client.send("INFO persistence\r\n");
   EXPECT_NE(client.read_until("\r\n\r\n").find("loading:1\r\n"), std::string::npos);
-  node.read_disk(false);
-  EXPECT_EQ(ask(client, "SET k v\r\n"), "+OK\r\n");
+  node.set_loading(false);
+  EXPECT_EQ(round_trip(client, "SET k v\r\n"), "+OK\r\n");
   client.send("INFO persistence\r\n");
   EXPECT_NE(client.read_until("\r\n\r\n").find("loading:0\r\n"), std::string::npos);
 }

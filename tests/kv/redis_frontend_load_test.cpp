@@ -1,4 +1,5 @@
-// The edge's memory: what many idle or hostile clients cost.
+// Tests the memory use of the Redis frontend with many idle or malicious clients, over real sockets
+// with a fake replica.
 #include "tests/kv/frontend_node.hpp"
 #include "tests/kv/idle_clients.hpp"
 #include "tests/kv/raw_client.hpp"
@@ -14,9 +15,9 @@ namespace kv::test {
 namespace {
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-constexpr bool memory_is_telling = false;  // a sanitizer's shadow is much more
+constexpr bool can_measure_memory = false;  // Sanitizer shadow memory dominates the resident size.
 #else
-constexpr bool memory_is_telling = true;
+constexpr bool can_measure_memory = true;
 #endif
 
 std::size_t resident_bytes() {
@@ -27,7 +28,7 @@ std::size_t resident_bytes() {
   return resident * static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
 }
 
-TEST(RedisEdgeLoad, TenThousandIdleClientsCostLittle) {
+TEST(RedisFrontendLoad, TenThousandIdleClientsUseLittleMemory) {
   constexpr std::uint32_t count = 10'000;
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
@@ -40,7 +41,7 @@ TEST(RedisEdgeLoad, TenThousandIdleClientsCostLittle) {
   ASSERT_EQ(client.read_until("\r\n"), "+PONG\r\n");
   const auto before = resident_bytes();
   ASSERT_EQ(idle.connect(node.port(), count), count);
-  // The last one in the backlog is accepted when the bound is reached.
+  // Wait until the frontend has accepted every connection from the listen backlog.
   client.send("PING\r\n");
   ASSERT_EQ(client.read_until("\r\n"), "+PONG\r\n");
   for (;;) {
@@ -48,16 +49,17 @@ TEST(RedisEdgeLoad, TenThousandIdleClientsCostLittle) {
     const auto info = client.read_until("\r\n\r\n");
     if (info.find("connected_clients:10001\r\n") != std::string::npos) break;
   }
-  const auto each = (std::max(resident_bytes(), before) - before) / count;  // memory may go back
+  // The resident size may have shrunk.
+  const auto each = (std::max(resident_bytes(), before) - before) / count;
   RecordProperty("bytes_per_client", static_cast<int>(each));
-  if (memory_is_telling) {
+  if (can_measure_memory) {
     EXPECT_LT(each, 6000u);
   }
   client.send("SET k v\r\nGET k\r\n");
   EXPECT_EQ(client.read_until("v\r\n"), "+OK\r\n$1\r\nv\r\n");
 }
 
-TEST(RedisEdgeLoad, AnnouncedSizesTakeNoMemory) {
+TEST(RedisFrontendLoad, AnnouncedLengthsAllocateNoMemory) {
   frontend_node node;
   raw_client good{node.port()};
   good.send("PING\r\n");
@@ -75,12 +77,12 @@ TEST(RedisEdgeLoad, AnnouncedSizesTakeNoMemory) {
   }
   good.send("PING\r\n");
   ASSERT_EQ(good.read_until("\r\n"), "+PONG\r\n");
-  if (memory_is_telling) {
+  if (can_measure_memory) {
     EXPECT_LT(resident_bytes(), before + (8u << 20));
   }
 }
 
-TEST(RedisEdgeLoad, AClientThatOnlySendsIsCutOffOnceItHasFilledItsRoom) {
+TEST(RedisFrontendLoad, DisconnectsAClientThatOverflowsTheInputBuffer) {
   frontend_node node{{.input_bytes_max = 4u << 20}};
   raw_client client{node.port()};
   const auto before = resident_bytes();
@@ -88,18 +90,18 @@ TEST(RedisEdgeLoad, AClientThatOnlySendsIsCutOffOnceItHasFilledItsRoom) {
   for (int i = 0; i < 100; ++i) commands += "ECHO " + std::string(10'000, 'v') + "\r\n";
   while (client.send(commands)) {
   }
-  ASSERT_TRUE(node.log().wait_for("redis_client_cut_off"));
-  EXPECT_EQ(node.log().field("redis_client_cut_off", "why"),
-            "it sends more and more commands and does not read its replies");
+  ASSERT_TRUE(node.log().wait_for("redis_client_evicted"));
+  EXPECT_EQ(node.log().field("redis_client_evicted", "reason"),
+            "the client keeps sending commands and does not read its replies");
   raw_client good{node.port()};
   good.send("PING\r\n");
   EXPECT_EQ(good.read_until("\r\n"), "+PONG\r\n");
-  if (memory_is_telling) {
+  if (can_measure_memory) {
     EXPECT_LT(resident_bytes(), before + (32u << 20));
   }
 }
 
-TEST(RedisEdgeLoad, ALineThatNeverEndsIsCutOff) {
+TEST(RedisFrontendLoad, AnEndlessLineUsesBoundedMemory) {
   frontend_node node;
   raw_client client{node.port()};
   const auto before = resident_bytes();
@@ -109,7 +111,7 @@ TEST(RedisEdgeLoad, ALineThatNeverEndsIsCutOff) {
   raw_client good{node.port()};
   good.send("PING\r\n");
   ASSERT_EQ(good.read_until("\r\n"), "+PONG\r\n");
-  if (memory_is_telling) {
+  if (can_measure_memory) {
     EXPECT_LT(resident_bytes(), before + (8u << 20));
   }
 }

@@ -1,4 +1,5 @@
-// The edge over real sockets, with a fake seat behind it: what clients of the Redis protocol see.
+// Tests the Redis frontend over real sockets with a fake replica: pipelining, batching,
+// backpressure, client limits, connection settings and graceful shutdown.
 #include "tests/kv/frontend_node.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/raw_client.hpp"
@@ -15,7 +16,7 @@ std::string resp(const std::vector<std::string>& arguments) {
   return in_process_kv::as_resp(arguments);
 }
 
-TEST(RedisEdge, ServesARealClientLibrary) {
+TEST(RedisFrontend, ServesARealClientLibrary) {
   frontend_node node;
   auto* redis = redisConnect("127.0.0.1", node.port());
   ASSERT_EQ(redis->err, 0) << redis->errstr;
@@ -37,7 +38,7 @@ TEST(RedisEdge, ServesARealClientLibrary) {
   redisFree(redis);
 }
 
-TEST(RedisEdge, AnswersALongPipelineInOrder) {
+TEST(RedisFrontend, RepliesToALongPipelineInOrder) {
   frontend_node node;
   auto* redis = redisConnect("127.0.0.1", node.port());
   constexpr int count = 20'000;
@@ -60,8 +61,9 @@ TEST(RedisEdge, AnswersALongPipelineInOrder) {
   redisFree(redis);
 }
 
-// All keys are looked at by many small requests: between what the client sent before and after.
-TEST(RedisEdge, MakesManyRequestsOfACommandAboutAllKeys) {
+// KEYS runs as many bounded requests, which stay ordered between the client's earlier and later
+// commands.
+TEST(RedisFrontend, SplitsKeysCommandIntoManyRequests) {
   frontend_node node;
   raw_client client{node.port()};
   std::string commands;
@@ -80,7 +82,7 @@ TEST(RedisEdge, MakesManyRequestsOfACommandAboutAllKeys) {
             2u * count / understudy::scan_budget::default_steps);
 }
 
-TEST(RedisEdge, GivesAVeryLongListOfKeysOutInParts) {
+TEST(RedisFrontend, StreamsALongKeyListInChunks) {
   frontend_node node{{.output_bytes_max = 2u << 20}};
   raw_client client{node.port()};
   const std::string padding(1000, 'p');
@@ -92,14 +94,14 @@ TEST(RedisEdge, GivesAVeryLongListOfKeysOutInParts) {
                                 5000 * (std::string{"$1004\r\n\r\n"}.size() + 1004) + 7);
 }
 
-TEST(RedisEdge, CollectsWhatAllClientsAskInOneTurnIntoOneBatch) {
+TEST(RedisFrontend, BatchesAllCommandsOfOneLoopIteration) {
   frontend_node node;
   std::vector<raw_client> clients;
   for (int i = 0; i < 32; ++i) {
     clients.emplace_back(node.port());
-    ASSERT_EQ(ask(clients.back(), "PING\r\n"), "+PONG\r\n");
+    ASSERT_EQ(round_trip(clients.back(), "PING\r\n"), "+PONG\r\n");
   }
-  // The loop is busy while all of them ask.
+  // Block the event loop while all clients send.
   node.on_loop([&] {
     for (auto& client : clients) client.send("INCR n\r\nINCR n\r\n");
   });
@@ -110,7 +112,7 @@ TEST(RedisEdge, CollectsWhatAllClientsAskInOneTurnIntoOneBatch) {
   EXPECT_EQ(node.replica().batches(), std::vector<std::size_t>{64});
 }
 
-TEST(RedisEdge, KeepsWhatAClientSendsBehindItsCommandsUnderWay) {
+TEST(RedisFrontend, QueuesCommandsBehindAClientsInFlightCommands) {
   frontend_node node;
   raw_client one{node.port()};
   raw_client other{node.port()};
@@ -118,7 +120,7 @@ TEST(RedisEdge, KeepsWhatAClientSendsBehindItsCommandsUnderWay) {
   one.send("SET k 1\r\n");
   ASSERT_TRUE(node.replica().wait_for_requests(1));
   one.send("INCR k\r\nPING\r\n");
-  EXPECT_EQ(ask(other, "PING\r\n"), "+PONG\r\n");
+  EXPECT_EQ(round_trip(other, "PING\r\n"), "+PONG\r\n");
   other.send("GET k\r\n");
   ASSERT_TRUE(node.replica().wait_for_requests(2));
   EXPECT_EQ(node.replica().batches(), (std::vector<std::size_t>{1, 1}));
@@ -127,24 +129,24 @@ TEST(RedisEdge, KeepsWhatAClientSendsBehindItsCommandsUnderWay) {
   EXPECT_EQ(node.replica().batches(), (std::vector<std::size_t>{1, 1, 1}));
 }
 
-TEST(RedisEdge, RefusesClientsBeyondItsBoundAndTakesThemAgainLater) {
+TEST(RedisFrontend, RejectsConnectionsOnlyWhileAtTheClientLimit) {
   frontend_node node{{.clients_max = 2}};
   raw_client one{node.port()};
-  ASSERT_EQ(ask(one, "PING\r\n"), "+PONG\r\n");
+  ASSERT_EQ(round_trip(one, "PING\r\n"), "+PONG\r\n");
   {
     raw_client two{node.port()};
-    ASSERT_EQ(ask(two, "PING\r\n"), "+PONG\r\n");
+    ASSERT_EQ(round_trip(two, "PING\r\n"), "+PONG\r\n");
     raw_client three{node.port()};
     EXPECT_EQ(three.read_to_end(), "-ERR max number of clients reached\r\n");
-    ask(two, "QUIT\r\n");
+    round_trip(two, "QUIT\r\n");
     EXPECT_EQ(two.read_to_end(), "");
   }
   raw_client again{node.port()};
-  EXPECT_EQ(ask(again, "PING\r\n"), "+PONG\r\n");
-  EXPECT_EQ(ask(one, "PING\r\n"), "+PONG\r\n");
+  EXPECT_EQ(round_trip(again, "PING\r\n"), "+PONG\r\n");
+  EXPECT_EQ(round_trip(one, "PING\r\n"), "+PONG\r\n");
 }
 
-TEST(RedisEdge, ClosesOnGarbageAndServesTheOthers) {
+TEST(RedisFrontend, ClosesOnInvalidInputAndServesOtherClients) {
   frontend_node node;
   raw_client good{node.port()};
   const std::string garbage[] = {"*1\r\n$629145600\r\n", "*99999999\r\n", "*1\r\n:1\r\n", "\"\r\n",
@@ -153,29 +155,32 @@ TEST(RedisEdge, ClosesOnGarbageAndServesTheOthers) {
     raw_client bad{node.port()};
     bad.send(each);
     EXPECT_TRUE(bad.read_to_end().starts_with("-ERR Protocol error: ")) << each.substr(0, 20);
-    EXPECT_EQ(ask(good, "PING\r\n"), "+PONG\r\n");
+    EXPECT_EQ(round_trip(good, "PING\r\n"), "+PONG\r\n");
   }
 }
 
-TEST(RedisEdge, CutsOffAClientThatDoesNotReadItsReplies) {
+TEST(RedisFrontend, DisconnectsAClientThatDoesNotReadItsReplies) {
   frontend_node node{{.output_bytes_max = 4u << 20}};
   raw_client good{node.port()};
   const std::string large(1u << 20, 'v');
-  EXPECT_EQ(ask(good, resp({"SET", "k", large})), "+OK\r\n");
+  EXPECT_EQ(round_trip(good, resp({"SET", "k", large})), "+OK\r\n");
   raw_client slow{node.port()};
   std::string gets;
   for (int i = 0; i < 12; ++i) gets += "GET k\r\n";
-  slow.send(gets);  // at once: one by one, the first replies would hold back the other commands
-  ASSERT_TRUE(node.log().wait_for("redis_client_cut_off"));
-  EXPECT_EQ(node.log().field("redis_client_cut_off", "why"), "it does not read its replies");
-  EXPECT_EQ(ask(good, "PING\r\n"), "+PONG\r\n");
+  // Send all commands together. Otherwise backpressure from the first replies would pause the
+  // remaining commands.
+  slow.send(gets);
+  ASSERT_TRUE(node.log().wait_for("redis_client_evicted"));
+  EXPECT_EQ(node.log().field("redis_client_evicted", "reason"),
+            "the client does not read its replies");
+  EXPECT_EQ(round_trip(good, "PING\r\n"), "+PONG\r\n");
 }
 
-TEST(RedisEdge, AClientThatReadsGetsMoreThanTheBoundOfWhatWaits) {
+TEST(RedisFrontend, AReadingClientCanReceiveMoreThanTheOutputLimit) {
   frontend_node node{{.output_bytes_max = 16u << 20}};
   raw_client client{node.port()};
   const std::string large(100'000, 'v');
-  EXPECT_EQ(ask(client, resp({"SET", "k", large})), "+OK\r\n");
+  EXPECT_EQ(round_trip(client, resp({"SET", "k", large})), "+OK\r\n");
   std::string commands;
   constexpr std::size_t count = 400;
   for (std::size_t i = 0; i < count; ++i) commands += "GET k\r\n";
@@ -184,7 +189,7 @@ TEST(RedisEdge, AClientThatReadsGetsMoreThanTheBoundOfWhatWaits) {
   EXPECT_EQ(client.read(count * one.size()).size(), count * one.size());
 }
 
-TEST(RedisEdge, RepliesGoToWhoAskedThoughTheSocketsNumberIsUsedAgain) {
+TEST(RedisFrontend, DoesNotMisrouteRepliesWhenADescriptorIsReused) {
   frontend_node node;
   node.replica().hold();
   {
@@ -195,13 +200,14 @@ TEST(RedisEdge, RepliesGoToWhoAskedThoughTheSocketsNumberIsUsedAgain) {
   std::vector<raw_client> fresh;
   for (int i = 0; i < 8; ++i) {
     fresh.emplace_back(node.port());
-    ASSERT_EQ(ask(fresh.back(), "PING\r\n"), "+PONG\r\n");
+    ASSERT_EQ(round_trip(fresh.back(), "PING\r\n"), "+PONG\r\n");
   }
   node.replica().release();
-  for (auto& client : fresh) EXPECT_EQ(ask(client, "ECHO x\r\n"), "$1\r\nx\r\n" + client.read(0));
+  for (auto& client : fresh)
+    EXPECT_EQ(round_trip(client, "ECHO x\r\n"), "$1\r\nx\r\n" + client.read(0));
 }
 
-TEST(RedisEdge, AnswersAClientThatEndedItsSideWhileItsCommandsWereUnderWay) {
+TEST(RedisFrontend, RepliesToInFlightCommandsAfterAHalfClose) {
   frontend_node node;
   node.replica().hold();
   raw_client client{node.port()};
@@ -209,12 +215,12 @@ TEST(RedisEdge, AnswersAClientThatEndedItsSideWhileItsCommandsWereUnderWay) {
   client.end_sending();
   ASSERT_TRUE(node.replica().wait_for_requests(2));
   raw_client other{node.port()};
-  for (int i = 0; i < 3; ++i) ASSERT_EQ(ask(other, "PING\r\n"), "+PONG\r\n");
+  for (int i = 0; i < 3; ++i) ASSERT_EQ(round_trip(other, "PING\r\n"), "+PONG\r\n");
   node.replica().release();
   EXPECT_EQ(client.read_to_end(), "+OK\r\n$1\r\nv\r\n");
 }
 
-TEST(RedisEdge, StopsReadingWhileManyCommandsHaveNoOutcome) {
+TEST(RedisFrontend, StopsReadingAtTheInFlightLimit) {
   frontend_node node{{.in_flight_max = 10}};
   std::vector<raw_client> clients;
   node.replica().hold();
@@ -228,15 +234,15 @@ TEST(RedisEdge, StopsReadingWhileManyCommandsHaveNoOutcome) {
   EXPECT_LE(std::accumulate(batches.begin(), batches.end(), std::size_t{0}), 11u);
   node.replica().release();
   for (auto& client : clients) EXPECT_TRUE(client.read_until("\r\n").starts_with(":"));
-  EXPECT_EQ(ask(frontend_only, "PING\r\n"), "+PONG\r\n");
+  EXPECT_EQ(round_trip(frontend_only, "PING\r\n"), "+PONG\r\n");
 }
 
-TEST(RedisEdge, ServesEveryClientWhileItHoldsThemBackAgainAndAgain) {
+TEST(RedisFrontend, ServesEveryClientUnderRepeatedBackpressure) {
   frontend_node node{{.in_flight_max = 20}};
   constexpr std::size_t count = 300;
   raw_client writer{node.port()};
   const std::string value(20'000, 'v');
-  EXPECT_EQ(ask(writer, resp({"SET", "k", value})), "+OK\r\n");
+  EXPECT_EQ(round_trip(writer, resp({"SET", "k", value})), "+OK\r\n");
   std::string commands;
   for (std::size_t i = 0; i < count; ++i) commands += "GET k\r\n";
   std::vector<raw_client> clients;
@@ -247,21 +253,21 @@ TEST(RedisEdge, ServesEveryClientWhileItHoldsThemBackAgainAndAgain) {
   const auto one = "$20000\r\n" + value + "\r\n";
   for (auto& client : clients) {
     EXPECT_EQ(client.read(count * one.size()).size(), count * one.size());
-    EXPECT_EQ(ask(client, "PING\r\n"), "+PONG\r\n");
+    EXPECT_EQ(round_trip(client, "PING\r\n"), "+PONG\r\n");
   }
 }
 
-TEST(RedisEdge, AnswersWhatIsUnderWayBeforeItStops) {
+TEST(RedisFrontend, CompletesInFlightCommandsBeforeStopping) {
   frontend_node node;
   node.replica().hold();
   raw_client client{node.port()};
   raw_client idle{node.port()};
-  ASSERT_EQ(ask(idle, "PING\r\n"), "+PONG\r\n");
+  ASSERT_EQ(round_trip(idle, "PING\r\n"), "+PONG\r\n");
   client.send("SET k v\r\n");
   ASSERT_TRUE(node.replica().wait_for_requests(1));
   client.send("GET k\r\n");
-  ASSERT_EQ(ask(idle, "PING\r\n"), "+PONG\r\n");
-  node.ask_frontend_to_stop();
+  ASSERT_EQ(round_trip(idle, "PING\r\n"), "+PONG\r\n");
+  node.request_frontend_stop();
   EXPECT_EQ(idle.read_to_end(), "");
   node.replica().release();
   EXPECT_EQ(client.read_to_end(),
@@ -270,7 +276,7 @@ TEST(RedisEdge, AnswersWhatIsUnderWayBeforeItStops) {
   EXPECT_ANY_THROW(raw_client{node.port()});
 }
 
-TEST(RedisEdge, SaysWhichPortIsInUse) {
+TEST(RedisFrontend, ReportsWhichPortIsInUse) {
   frontend_node node;
   const auto second = node.start_another({"127.0.0.1", node.port()});
   ASSERT_FALSE(second);
@@ -280,7 +286,7 @@ TEST(RedisEdge, SaysWhichPortIsInUse) {
   EXPECT_EQ(text.find('\n'), std::string::npos);
 }
 
-TEST(RedisEdge, ListensOnIPv6) {
+TEST(RedisFrontend, ListensOnIPv6) {
   std::unique_ptr<frontend_node> node;
   try {
     node = std::make_unique<frontend_node>(redis_options{}, "::1");
@@ -288,16 +294,15 @@ TEST(RedisEdge, ListensOnIPv6) {
     GTEST_SKIP() << "no IPv6 loopback here: " << e.what();
   }
   raw_client client{node->port(), "::1"};
-  EXPECT_EQ(ask(client, "PING\r\n"), "+PONG\r\n");
+  EXPECT_EQ(round_trip(client, "PING\r\n"), "+PONG\r\n");
 }
 
-// What comes behind a change of the mode waits for what came before it, though all was sent at
-// once.
-TEST(RedisEdge, AsksForTheModeOfTheConnection) {
+// Even within one pipeline, commands after a mode change wait for the commands before the change.
+TEST(RedisFrontend, UsesTheAcknowledgementModeOfTheConnection) {
   using mode = understudy::message::Acknowledge;
   frontend_node node;
   raw_client one{node.port()};
-  EXPECT_EQ(ask(one, "CLIENT ACKNOWLEDGE\r\n"), "$7\r\nservice\r\n");
+  EXPECT_EQ(round_trip(one, "CLIENT ACKNOWLEDGE\r\n"), "$7\r\nservice\r\n");
   one.send(
       "INCR n\r\nCLIENT ACKNOWLEDGE async\r\nINCR n\r\nINCR n\r\nCLIENT ACKNOWLEDGE All\r\nINCR "
       "n\r\n"
@@ -305,17 +310,17 @@ TEST(RedisEdge, AsksForTheModeOfTheConnection) {
   EXPECT_EQ(one.read_until("$3\r\nall\r\n"), ":1\r\n+OK\r\n:2\r\n:3\r\n+OK\r\n:4\r\n$3\r\nall\r\n");
   EXPECT_EQ(node.replica().batches(), (std::vector<std::size_t>{1, 2, 1}));
   EXPECT_EQ(node.replica().modes(), (std::vector<mode>{mode::SERVICE, mode::ASYNC, mode::ALL}));
-  EXPECT_EQ(ask(one, "CLIENT ACKNOWLEDGE some\r\n"), "-ERR syntax error\r\n");
-  EXPECT_EQ(ask(one, "RESET\r\n"), "+RESET\r\n");
-  EXPECT_EQ(ask(one, "INCR n\r\n"), ":5\r\n");
+  EXPECT_EQ(round_trip(one, "CLIENT ACKNOWLEDGE some\r\n"), "-ERR syntax error\r\n");
+  EXPECT_EQ(round_trip(one, "RESET\r\n"), "+RESET\r\n");
+  EXPECT_EQ(round_trip(one, "INCR n\r\n"), ":5\r\n");
   EXPECT_EQ(node.replica().modes().back(), mode::SERVICE);
 }
 
-// Commands that write are still the leader's, and none overtakes another of the same client.
-TEST(RedisEdge, AsksForReadsOfTheAgeThatTheConnectionTakes) {
+// Writes still go to the leader, and the commands of one client stay in order.
+TEST(RedisFrontend, UsesTheReadModeOfTheConnection) {
   frontend_node node;
   raw_client one{node.port()};
-  EXPECT_EQ(ask(one, "CLIENT READS\r\n"), "$12\r\nlinearizable\r\n");
+  EXPECT_EQ(round_trip(one, "CLIENT READS\r\n"), "$12\r\nlinearizable\r\n");
   one.send(
       "SET k 1\r\nCLIENT READS 50ms\r\nGET k\r\nSET k 2\r\nGET k\r\nCLIENT READS Local\r\nGET k\r\n"
       "CLIENT READS\r\n");
@@ -324,18 +329,18 @@ TEST(RedisEdge, AsksForReadsOfTheAgeThatTheConnectionTakes) {
   EXPECT_EQ(node.replica().reads(),
             (std::vector<std::string>{"leader", "bounded 50000 after 1", "leader",
                                       "bounded 50000 after 3", "local after 0"}));
-  EXPECT_EQ(ask(one, "CLIENT READS sometimes\r\n").substr(0, 23), "-ERR CLIENT READS takes");
-  EXPECT_EQ(ask(one, "RESET\r\n"), "+RESET\r\n");
-  EXPECT_EQ(ask(one, "CLIENT READS\r\n"), "$12\r\nlinearizable\r\n");
+  EXPECT_EQ(round_trip(one, "CLIENT READS sometimes\r\n").substr(0, 23), "-ERR CLIENT READS takes");
+  EXPECT_EQ(round_trip(one, "RESET\r\n"), "+RESET\r\n");
+  EXPECT_EQ(round_trip(one, "CLIENT READS\r\n"), "$12\r\nlinearizable\r\n");
 }
 
-TEST(RedisEdge, KeepsClientsOfDifferentModesApart) {
+TEST(RedisFrontend, BatchesClientsWithDifferentModesSeparately) {
   using mode = understudy::message::Acknowledge;
   frontend_node node;
   raw_client one{node.port()};
   raw_client two{node.port()};
-  ask(one, "CLIENT ACKNOWLEDGE quorum\r\n");
-  ask(two, "CLIENT ACKNOWLEDGE async\r\n");
+  round_trip(one, "CLIENT ACKNOWLEDGE quorum\r\n");
+  round_trip(two, "CLIENT ACKNOWLEDGE async\r\n");
   node.on_loop([&] {
     one.send("INCR n\r\nINCR n\r\n");
     two.send("INCR m\r\n");
@@ -348,12 +353,12 @@ TEST(RedisEdge, KeepsClientsOfDifferentModesApart) {
   for (std::size_t i = 0; i < 2; ++i) EXPECT_EQ(batches[i], modes[i] == mode::QUORUM ? 2u : 1u);
 }
 
-TEST(RedisEdge, TellsAboutItsClients) {
+TEST(RedisFrontend, ListsConnectedClients) {
   frontend_node node;
   raw_client one{node.port()};
   raw_client two{node.port()};
-  ask(one, "CLIENT SETNAME first\r\n");
-  ask(two, "CLIENT SETNAME second\r\n");
+  round_trip(one, "CLIENT SETNAME first\r\n");
+  round_trip(two, "CLIENT SETNAME second\r\n");
   two.send("CLIENT LIST\r\n");
   const auto list = two.read_until("\n\r\n");
   EXPECT_NE(list.find("name=first"), std::string::npos) << list;

@@ -1,4 +1,5 @@
-// What clients send in one piece: long pipelines, long commands, transactions.
+// Tests long pipelines, large commands and transactions on the Redis frontend, over real sockets
+// with a fake replica.
 #include "tests/kv/frontend_node.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/raw_client.hpp"
@@ -17,8 +18,9 @@ std::string line_for(raw_client& client, std::string_view bytes) {
   return client.read_until("\r\n");
 }
 
-// As client libraries do with a long pipeline: 40 MB each way, while no socket holds that much.
-TEST(RedisPipelines, AClientThatWritesAllItsCommandsBeforeItReadsGetsAllReplies) {
+// Client libraries write a whole pipeline before reading. The 40 MB in each direction exceed the
+// socket buffers.
+TEST(RedisPipelines, AClientThatWritesBeforeReadingGetsAllReplies) {
   frontend_node node;
   const auto command = encoded({"ECHO", std::string(10'000, 'v')});
   const auto reply = command.substr(command.find("$10000"));
@@ -35,17 +37,18 @@ TEST(RedisPipelines, AClientThatWritesAllItsCommandsBeforeItReadsGetsAllReplies)
   EXPECT_EQ(ends_its_side.read_to_end().size(), count * reply.size());
 }
 
-// It does not read before it has written everything, so that a reset would be all that it sees.
-TEST(RedisPipelines, AClientThatIsStillSendingCanReadWhyItIsClosed) {
+// The client reads only after writing everything. Closing the socket early would give the client a
+// TCP reset instead of the error reply.
+TEST(RedisPipelines, AClientThatIsStillSendingReceivesTheProtocolError) {
   frontend_node node;
   raw_client client{node.port()};
   EXPECT_TRUE(client.send(encoded({"SET", "k", std::string(17'000'000, 'v')})));
   EXPECT_EQ(client.read_to_end(),
-            "-ERR Protocol error: invalid bulk length: a string may have 16777216 bytes\r\n");
+            "-ERR Protocol error: invalid bulk length: a string is limited to 16777216 bytes\r\n");
   EXPECT_EQ(node.log().field("redis_protocol_error", "client").substr(0, 9), "127.0.0.1");
 }
 
-TEST(RedisPipelines, TakesACommandOfManyStringsThatAreNotTooLong) {
+TEST(RedisPipelines, AcceptsALargeCommandWithManySmallArguments) {
   frontend_node node;
   raw_client client{node.port()};
   std::vector<std::string> command{"MSET"};
@@ -57,14 +60,15 @@ TEST(RedisPipelines, TakesACommandOfManyStringsThatAreNotTooLong) {
   EXPECT_EQ(client.read_until("\r\n"), "+OK\r\n");
 }
 
-// The answers of a batch come together, when all of it is on the disks.
-TEST(RedisPipelines, ALargeValueIsInABatchOfItsOwn) {
+// All replies of a batch wait until the whole batch is durable, so a large value would delay small
+// commands in the same batch.
+TEST(RedisPipelines, PutsALargeValueInASeparateBatch) {
   frontend_node node;
   raw_client large{node.port()};
   raw_client small{node.port()};
   const auto command = encoded({"SET", "k", std::string(400'000, 'v')});
   ASSERT_TRUE(large.send(command.substr(0, command.size() - 2)));
-  // Meanwhile the edge reads all that has come of it.
+  // These round trips give the frontend time to read the incomplete large command.
   for (int i = 0; i < 300; ++i) ASSERT_EQ(line_for(small, "PING\r\n"), "+PONG\r\n");
   node.on_loop([&] {
     small.send("GET n\r\n");
@@ -89,12 +93,12 @@ TEST(RedisPipelines, ExecutesATransactionAsOneRequest) {
   EXPECT_EQ(one.read_until("$1\r\n2\r\n"), "+OK\r\n+QUEUED\r\n*-1\r\n$1\r\n2\r\n");
 }
 
-TEST(RedisPipelines, SaysWhenTheOutcomeOfATransactionIsNotKnown) {
+TEST(RedisPipelines, ReportsAnUnknownTransactionOutcome) {
   frontend_node node;
   raw_client client{node.port()};
   client.send("MULTI\r\nINCR n\r\n");
   EXPECT_EQ(client.read_until("+QUEUED\r\n"), "+OK\r\n+QUEUED\r\n");
-  node.replica().answer_with(replica_script::answer{
+  node.replica().reply_with(replica_script::fixed_outcome{
       understudy::message::Outcome::UNKNOWN, understudy::message::Reason::TIMED_OUT, "late"});
   EXPECT_TRUE(line_for(client, "EXEC\r\n").starts_with("-UNKNOWN the outcome is not known"));
   EXPECT_EQ(line_for(client, "EXEC\r\n"), "-ERR EXEC without MULTI\r\n");

@@ -30,7 +30,8 @@ bool installed(const std::string& program) {
   return false;
 }
 
-// Free a moment ago; another program may take it first, and then starting fails.
+// Returns a port that is currently free. Another program may bind the port first, so start()
+// retries.
 std::uint16_t free_port() {
   const int socket = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in at{};
@@ -77,16 +78,16 @@ std::unique_ptr<redis_process> redis_process::start(const std::vector<std::strin
   throw std::runtime_error{"redis-server did not come up"};
 }
 
-// It says so in its output; the end of the output means that it failed.
+// Waits for the readiness message in the server's output. Returns false on end-of-file or timeout.
 bool redis_process::wait_until_ready() {
-  std::string said;
+  std::string log_text;
   char buffer[4096];
   pollfd readable{output_, POLLIN, 0};
   while (::poll(&readable, 1, 20'000) == 1) {
     const auto got = ::read(output_, buffer, sizeof buffer);
     if (got <= 0) return false;
-    said.append(buffer, static_cast<std::size_t>(got));
-    if (said.find("Ready to accept connections") != std::string::npos) return true;
+    log_text.append(buffer, static_cast<std::size_t>(got));
+    if (log_text.find("Ready to accept connections") != std::string::npos) return true;
   }
   return false;
 }

@@ -1,5 +1,6 @@
 #pragma once
-/// A real redis-server to compare with: started on a free loopback port, ended with this object.
+/// Runs a real redis-server on a free loopback port for comparisons. The destructor kills the
+/// server.
 
 #include <cstdint>
 #include <memory>
@@ -11,8 +12,8 @@ namespace kv::test {
 
 class redis_process {
  public:
-  /// Null when no redis-server is installed. Waits until it takes connections; throws when it
-  /// does not.
+  /// Starts redis-server and waits until the server accepts connections. Returns null if
+  /// redis-server is not installed. Throws if the server fails to start.
   static std::unique_ptr<redis_process> start(const std::vector<std::string>& options);
   ~redis_process();
 

@@ -1,5 +1,5 @@
 #pragma once
-/// The keys in a reply to KEYS or RANDOMKEY, as bytes of the Redis protocol.
+/// Extracts the keys from a RESP-encoded reply to KEYS or RANDOMKEY.
 
 #include <set>
 #include <string>

@@ -1,3 +1,4 @@
+// Unit tests for the incremental RESP parser: fragmented input, inline commands and size limits.
 #include "apps/kv/resp/resp_parser.hpp"
 
 #include <gtest/gtest.h>
@@ -13,12 +14,12 @@ using command_list = std::vector<std::vector<std::string>>;
 struct parsed {
   command_list commands;
   std::string error;
-  std::size_t kept = 0;  ///< bytes of an unfinished command
+  std::size_t kept = 0;  ///< The number of buffered bytes of an incomplete command.
 
   friend bool operator==(const parsed&, const parsed&) = default;
 };
 
-// Feeds the pieces as a connection does: appends, parses, drops what is consumed.
+// Feeds `pieces` to a parser as a connection does: appends, parses and discards the consumed bytes.
 parsed parse(const std::vector<std::string>& pieces, std::size_t bytes_max = 1u << 20) {
   resp_parser parser{bytes_max};
   parsed result;
@@ -57,7 +58,7 @@ constexpr char stream[] =
 const command_list stream_commands = {
     {"SET", "k", "a\r\nb"}, {"PING"}, {"set", "a A\n", "it's"}, {"echo", ""}, {"quit"}};
 
-TEST(RespParser, ReadsTheSameHoweverTheBytesAreSplit) {
+TEST(RespParser, ParsesTheSameCommandsForAnySplitOfTheInput) {
   const std::string bytes = stream;
   const auto whole = parse({bytes});
   EXPECT_EQ(whole.commands, stream_commands);
@@ -74,20 +75,20 @@ TEST(RespParser, ReadsOneByteAtATime) {
   EXPECT_EQ(parse(pieces).commands, stream_commands);
 }
 
-TEST(RespParser, KeepsNothingButTheUnfinishedCommand) {
+TEST(RespParser, BuffersOnlyTheIncompleteCommand) {
   EXPECT_EQ(parse({"PING\r\n*2\r\n$3\r\nGE"}).kept, std::string{"*2\r\n$3\r\nGE"}.size());
   EXPECT_EQ(parse({"PING\r\n"}).kept, 0u);
   EXPECT_EQ(parse({"\r\n\r\n*0\r\n"}).kept, 0u);
 }
 
-struct refusal {
+struct rejection {
   std::string bytes;
   const char* error;
 };
 
-TEST(RespParser, RefusesWhatIsAnnouncedTooLargeBeforeItComes) {
+TEST(RespParser, RejectsMalformedAndOversizedInputEarly) {
   const std::string prefix = "ERR Protocol error: ";
-  const refusal refusals[] = {
+  const rejection rejections[] = {
       {"*1\r\n$629145600\r\n", "invalid bulk length"},
       {"*1\r\n$99999999999999999999\r\n", "invalid bulk length"},
       {"*1\r\n$-1\r\n", "invalid bulk length"},
@@ -103,9 +104,9 @@ TEST(RespParser, RefusesWhatIsAnnouncedTooLargeBeforeItComes) {
       {"*" + std::string(65537, '1'), "too big mbulk count string"},
       {"*1\r\n$" + std::string(65537, '1'), "too big bulk count string"},
       {"*3\r\n$1048576\r\n" + std::string(1048576, 'x') + "\r\n$1048576\r\n",
-       "a command may have 1048576 bytes"},
+       "a command is limited to 1048576 bytes"},
   };
-  for (const auto& each : refusals) {
+  for (const auto& each : rejections) {
     const auto got = parse({each.bytes});
     EXPECT_EQ(got.error, prefix + each.error) << each.bytes.substr(0, 40);
     EXPECT_TRUE(got.commands.empty());
@@ -116,13 +117,13 @@ TEST(RespParser, ReadsNothingAfterAnError) {
   EXPECT_TRUE(parse({"*x\r\n", "PING\r\n"}).commands.empty());
 }
 
-TEST(RespParser, TakesQuotesOffInPlace) {
+TEST(RespParser, UnquotesInlineArguments) {
   EXPECT_EQ(parse({"a\"b\\\"c\" \"\" '' x\n"}).commands, (command_list{{"ab\"c", "", "", "x"}}));
   EXPECT_EQ(parse({"\"\\xzz\\q\"\n"}).commands, (command_list{{"xzzq"}}));
   EXPECT_EQ(parse({std::string{"a\0b c\n", 6}}).commands, (command_list{{"a"}}));
 }
 
-TEST(RespParser, TellsHowLongALargeCommandWillBe) {
+TEST(RespParser, EstimatesTheSizeOfALargeCommand) {
   const auto expected = [](std::string input) {
     resp_parser parser{10u << 20};
     EXPECT_EQ(parser.next(input), resp_parser::result::incomplete);
@@ -135,10 +136,11 @@ TEST(RespParser, TellsHowLongALargeCommandWillBe) {
   const auto whole = 2 * mset.size();
   EXPECT_GT(expected(mset + "$1000\r\nk"), whole);
   EXPECT_LT(expected(mset + "$1000\r\nk"), whole + whole / 8);
-  EXPECT_LE(expected("*1000000\r\n$9000000\r\nx"), 11u << 20) << "no more than is allowed";
+  EXPECT_LE(expected("*1000000\r\n$9000000\r\nx"), 11u << 20)
+      << "the estimate is capped near the size limit";
 }
 
-TEST(RespParser, AllowsLargeCommandsUpToItsBound) {
+TEST(RespParser, AcceptsLargeCommandsUpToTheLimit) {
   const std::string value(1u << 20, 'v');
   const auto bytes =
       "*2\r\n$3\r\nSET\r\n$" + std::to_string(value.size()) + "\r\n" + value + "\r\n";

@@ -1,4 +1,4 @@
-// Transactions of two clients: what each sends, line by line.
+// Differential test cases for transactions. Each entry is a client index (0 or 1) and a command.
 #include "tests/kv/differential_cases.hpp"
 
 namespace kv::test {
@@ -126,7 +126,7 @@ const std::vector<std::vector<sent_line>> cases = {
      {0, "MULTI"},
      {0, "PING"},
      {0, "EXEC"}},
-    // Sent at once.
+    // Pipelined transactions.
     {{0, "SET k 1\r\nWATCH k\r\nGET k\r\nMULTI\r\nINCR k\r\nEXEC\r\nGET k"}},
     {{0, "WATCH k\r\nSET k 1\r\nMULTI\r\nINCR k\r\nEXEC\r\nMULTI\r\nINCR k\r\nEXEC\r\nGET k"}},
     // CLIENT REPLY

@@ -1,4 +1,4 @@
-// Commands on values: strings and numbers.
+// Differential test cases for string and numeric commands.
 #include "tests/kv/case_groups.hpp"
 
 namespace kv::test {
@@ -39,18 +39,18 @@ const command_list strings = {
     {"SET", "k", "v", "PX", "9223372036854775807"},
     {"SET", "k", "v", "EXAT", "9223372036854775807"},
     {"SET", "k", "v", "PX", "0"},
-    {"SET", "k", "v", "EXAT", far},
+    {"SET", "k", "v", "EXAT", future_s},
     {"EXPIRETIME", "k"},
     {"PEXPIRETIME", "k"},
     {"SET", "k", "v", "KEEPTTL"},
     {"PEXPIRETIME", "k"},
-    {"SET", "k", "v", "PXAT", far_ms, "GET"},
+    {"SET", "k", "v", "PXAT", future_ms, "GET"},
     {"EXPIRETIME", "k"},
     {"PEXPIRETIME", "k"},
     {"SET", "k", "v", "KEEPTTL", "EX", "10"},
     {"SET", "k", "v", "EX", "10", "KEEPTTL"},
     {"SET", "k", "v", "EX", "10", "PX", "10"},
-    {"SET", "k", "v", "EXAT", far, "EXAT", far},
+    {"SET", "k", "v", "EXAT", future_s, "EXAT", future_s},
     {"SET", "k", "v", "PERSIST"},
     {"SET", "k", "v", "EXAT", past},
     {"GET", "k"},
@@ -81,7 +81,7 @@ const command_list strings = {
     {"GETEX", "k", "EX", "10", "PERSIST"},
     {"GETEX", "k", "KEEPTTL"},
     {"GETEX", "k", "NX"},
-    {"GETEX", "k", "EXAT", far},
+    {"GETEX", "k", "EXAT", future_s},
     {"EXPIRETIME", "k"},
     {"GETEX", "k", "PERSIST"},
     {"EXPIRETIME", "k"},
@@ -161,7 +161,7 @@ const command_list numbers = {
     {"DECRBY", "none9", "9223372036854775807"},
     {"SET", "n1", "9223372036854775808"},
     {"INCR", "n1"},
-    {"SET", "e", "5", "EXAT", far},
+    {"SET", "e", "5", "EXAT", future_s},
     {"INCR", "e"},
     {"EXPIRETIME", "e"},
     {"INCRBYFLOAT", "f", "10.5"},

@@ -1,5 +1,5 @@
-// The program as scripts use it: what it prints, where, and its exit code, for good, bad and
-// hostile files.
+// Runs `lab check` as a child process and checks the output and the exit code for linearizable,
+// non-linearizable and malformed histories.
 #include "tests/lab/lab_program.hpp"
 
 #include <gmock/gmock.h>
@@ -25,14 +25,14 @@ const std::string bad = R"({"process":0,"type":"invoke","f":"write","key":"x","v
 {"process":1,"type":"ok","f":"read","key":"x","value":null}
 )";
 
-TEST_F(lab_check, SaysTrueAndExitsWith0) {
+TEST_F(lab_check, ExitsWith0ForALinearizableHistory) {
   const auto ran = check(good);
   EXPECT_EQ(ran.exit_code, 0);
   EXPECT_EQ(ran.out, "linearizable: true\n");
   EXPECT_EQ(ran.errors, "");
 }
 
-TEST_F(lab_check, SaysFalseExitsWith1AndExplains) {
+TEST_F(lab_check, ExitsWith1AndExplainsAViolation) {
   const auto ran = check(bad);
   EXPECT_EQ(ran.exit_code, 1);
   EXPECT_EQ(ran.out, "linearizable: false\n");
@@ -62,7 +62,7 @@ std::vector<std::string> hostile_files() {
   return files;
 }
 
-TEST_F(lab_check, RefusesHostileFilesWithOneLineAndExitsWith2) {
+TEST_F(lab_check, ExitsWith2AndOneErrorLineForMalformedFiles) {
   for (const auto& text : hostile_files()) {
     const auto ran = check(text);
     EXPECT_EQ(ran.exit_code, 2) << text.substr(0, 80);
@@ -72,7 +72,7 @@ TEST_F(lab_check, RefusesHostileFilesWithOneLineAndExitsWith2) {
   }
 }
 
-TEST_F(lab_check, SurvivesRandomDamage) {
+TEST_F(lab_check, SurvivesRandomCorruption) {
   std::mt19937 random{17};
   for (int round = 0; round < 60; ++round) {
     auto text = round % 2 == 0 ? good : bad;
@@ -83,7 +83,7 @@ TEST_F(lab_check, SurvivesRandomDamage) {
   }
 }
 
-TEST_F(lab_check, RefusesAMissingFileADirectoryAndAWrongCommandLine) {
+TEST_F(lab_check, RejectsUnreadableFilesAndInvalidArguments) {
   EXPECT_EQ(run("check --model register /nonexistent/h").errors,
             "/nonexistent/h: cannot be opened for reading\n");
   for (const std::string arguments :
@@ -93,7 +93,7 @@ TEST_F(lab_check, RefusesAMissingFileADirectoryAndAWrongCommandLine) {
     EXPECT_EQ(run(arguments).exit_code, 2) << arguments;
 }
 
-TEST_F(lab_check, ReadsPorcupinesFormatAndDecidesAsTheNamesSay) {
+TEST_F(lab_check, GivesTheExpectedVerdictsForPorcupineHistories) {
   const std::string folder =
       std::string{std::getenv("UNDERSTUDY_SOURCE_DIR")} + "/tests/data/porcupine-kv/";
   for (const std::string name : {"c01-ok", "c01-bad", "c10-ok", "c10-bad", "c50-ok"}) {
@@ -102,7 +102,7 @@ TEST_F(lab_check, ReadsPorcupinesFormatAndDecidesAsTheNamesSay) {
   }
 }
 
-TEST_F(lab_check, TeachesItsUse) {
+TEST_F(lab_check, PrintsHelp) {
   const auto help = run("--help");
   EXPECT_EQ(help.exit_code, 0);
   EXPECT_THAT(help.out, HasSubstr("check"));

@@ -1,4 +1,5 @@
-// lab compare --real: node processes, a fault, and their figures beside the simulated ones.
+// Runs `lab compare --real`, which injects a fault into real node processes and prints the results
+// next to the simulated results.
 #include "tests/lab/lab_program.hpp"
 
 #include <gmock/gmock.h>
@@ -12,8 +13,8 @@ using testing::HasSubstr;
 
 class lab_compare_real : public lab_check {
  protected:
-  /// What a row has behind its name in the four tables: gains, outages, latencies, prices. "-" is
-  /// -1.
+  /// Returns the values of the row `name` in each of the four tables: benefits, outages, latencies
+  /// and costs. A cell with "-" becomes -1.
   static std::vector<std::vector<double>> rows_of(const std::string& tables,
                                                   const std::string& name) {
     std::vector<std::vector<double>> rows;
@@ -31,25 +32,26 @@ class lab_compare_real : public lab_check {
   }
 };
 
-// Sentinel holds a node for dead after a second, so that nobody is answered for longer.
-TEST_F(lab_compare_real, ShowsItselfBesideRedisWhenAProcessIsKilled) {
+// Redis Sentinel declares a node down after one second, so the Redis outage lasts at least that
+// long.
+TEST_F(lab_compare_real, ComparesWithRedisWhenTheLeaderIsKilled) {
   const auto plan = file(
       "length = \"6s\"\n[[fault]]\nat = \"1s\"\nlasts = \"4s\"\nkind = \"kill\"\nnodes = "
       "[\"leader\"]\n");
-  const auto ended =
+  const auto result =
       run("compare --real --only 'follower quorum, active-active' 'WAIT 1' --plan " + plan);
-  ASSERT_EQ(ended.exit_code, 0) << ended.errors;
-  const auto real = ended.out.substr(ended.out.find("With processes on this machine"));
+  ASSERT_EQ(result.exit_code, 0) << result.errors;
+  const auto real = result.out.substr(result.out.find("With processes on this machine"));
   EXPECT_THAT(real, HasSubstr("longest outages agree"));
   EXPECT_THAT(real, HasSubstr("1 of 1 numbers of lost writes"));
 
-  enum { answered, in_time, outage, p50, p99, p999, stale, stalest, lost, told, twice };
+  enum { answered, in_time, outage, p50, p99, p999, stale, stalest, lost, journaled, twice };
   const auto own = rows_of(real, "leader-follower quorum, active-active");
   ASSERT_EQ(own.size(), 4u) << real;
   EXPECT_GT(own[0].at(answered), 50) << real;
   EXPECT_GT(own[0].at(p50), 0) << real;
   for (const auto harm : {stale, lost, twice}) EXPECT_EQ(own[0].at(harm), 0) << real;
-  // Nodes, disk, memory, sent, syncs, CPU.
+  // The cost table has six columns: nodes, disk, memory, bytes sent, syncs and CPU.
   EXPECT_EQ(own[3].size(), 6u) << real;
   for (const auto price : own[3]) EXPECT_GT(price, 0) << real;
 
@@ -60,13 +62,13 @@ TEST_F(lab_compare_real, ShowsItselfBesideRedisWhenAProcessIsKilled) {
   EXPECT_GT(redis[0].at(outage), 0.9) << real;
 }
 
-TEST_F(lab_compare_real, SaysWhatCanOnlyBeSimulated) {
+TEST_F(lab_compare_real, RejectsFaultsThatCanOnlyBeSimulated) {
   const auto plan = file(
       "[[fault]]\nat = \"1s\"\nlasts = \"1s\"\nkind = \"slow_disk\"\namount = 10\nnodes = "
       "[\"a\"]\n");
-  const auto ended = run("compare --real --only 'quorum, active-active' --plan " + plan);
-  EXPECT_EQ(ended.exit_code, 2);
-  EXPECT_THAT(ended.errors, HasSubstr("slow_disk can only be simulated"));
+  const auto result = run("compare --real --only 'quorum, active-active' --plan " + plan);
+  EXPECT_EQ(result.exit_code, 2);
+  EXPECT_THAT(result.errors, HasSubstr("slow_disk can only be simulated"));
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
 #pragma once
-/// The lab as scripts use it: what it prints, where, and its exit code.
+/// Test fixture that runs the `lab` program and captures stdout, stderr and the exit code.
 
 #include <gtest/gtest.h>
 
@@ -15,7 +15,7 @@
 
 namespace lab {
 
-/// What became of one call of the program.
+/// The result of one run of the program. `exit_code` is -1 if the program did not exit normally.
 struct outcome {
   int exit_code = -1;
   std::string out;

@@ -1,6 +1,7 @@
 #!/bin/sh
-# readme_table.sh LAB README [--write]: the block of the README that begins with "$ build/bin/lab" is what that command prints.
-# With --write the README gets what it prints now.
+# Usage: readme_table.sh LAB README [--write]
+# Checks that the README block that starts with "$ build/bin/lab" matches the output of that
+# command. With --write, replaces the block with the current output.
 set -eu
 lab=$1 readme=$2 write=${3:-}
 folder=$(mktemp -d)
@@ -15,6 +16,6 @@ awk -v printed="$folder/printed" '
 if [ "$write" = --write ]; then
   cat "$folder/readme" >"$readme"
 elif ! diff -u "$readme" "$folder/readme"; then
-  echo "The README shows another table than the lab prints. If that is right, run: $0 build/bin/lab README.md --write"
+  echo "The table in the README differs from the lab's output. If the change is intended, run: $0 build/bin/lab README.md --write"
   exit 1
 fi

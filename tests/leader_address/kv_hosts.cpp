@@ -42,7 +42,7 @@ kv_hosts::~kv_hosts() {
 }
 
 void kv_hosts::start(const std::string& host) {
-  const netns_guard there{net(), host};
+  const netns_guard in_namespace{net(), host};
   pids_[host] = spawn_program({KV_PROGRAM, "run", "--config", config_, "--node", host},
                               directory_ + "/" + host + ".log");
 }

@@ -1,6 +1,6 @@
 #pragma once
-/// Probed hosts with a kv node each, whose address follows the leader: real processes, one
-/// configuration.
+/// Test fixture that runs one real kv process on each host of a `probed_hosts` network. The virtual
+/// address follows the leader. All processes share one configuration file.
 
 #include "tests/active_passive/probed_hosts.hpp"
 
@@ -13,7 +13,8 @@ class kv_hosts : public probed_hosts {
  public:
   static constexpr int redis_port = 6379;
 
-  /// `interface`: of every host, that is to hold the address.
+  /// Writes the configuration. `interface` names the interface that holds the virtual address on
+  /// every host.
   explicit kv_hosts(const std::string& interface = "e0",
                     const std::string& replication = "leader-follower");
   ~kv_hosts();
@@ -21,9 +22,11 @@ class kv_hosts : public probed_hosts {
   const std::string& config() const { return config_; }
   void start(const std::string& host);
   void start_all();
-  /// SIGKILL, and waits until it is gone. Its address stays on the host for its lifetime.
+  /// Sends SIGKILL to the host's kv process and waits for the exit. The virtual address stays on
+  /// the host until the address's kernel lifetime ends.
   void kill(const std::string& host);
-  /// The host that has the address and a running node; empty: none, or several.
+  /// Returns the host that has both the virtual address and a running kv process, or an empty
+  /// string if there is not exactly one such host.
   std::string holder() const;
 
  private:

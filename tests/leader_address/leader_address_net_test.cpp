@@ -1,4 +1,5 @@
-// kv between real hosts, its address at the leader: processes, interfaces, a Redis client.
+// Tests a virtual address that follows the leader of kv, with real processes and interfaces in
+// network namespaces. A Redis client writes through the virtual address during failovers.
 #include "tests/cluster/redis_client.hpp"
 #include "tests/leader_address/kv_hosts.hpp"
 
@@ -17,10 +18,11 @@ namespace {
 
 using std::chrono::seconds;
 
-/// Writes key after key at the virtual address, each until it is acknowledged.
+/// Writes consecutive keys through the virtual address, and retries each write until the write is
+/// acknowledged.
 class writer {
  public:
-  /// Whether `count` more were acknowledged within the limit.
+  /// Writes `count` more keys. Returns false if `limit` passes first.
   bool write(int count, seconds limit = seconds{60}) {
     const auto until = test_clock::now() + limit;
     for (int done = 0; done < count && test_clock::now() < until;)
@@ -34,12 +36,12 @@ class writer {
     return test_clock::now() < until;
   }
 
-  /// The keys that are not what was acknowledged.
+  /// Returns the numbers of the keys that do not read back with the acknowledged value.
   std::set<int> lost() {
     std::set<int> found;
     for (const auto each : written_) {
-      redis_client::answer answer;
-      for (int attempt = 0; attempt < 20 && answer.what != redis_client::answer::kind::ok;
+      redis_client::response answer;
+      for (int attempt = 0; attempt < 20 && answer.status != redis_client::response::kind::ok;
            ++attempt)
         answer = run({"GET", key(each)});
       if (answer.text != std::to_string(each)) found.insert(each);
@@ -54,13 +56,14 @@ class writer {
  private:
   static std::string key(int number) { return "k" + std::to_string(number); }
 
-  redis_client::answer run(const std::vector<std::string>& command) {
+  redis_client::response run(const std::vector<std::string>& command) {
     if (!client_.connected() && !client_.connect(kv_hosts::address, kv_hosts::redis_port, 500))
       return {};
     return client_.run(command);
   }
   bool set(int number) {
-    return run({"SET", key(number), std::to_string(number)}).what == redis_client::answer::kind::ok;
+    return run({"SET", key(number), std::to_string(number)}).status ==
+           redis_client::response::kind::ok;
   }
 
   redis_client client_;
@@ -73,21 +76,21 @@ class writer {
 class LeaderAddressHosts : public ::testing::Test {
  protected:
   void SetUp() override {
-    if (auto why = netns_skip_reason(); !why.empty()) GTEST_SKIP() << why;
+    if (auto reason = netns_skip_reason(); !reason.empty()) GTEST_SKIP() << reason;
   }
 };
 
-// {a, b, c}, kill -9 of the leader under writes at the virtual address.
-TEST_F(LeaderAddressHosts, WritesGoOnAtTheAddressAndNoneIsLost) {
+// The leader of three nodes is killed with SIGKILL between writes to the virtual address.
+TEST_F(LeaderAddressHosts, WritesContinueAfterLeaderCrashAndNoneIsLost) {
   kv_hosts hosts;
   hosts.start_all();
-  const netns_guard there{hosts.net(), "client"};
+  const netns_guard in_namespace{hosts.net(), "client"};
   writer client;
-  ASSERT_TRUE(client.write(50)) << "nobody answers at the address";
+  ASSERT_TRUE(client.write(50)) << "no node answers at the virtual address";
   const auto former = hosts.holder();
   ASSERT_FALSE(former.empty());
   hosts.kill(former);
-  ASSERT_TRUE(client.write(50)) << "nobody took over";
+  ASSERT_TRUE(client.write(50)) << "no node took over";
   std::printf("kill -9 of the leader: longest time without a write %.0f ms\n",
               client.longest_gap_ms());
   EXPECT_TRUE(hosts.eventually([&] { return !hosts.holder().empty(); }));
@@ -95,37 +98,38 @@ TEST_F(LeaderAddressHosts, WritesGoOnAtTheAddressAndNoneIsLost) {
   EXPECT_EQ(client.lost(), std::set<int>{});
   hosts.start(former);
   ASSERT_TRUE(client.write(20));
-  EXPECT_NE(hosts.holder(), former) << "it does not take it back";
+  EXPECT_NE(hosts.holder(), former) << "the restarted node must not preempt the holder";
 }
 
-// {a} | {b, c}, leaderless: the cable of the owner that holds the address is cut, and mended.
-TEST_F(LeaderAddressHosts, OwnersGoOnWhileACableIsCutAndLoseNothing) {
+// Leaderless replication: the link of replica a, which holds the address, goes down and later comes
+// up again.
+TEST_F(LeaderAddressHosts, LeaderlessWritesContinueAfterLinkFailureAndNoneIsLost) {
   kv_hosts hosts{"e0", "leaderless"};
   hosts.start_all();
-  const netns_guard there{hosts.net(), "client"};
+  const netns_guard in_namespace{hosts.net(), "client"};
   writer client;
-  ASSERT_TRUE(client.write(50)) << "nobody answers at the address";
+  ASSERT_TRUE(client.write(50)) << "no node answers at the virtual address";
   ASSERT_TRUE(hosts.eventually([&] { return hosts.holder() == "a"; }));
   hosts.net().set_link_up("a", false);
-  ASSERT_TRUE(client.write(50)) << "nobody took over";
+  ASSERT_TRUE(client.write(50)) << "no node took over";
   hosts.net().set_link_up("a", true);
-  hosts.kill("b");  // now a is needed for a majority
+  hosts.kill("b");  // From now on, every majority includes a.
   ASSERT_TRUE(client.write(50)) << "a did not come back";
   EXPECT_EQ(client.lost(), std::set<int>{});
 }
 
-TEST_F(LeaderAddressHosts, ANodeThatCannotHoldTheAddressDoesNotStart) {
+TEST_F(LeaderAddressHosts, NodeWithMissingInterfaceDoesNotStart) {
   kv_hosts hosts{"nope0"};
-  const netns_guard there{hosts.net(), "a"};
+  const netns_guard in_namespace{hosts.net(), "a"};
   std::string output;
   EXPECT_EQ(run_command({KV_PROGRAM, "run", "--config", hosts.config(), "--node", "a"}, &output),
             1);
   EXPECT_NE(output.find("nope0"), std::string::npos) << output;
 }
 
-TEST_F(LeaderAddressHosts, WithoutCapabilitiesSaysWhichItNeeds) {
+TEST_F(LeaderAddressHosts, ReportsMissingCapabilities) {
   kv_hosts hosts;
-  const netns_guard there{hosts.net(), "a"};
+  const netns_guard in_namespace{hosts.net(), "a"};
   std::string command = KV_PROGRAM;
   command += " run --node a --config " + hosts.config();
   std::string output;
@@ -135,12 +139,13 @@ TEST_F(LeaderAddressHosts, WithoutCapabilitiesSaysWhichItNeeds) {
   EXPECT_NE(output.find("needs CAP_NET_ADMIN and CAP_NET_RAW"), std::string::npos) << output;
 }
 
-TEST_F(LeaderAddressHosts, NodesOfOneMachineAreRefused) {
+TEST_F(LeaderAddressHosts, RejectsRunningAllNodesOnOneMachine) {
   kv_hosts hosts;
   for (const auto* command : {"run", "cluster"}) {
     std::string output;
     EXPECT_EQ(run_command({KV_PROGRAM, command, "--config", hosts.config()}, &output), 2);
-    EXPECT_NE(output.find("run each node on its own, with run --node NAME"), std::string::npos)
+    EXPECT_NE(output.find("run each node on a separate machine, with run --node NAME"),
+              std::string::npos)
         << output;
   }
 }

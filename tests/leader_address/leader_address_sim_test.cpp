@@ -1,5 +1,6 @@
-// The address of a service is where its leader is, and never at two nodes. UNDERSTUDY_SEED is the
-// first seed of the sweeps, UNDERSTUDY_SEEDS how many of each.
+// Tests in the simulator that the virtual address of a service follows the leader, and that with a
+// lease two nodes never hold the address at the same time. UNDERSTUDY_SEED sets the first seed, and
+// UNDERSTUDY_SEEDS sets the number of seeds per sweep.
 #include "actors/client/service_client.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_address/vip_cluster.hpp"
@@ -21,34 +22,35 @@ std::string other_than(const std::string& node) {
 
 class LeaderAddress : public ::testing::TestWithParam<bool> {};
 INSTANTIATE_TEST_SUITE_P(Safety, LeaderAddress, ::testing::Bool(),
-                         [](const auto& with) { return with.param ? "Lease" : "Heartbeat"; });
+                         [](const auto& params) { return params.param ? "Lease" : "Heartbeat"; });
 
-TEST_P(LeaderAddress, IsHeldByTheLeaderAlone) {
-  addressed_cluster cluster{{.seed = test_seed()}, GetParam()};
+TEST_P(LeaderAddress, IsHeldOnlyByLeader) {
+  vip_cluster cluster{{.seed = test_seed()}, GetParam()};
   ASSERT_TRUE(cluster.settles());
-  EXPECT_EQ(cluster.said("counter-address: " + cluster.leader() + " is active"), 1u);
-  EXPECT_GE(cluster.said("it leads counter, epoch"), 1u);
+  EXPECT_EQ(cluster.log_count("counter-address: " + cluster.leader() + " is active"), 1u);
+  EXPECT_GE(cluster.log_count("this node leads counter, epoch"), 1u);
 }
 
-TEST_P(LeaderAddress, MovesWithAPlannedHandOverAtOnce) {
+TEST_P(LeaderAddress, MovesImmediatelyOnLeadershipTransfer) {
   for_each_seed(1, 30, [](std::uint64_t seed) {
-    addressed_cluster cluster{{.seed = seed}, GetParam()};
+    vip_cluster cluster{{.seed = seed}, GetParam()};
     ASSERT_TRUE(cluster.settles());
     const auto former = cluster.leader();
     const auto next = other_than(former);
-    const auto asked = cluster.nodes().now();
+    const auto requested_at = cluster.nodes().now();
     ASSERT_TRUE(cluster.nodes().transfer_leadership(next));
     ASSERT_TRUE(cluster.held_by(next, 1s));
     ASSERT_TRUE(cluster.settles());
     EXPECT_EQ(cluster.holder(), next);
-    // Far below a heartbeat of the group (100 ms), let alone the silence that it waits for.
-    EXPECT_LT(cluster.board().longest_gap(asked, cluster.nodes().now()), 60ms);
-    EXPECT_EQ(cluster.said(former + " is no longer active"), 1u);
+    // The gap is shorter than one heartbeat interval (100 ms), so the move did not wait for a
+    // timeout.
+    EXPECT_LT(cluster.tracker().longest_gap(requested_at, cluster.nodes().now()), 60ms);
+    EXPECT_EQ(cluster.log_count(former + " is no longer active"), 1u);
   });
 }
 
-TEST_P(LeaderAddress, FollowsTheNextLeaderAfterACrash) {
-  addressed_cluster cluster{{.seed = test_seed()}, GetParam()};
+TEST_P(LeaderAddress, FollowsNewLeaderAfterCrash) {
+  vip_cluster cluster{{.seed = test_seed()}, GetParam()};
   ASSERT_TRUE(cluster.settles());
   const auto former = cluster.leader();
   cluster.nodes().node(former).crash();
@@ -58,12 +60,12 @@ TEST_P(LeaderAddress, FollowsTheNextLeaderAfterACrash) {
   EXPECT_NE(cluster.holder(), former);
   cluster.nodes().node(former).start();
   ASSERT_TRUE(cluster.settles());
-  EXPECT_NE(cluster.holder(), former) << "it does not take it back";
+  EXPECT_NE(cluster.holder(), former) << "the restarted node must not preempt the holder";
 }
 
-// {leader} | {two others}
-TEST_P(LeaderAddress, IsLetGoOfByALeaderThatIsCutOff) {
-  addressed_cluster cluster{{.seed = test_seed()}, GetParam()};
+// A network partition separates the leader from the two followers.
+TEST_P(LeaderAddress, IsReleasedByIsolatedLeader) {
+  vip_cluster cluster{{.seed = test_seed()}, GetParam()};
   ASSERT_TRUE(cluster.settles());
   const auto former = cluster.leader();
   cluster.nodes().network().isolate({former});
@@ -80,21 +82,21 @@ TEST_P(LeaderAddress, IsLetGoOfByALeaderThatIsCutOff) {
   EXPECT_EQ(cluster.holder(), cluster.leader());
 }
 
-TEST_P(LeaderAddress, IsNowhereWhileNobodyLeads) {
-  addressed_cluster cluster{{.seed = test_seed()}, GetParam()};
+TEST_P(LeaderAddress, IsNotHeldWithoutLeader) {
+  vip_cluster cluster{{.seed = test_seed()}, GetParam()};
   ASSERT_TRUE(cluster.settles());
   const auto last = cluster.leader();
   for (const auto& name : cluster.nodes().nodes())
     if (name != last) cluster.nodes().node(name).crash();
   ASSERT_TRUE(
-      cluster.nodes().advance_until([&] { return cluster.board().holders().empty(); }, 10s));
+      cluster.nodes().advance_until([&] { return cluster.tracker().holders().empty(); }, 10s));
   cluster.nodes().advance(3s);
-  EXPECT_TRUE(cluster.board().holders().empty());
+  EXPECT_TRUE(cluster.tracker().holders().empty());
 }
 
-// The replica ends and is started anew; its node lives on.
-TEST_P(LeaderAddress, IsLetGoOfWhenTheLeadersReplicaCrashes) {
-  addressed_cluster cluster{{.seed = test_seed()}, GetParam()};
+// Only the replica actor crashes and restarts. The node keeps running.
+TEST_P(LeaderAddress, IsReleasedWhenLeaderReplicaCrashes) {
+  vip_cluster cluster{{.seed = test_seed()}, GetParam()};
   ASSERT_TRUE(cluster.settles());
   const auto former = cluster.leader();
   auto& node = cluster.nodes().node(former);
@@ -104,8 +106,8 @@ TEST_P(LeaderAddress, IsLetGoOfWhenTheLeadersReplicaCrashes) {
   });
   ASSERT_TRUE(cluster.nodes().advance_until(
       [&] {
-        return cluster.said(former + " is no longer active: the replica of counter does not run") >
-               0;
+        return cluster.log_count(former +
+                                 " is no longer active: the replica of counter is not running") > 0;
       },
       1s));
   ASSERT_TRUE(cluster.settles());
@@ -116,19 +118,21 @@ struct sweep {
   std::uint64_t seeds;
   std::size_t nodes;
   bool lease;
-  intensity how;
+  intensity fault_intensity;
 };
 
 class LeaderAddressSweep : public ::testing::TestWithParam<sweep> {};
 
-TEST_P(LeaderAddressSweep, IsNeverAtTwoAndAtTheLeaderOnceHealed) {
-  const auto& with = GetParam();
+TEST_P(LeaderAddressSweep, IsSafeUnderFaultsAndAtLeaderAfterHealing) {
+  const auto& params = GetParam();
   std::size_t runs = 0;
-  std::size_t moves = 0;  // the first hold of a run counts too
-  for_each_seed(1, with.seeds, [&](std::uint64_t seed) {
-    addressed_cluster cluster{
-        {.nodes = with.nodes, .seed = seed, .fault_intensity = with.how, .fault_duration = 6s},
-        with.lease};
+  std::size_t moves = 0;  // Includes the first acquisition of each run.
+  for_each_seed(1, params.seeds, [&](std::uint64_t seed) {
+    vip_cluster cluster{{.nodes = params.nodes,
+                         .seed = seed,
+                         .fault_intensity = params.fault_intensity,
+                         .fault_duration = 6s},
+                        params.lease};
     std::string last;
     cluster.nodes().run_every(5ms, [&] {
       const auto now = cluster.holder();
@@ -138,11 +142,13 @@ TEST_P(LeaderAddressSweep, IsNeverAtTwoAndAtTheLeaderOnceHealed) {
     cluster.nodes().run_safety_phase();
     cluster.nodes().run_liveness_phase();
     if (!cluster.settles(20s))
-      cluster.nodes().world().fail("healed, and yet the address is not at the leader");
+      cluster.nodes().world().fail(
+          "the leader does not hold the address after the faults have healed");
     ++runs;
   });
-  std::printf("%s: %zu runs, the address moved %zu times\n", with.name, runs, moves - runs);
-  EXPECT_GT(moves, runs + runs / 4) << "too little happened to test anything";
+  std::printf("%s: %zu runs, the address moved %zu times\n", params.name, runs, moves - runs);
+  EXPECT_GT(moves, runs + runs / 4)
+      << "the faults moved the address too rarely for a meaningful test";
 }
 
 INSTANTIATE_TEST_SUITE_P(
@@ -151,7 +157,7 @@ INSTANTIATE_TEST_SUITE_P(
                       sweep{"LeaseThreeBrutal", 200, 3, true, intensity::brutal},
                       sweep{"LeaseFiveBrutal", 40, 5, true, intensity::brutal},
                       sweep{"HeartbeatThreeBrutal", 40, 3, false, intensity::brutal}),
-    [](const auto& with) { return with.param.name; });
+    [](const auto& params) { return params.param.name; });
 
 }  // namespace
 }  // namespace understudy::test

@@ -1,5 +1,6 @@
 #include "tests/leader_address/vip_cluster.hpp"
 
+#include "actors/node/program.hpp"
 #include "apps/counter/counter_service.hpp"
 
 namespace understudy::test {
@@ -8,34 +9,35 @@ namespace {
 
 using namespace std::chrono_literals;
 
-node_program program_of(std::size_t nodes, bool lease, vip_tracker& board) {
+node_program make_node_program(std::size_t nodes, bool lease, vip_tracker& tracker) {
   app application{.name = "counter", .services = {counter_service()}, .frontends = {}};
   auto config = simulated_config();
-  service_config how{.name = "counter", .failover = failover_pattern::active_passive};
-  how.addresses = address_config{default_group(nodes, {}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
-  how.addresses->uses_lease = lease;
-  how.addresses->drift_ppm = 55'000;  // the fault plans let clocks drift by up to 5 %
-  config.services.push_back(how);
-  return make_program(application, config, [&board](const node_ptr& node, const std::string&) {
-    return board.make_manager(node);
+  service_config options{.name = "counter", .failover = failover_pattern::active_passive};
+  options.addresses =
+      address_config{default_group(nodes, {}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
+  options.addresses->uses_lease = lease;
+  options.addresses->drift_ppm = 55'000;  // The fault plans let clocks drift by up to 5 %.
+  config.services.push_back(options);
+  return make_program(application, config, [&tracker](const node_ptr& node, const std::string&) {
+    return tracker.make_manager(node);
   });
 }
 
 }  // namespace
 
-addressed_cluster::addressed_cluster(cluster_options how, bool lease)
-    : nodes_(how, program_of(how.nodes, lease, board_), "counter") {
-  board_.attach(nodes_.world());
+vip_cluster::vip_cluster(cluster_options options, bool lease)
+    : nodes_(options, make_node_program(options.nodes, lease, tracker_), "counter") {
+  tracker_.attach(nodes_.world());
   if (lease)
-    nodes_.world().add_check("one holder", [this] { return board_.check_single_holder(); });
+    nodes_.world().add_check("one holder", [this] { return tracker_.check_single_holder(); });
 }
 
-std::string addressed_cluster::holder() const {
-  const auto found = board_.holders();
+std::string vip_cluster::holder() const {
+  const auto found = tracker_.holders();
   return found.size() == 1 ? found.front() : "";
 }
 
-bool addressed_cluster::settles(duration limit) {
+bool vip_cluster::settles(duration limit) {
   const auto end = nodes_.now() + limit;
   auto since = nodes_.now();
   auto before = holder();
@@ -49,7 +51,7 @@ bool addressed_cluster::settles(duration limit) {
   return false;
 }
 
-bool addressed_cluster::held_by(const std::string& node, duration limit) {
+bool vip_cluster::held_by(const std::string& node, duration limit) {
   return nodes_.advance_until([&] { return holder() == node; }, limit);
 }
 

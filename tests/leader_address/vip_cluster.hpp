@@ -1,6 +1,6 @@
 #pragma once
-/// A simulated cluster of the counter whose address follows the leader, under a board that knows
-/// who holds it.
+/// Test fixture for a simulated cluster of the counter service with a virtual address that follows
+/// the leader. A `vip_tracker` records which nodes hold the address at each time.
 
 #include <understudy/simulated_cluster.hpp>
 
@@ -10,24 +10,29 @@
 
 namespace understudy::test {
 
-class addressed_cluster {
+class vip_cluster {
  public:
-  /// With a lease it is checked after every event that no two hold the address.
-  explicit addressed_cluster(cluster_options how, bool lease = true);
+  /// Creates the cluster. If `lease` is true, the simulator checks after every event that at most
+  /// one node holds the address.
+  explicit vip_cluster(cluster_options options, bool lease = true);
 
   simulated_cluster& nodes() { return nodes_; }
-  vip_tracker& board() { return board_; }
+  vip_tracker& tracker() { return tracker_; }
   std::string leader() const { return nodes_.leader(); }
-  /// The one that holds the address now; empty: none, or more than one.
+  /// Returns the node that holds the address, or an empty string if no node or several nodes hold
+  /// the address.
   std::string holder() const;
-  /// Runs until the leader, and no other node, has held the address for a second.
+  /// Runs the simulation until the leader has been the only holder of the address for one second.
+  /// Returns false if `limit` passes first.
   bool settles(duration limit = std::chrono::seconds{10});
-  /// Runs until that node, and no other, holds it.
+  /// Runs the simulation until `node` is the only holder of the address. Returns false if `limit`
+  /// passes first.
   bool held_by(const std::string& node, duration limit);
-  std::size_t said(const std::string& text) { return nodes_.world().timeline().count(text); }
+  /// Returns the number of timeline entries that contain `text`.
+  std::size_t log_count(const std::string& text) { return nodes_.world().timeline().count(text); }
 
  private:
-  vip_tracker board_;
+  vip_tracker tracker_;
   simulated_cluster nodes_;
 };
 

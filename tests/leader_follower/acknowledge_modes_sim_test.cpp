@@ -1,4 +1,5 @@
-// When clients are answered, and what becomes of what was answered too early, in simulation.
+// Tests the acknowledgement modes (async, quorum, all) in a simulated cluster: when clients receive
+// replies, and how acknowledged but uncommitted writes reach the loss journal.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 #include "tests/leader_follower/status_request.hpp"
@@ -19,22 +20,22 @@ using namespace std::chrono_literals;
 constexpr acknowledge_policy async{.mode = acknowledgement::async};
 constexpr acknowledge_policy all{.mode = acknowledgement::all, .in_sync_lag = 600ms};
 
-class Modes : public testing::Test {
+class AcknowledgeModes : public testing::Test {
  protected:
   void start(acknowledge_policy acknowledge, group_limits limits = small_segments()) {
     cluster.emplace(cluster_options{.seed = test_seed()}, limits, acknowledge);
-    cluster->watch_cuts();
+    cluster->observe_truncations();
     ASSERT_TRUE(cluster->wait_for_leader(2s));
     cluster->start_clients();
     cluster->sim().run_for(500ms);
   }
   std::string a_follower() { return cluster->leader() == "a" ? "b" : "a"; }
   std::size_t done() { return cluster->work().history.count(outcome_kind::done); }
-  std::uint64_t reached(coverage_point what) { return cluster->sim().coverage().count(what); }
-  /// How many of a node's losses are of that kind and state.
-  std::ptrdiff_t noted(const std::string& node, loss_kind kind, loss_state state) {
-    const auto losses = cluster->noted_losses(node);
-    return std::count_if(losses.begin(), losses.end(), [&](const noted_loss& loss) {
+  std::uint64_t reached(coverage_point point) { return cluster->sim().coverage().count(point); }
+  /// Returns the number of losses with this kind and state in the node's loss journal.
+  std::ptrdiff_t count_losses(const std::string& node, loss_kind kind, loss_state state) {
+    const auto losses = cluster->journaled_losses(node);
+    return std::count_if(losses.begin(), losses.end(), [&](const journaled_loss& loss) {
       return loss.kind == kind && loss.state == state;
     });
   }
@@ -44,14 +45,15 @@ class Modes : public testing::Test {
       return o.item != 0 && o.outcome == outcome_kind::done && o.seen.back() == o.item;
     });
   }
-  /// Of the first metric of the node whose name and labels begin so; -1: there is none.
-  double metric(const std::string& node, const std::string& begin) {
+  /// Returns the value of the node's first metric whose line starts with `prefix`, or -1 if none
+  /// does.
+  double metric(const std::string& node, const std::string& prefix) {
     std::istringstream text{cluster->sim().node(node).context()->metrics->text()};
     for (std::string line; std::getline(text, line);)
-      if (line.starts_with(begin)) return std::stod(line.substr(line.rfind(' ')));
+      if (line.starts_with(prefix)) return std::stod(line.substr(line.rfind(' ')));
     return -1;
   }
-  /// The followers that a leader's status calls in sync.
+  /// Returns the followers that the leader's status reports as in sync.
   std::set<std::string> in_sync_by_status(const std::string& leader) {
     auto answer = std::make_shared<std::optional<frame>>();
     cluster->sim().node(leader).spawn(
@@ -70,26 +72,27 @@ class Modes : public testing::Test {
   std::optional<sim_cluster> cluster;
 };
 
-// {leader} | {the others}: the leader goes on acknowledging until it notices. Reported loss is real
-// loss: finish() holds every item against the journals.
-TEST_F(Modes, AsyncNotesWhatAnIsolatedLeaderAcknowledged) {
+// An isolated leader keeps acknowledging writes until it steps down. finish() verifies that the
+// journaled writes are exactly the lost writes.
+TEST_F(AcknowledgeModes, AsyncJournalsWritesAcknowledgedByIsolatedLeader) {
   start(async);
   const auto old = cluster->leader();
   cluster->sim().network().isolate({old});
   ASSERT_TRUE(cluster->wait_for_leader(2s));
   cluster->sim().run_for(1s);
-  EXPECT_EQ(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), 0) << "it does not know yet";
+  EXPECT_EQ(count_losses(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), 0)
+      << "the old leader has not detected the loss yet";
   cluster->sim().network().heal();
   cluster->sim().run_for(2s);
-  const auto lost = noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST);
+  const auto lost = count_losses(old, loss_kind::ACKNOWLEDGED, loss_state::LOST);
   EXPECT_GT(lost, 0);
   EXPECT_GT(reached(coverage_point::replied_before_commit), 0u);
   cluster->finish();
-  EXPECT_EQ(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), lost);
+  EXPECT_EQ(count_losses(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), lost);
 }
 
-// The leader loses power; what it acknowledged and had not sent is on its disk and nowhere else.
-TEST_F(Modes, AsyncNotesTheTailOfALeaderThatCrashed) {
+// The leader loses power while acknowledged entries exist only on the leader's disk.
+TEST_F(AcknowledgeModes, AsyncJournalsLogTailOfCrashedLeader) {
   start(async);
   const auto old = cluster->leader();
   cluster->sim().network().isolate({old});
@@ -100,12 +103,13 @@ TEST_F(Modes, AsyncNotesTheTailOfALeaderThatCrashed) {
   cluster->sim().run_for(1s);
   cluster->sim().node(old).start();
   cluster->sim().run_for(2s);
-  EXPECT_GT(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), 0);
+  EXPECT_GT(count_losses(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), 0);
   cluster->finish();
 }
 
-// The same, and the log of the others no longer reaches back: a snapshot takes the tail's place.
-TEST_F(Modes, AsyncNotesATailThatASnapshotReplaces) {
+// The leader crashes, and the other nodes compact their logs. A snapshot then replaces the old
+// leader's uncommitted tail.
+TEST_F(AcknowledgeModes, AsyncJournalsLogTailReplacedBySnapshot) {
   start(async, tiny_snapshots());
   const auto old = cluster->leader();
   cluster->sim().network().isolate({old});
@@ -119,15 +123,15 @@ TEST_F(Modes, AsyncNotesATailThatASnapshotReplaces) {
       [&] { return reached(coverage_point::snapshot_installed) > 0; }, 10s));
   cluster->start_clients();
   cluster->sim().run_for(1s);
-  EXPECT_GT(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST) +
-                noted(old, loss_kind::ACKNOWLEDGED, loss_state::UNCERTAIN),
+  EXPECT_GT(count_losses(old, loss_kind::ACKNOWLEDGED, loss_state::LOST) +
+                count_losses(old, loss_kind::ACKNOWLEDGED, loss_state::UNCERTAIN),
             0);
   cluster->finish();
 }
 
-// The old leader loses power again and again while it gives up its tail: noted once, whatever the
-// moment. finish() reads each loss once.
-TEST_F(Modes, AsyncNotesATailOnceThoughItsLeaderCrashesMeanwhile) {
+// The old leader loses power repeatedly while truncating its tail. finish() verifies that each loss
+// is journaled exactly once.
+TEST_F(AcknowledgeModes, AsyncJournalsTailOnceDespiteCrashesDuringTruncation) {
   start(async);
   const auto old = cluster->leader();
   cluster->sim().network().isolate({old});
@@ -138,13 +142,14 @@ TEST_F(Modes, AsyncNotesATailOnceThoughItsLeaderCrashesMeanwhile) {
     cluster->sim().node(old).restart();
     cluster->sim().run_for(std::chrono::milliseconds{10 + 7 * i});
   }
-  cluster->heal_and_expect_life();
-  EXPECT_GT(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), 0);
+  cluster->heal_and_expect_progress();
+  EXPECT_GT(count_losses(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), 0);
   cluster->finish();
 }
 
-// {leader} | {the others}: a request that asks for a majority is not answered by less.
-TEST_F(Modes, ARequestMayAskForMoreThanItsService) {
+// An isolated leader must not acknowledge a request that demands a quorum, even if the service is
+// async.
+TEST_F(AcknowledgeModes, RequestCanDemandStrongerModeThanService) {
   start(async);
   cluster->work().modes = {acknowledgement::quorum};
   cluster->sim().run_for(300ms);
@@ -158,20 +163,21 @@ TEST_F(Modes, ARequestMayAskForMoreThanItsService) {
   EXPECT_GT(done(), before);
   cluster->sim().network().heal();
   cluster->sim().run_for(2s);
-  cluster->finish();  // none of those that asked for a majority is lost
+  cluster->finish();  // Verifies that no quorum write was lost.
 }
 
-// The followers' disks hang, and yet they confirm the leader. A write asked for no more than the
-// leader's disk; a read that asks for a majority does not tell of it until a majority has it, since
-// another leader may not have it. Thesis 6.4.
-TEST_F(Modes, AReadWaitsForTheCommitOfWhatItSaw) {
+// The followers' disks hang, but the followers still confirm the leadership. An async write
+// completes. A quorum read that observes this write must wait for the commit, because the next
+// leader could lack the write (Raft thesis, 6.4).
+TEST_F(AcknowledgeModes, ReadWaitsForCommitOfObservedWrites) {
   start(async);
   cluster->work().stopped = true;
   cluster->sim().run_for(200ms);
   const auto leads = cluster->leader();
   const auto read = [&] {
     return cluster->cluster().client_at(leads).call<Read, Register>(
-        [](Read::Builder what) { what.setKey("list"); }, {.acknowledge = acknowledgement::quorum});
+        [](Read::Builder point) { point.setKey("list"); },
+        {.acknowledge = acknowledgement::quorum});
   };
   auto before = read();
   cluster->sim().run_for(100ms);
@@ -194,23 +200,24 @@ TEST_F(Modes, AReadWaitsForTheCommitOfWhatItSaw) {
   EXPECT_EQ(seen.reply().getItems().size(), 1u);
 }
 
-// Quorum: an isolated leader's tail was acknowledged to nobody, and is noted as such.
-TEST_F(Modes, QuorumNotesAnUnacknowledgedTail) {
+// In quorum mode, an isolated leader acknowledges no writes, so its tail is journaled as
+// unacknowledged.
+TEST_F(AcknowledgeModes, QuorumJournalsTruncatedTailAsUnacknowledged) {
   start({});
   const auto old = cluster->leader();
   cluster->sim().network().isolate({old});
   ASSERT_TRUE(cluster->wait_for_leader(2s));
   cluster->sim().network().heal();
   cluster->sim().run_for(2s);
-  EXPECT_GT(noted(old, loss_kind::UNACKNOWLEDGED, loss_state::LOST), 0);
-  EXPECT_EQ(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), 0);
-  EXPECT_GT(cluster->cuts().cut(), 0u);
-  cluster->finish();  // entry for entry
+  EXPECT_GT(count_losses(old, loss_kind::UNACKNOWLEDGED, loss_state::LOST), 0);
+  EXPECT_EQ(count_losses(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), 0);
+  EXPECT_GT(cluster->truncations().truncated_count(), 0u);
+  cluster->finish();  // Compares the journal with each truncated entry.
 }
 
-// One follower of two is cut off: nothing is acknowledged until it has left the set, and then it
-// goes on; the follower comes back once it has caught up.
-TEST_F(Modes, AllWaitsForAFollowerUntilItLagsTooFar) {
+// One of two followers is isolated. Writes block until the follower leaves the in-sync set. The
+// follower rejoins the set after catching up.
+TEST_F(AcknowledgeModes, AllWaitsForFollowerUntilItLeavesInSyncSet) {
   start(all);
   const auto away = a_follower();
   cluster->sim().network().isolate({away});
@@ -230,9 +237,9 @@ TEST_F(Modes, AllWaitsForAFollowerUntilItLagsTooFar) {
   cluster->finish();
 }
 
-// The same, as an operator sees it: by event, metrics and the leader's status. A follower that is
-// back is counted and waited for again, and may leave again.
-TEST_F(Modes, AllReportsWhoLeavesTheSetAndWhoIsBack) {
+// Events, metrics and the leader's status show each change of the in-sync set. After a follower
+// rejoins, writes wait for that follower again.
+TEST_F(AcknowledgeModes, AllReportsChangesOfInSyncSet) {
   start(all);
   const auto leads = cluster->leader();
   const auto away = a_follower();
@@ -248,7 +255,7 @@ TEST_F(Modes, AllReportsWhoLeavesTheSetAndWhoIsBack) {
     EXPECT_EQ(metric(leads, "understudy_in_sync_followers"), 2);
     ASSERT_TRUE(cluster->sim().run_until([&] { return timeline.count(left) == times; }, 1s));
     EXPECT_EQ(metric(leads, "understudy_in_sync_followers"), 1);
-    EXPECT_EQ(metric(leads, "understudy_in_sync_left_total{follower=\"" + away + "\""), times);
+    EXPECT_EQ(metric(leads, "understudy_in_sync_shrinks_total{follower=\"" + away + "\""), times);
     EXPECT_FALSE(in_sync_by_status(leads).contains(away));
     EXPECT_EQ(in_sync_by_status(leads).size(), 1u);
     cluster->sim().network().heal();
@@ -262,15 +269,15 @@ TEST_F(Modes, AllReportsWhoLeavesTheSetAndWhoIsBack) {
   cluster->sim().run_for(50ms);
   const auto before = writes_done();
   cluster->sim().run_for(400ms);
-  EXPECT_EQ(writes_done(), before) << "not waited for again";
+  EXPECT_EQ(writes_done(), before) << "writes do not wait for the rejoined follower";
   cluster->sim().network().heal();
   EXPECT_EQ(cluster->leader(), leads);
   cluster->sim().run_for(1s);
   cluster->finish();
 }
 
-// A majority is away: `all` acknowledges nothing, however small the set in sync is.
-TEST_F(Modes, AllNeverGoesBelowAMajority) {
+// Without a majority, mode `all` acknowledges no writes, however small the in-sync set becomes.
+TEST_F(AcknowledgeModes, AllNeverAcknowledgesWithoutMajority) {
   start(all);
   cluster->sim().network().isolate({cluster->leader()});
   cluster->sim().run_for(50ms);

@@ -1,6 +1,7 @@
 #pragma once
-/// The tests' service: a list of items per key, which every request answers with. A list shows
-/// everything: what was executed, how often and in which order.
+/// The list-append service used by the leader-follower tests. Each key holds a list of items, and
+/// every reply contains the whole list. A reply therefore shows which appends were executed, how
+/// often and in which order.
 
 #include <understudy/service.hpp>
 

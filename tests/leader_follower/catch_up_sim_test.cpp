@@ -1,4 +1,5 @@
-// Catching up by snapshot, and disks that are lost or damaged, step by step.
+// Tests in a simulated cluster how a replica catches up by snapshot and recovers from a lost or
+// corrupted disk.
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -38,7 +39,7 @@ class CatchUp : public testing::Test {
     cluster_.sim().run_for(1s);
   }
   std::string a_follower() const { return cluster_.leader() == "a" ? "b" : "a"; }
-  std::uint64_t reached(coverage_point what) { return cluster_.sim().coverage().count(what); }
+  std::uint64_t reached(coverage_point point) { return cluster_.sim().coverage().count(point); }
   bool votes(const std::string& name) {
     auto found = load_recovery_state(*cluster_.disk_of(name), "lists/standing");
     return found && found->counts_for_quorum();
@@ -46,7 +47,8 @@ class CatchUp : public testing::Test {
   std::vector<std::string> files(const std::string& name, const std::string& directory) {
     return *cluster_.disk_of(name)->list(directory);
   }
-  /// The file of the newest snapshot that the node took; empty when it has none.
+  /// Returns the file name of the node's newest local snapshot, or an empty string if there is
+  /// none.
   std::string newest_snapshot(const std::string& name) {
     auto found = list_snapshots(*cluster_.disk_of(name), "lists/snapshots");
     if (found)
@@ -54,30 +56,30 @@ class CatchUp : public testing::Test {
         if (each.kind == snapshot_kind::local) return each.text();
     return {};
   }
-  /// Until `what` was reached, or fails.
-  void until(coverage_point what, duration limit = 10s) {
-    ASSERT_TRUE(cluster_.sim().run_until([&] { return reached(what) > 0; }, limit))
-        << to_string(what) << " was not reached";
+  /// Runs the simulation until `point` is reached. Fails the test after `limit`.
+  void run_until_reached(coverage_point point, duration limit = 10s) {
+    ASSERT_TRUE(cluster_.sim().run_until([&] { return reached(point) > 0; }, limit))
+        << to_string(point) << " was not reached";
   }
 
   sim_cluster cluster_;
 };
 
-// A follower is away while the log is cut; it comes back and is sent a snapshot.
-TEST_F(CatchUp, BySnapshotWhenTheLogNoLongerReachesBack) {
+// The leader compacts its log while a follower is down, so the follower needs a snapshot.
+TEST_F(CatchUp, InstallsSnapshotWhenLogIsCompacted) {
   const auto away = a_follower();
   cluster_.sim().node(away).crash();
   cluster_.sim().run_for(8s);
   cluster_.sim().node(away).start();
-  until(coverage_point::snapshot_installed);
+  run_until_reached(coverage_point::snapshot_installed);
   cluster_.start_clients();
   cluster_.sim().run_for(1s);
   cluster_.finish();
 }
 
-// {a}, with all the data | {b, c}, with new disks, when they are started at once, and when the
-// leader has given up meanwhile: nobody can mend it but a person, who has to know.
-TEST_F(CatchUp, IsImpossibleAndToldWhenAMajorityOfTheDisksIsLost) {
+// Two of three nodes restart with empty disks, first immediately and then after the leader has
+// stepped down. Only an operator can repair the group, so each case must log one event.
+TEST_F(CatchUp, ReportsQuorumLossWhenMajorityOfDisksIsLost) {
   const auto left = cluster_.leader();
   const auto lose_the_others = [&](duration away) {
     for (const std::string name : {"a", "b", "c"})
@@ -86,18 +88,20 @@ TEST_F(CatchUp, IsImpossibleAndToldWhenAMajorityOfTheDisksIsLost) {
     for (const std::string name : {"a", "b", "c"})
       if (name != left) cluster_.sim().node(name).restart_empty();
   };
-  const auto told = [&] { return cluster_.sim().timeline().count("lists does not go on: "); };
+  const auto event_count = [&] {
+    return cluster_.sim().timeline().count("lists has lost its quorum: ");
+  };
   for (const duration away : {duration{0}, duration{2s}}) {
-    const auto before = told();
+    const auto before = event_count();
     lose_the_others(away);
-    EXPECT_TRUE(cluster_.sim().run_until([&] { return told() > before; }, 30s)) << away / 1s;
+    EXPECT_TRUE(cluster_.sim().run_until([&] { return event_count() > before; }, 30s)) << away / 1s;
     cluster_.sim().run_for(10s);
-    EXPECT_EQ(told(), before + 1);
+    EXPECT_EQ(event_count(), before + 1);
   }
 }
 
-// The same, and both sides lose power again and again while it is sent.
-TEST_F(CatchUp, GoesOnAfterEitherSideCrashed) {
+// The sender and the receiver lose power repeatedly during a snapshot transfer.
+TEST_F(CatchUp, ResumesAfterSenderOrReceiverCrashes) {
   const auto away = a_follower();
   cluster_.sim().node(away).crash();
   cluster_.sim().run_for(8s);
@@ -107,82 +111,83 @@ TEST_F(CatchUp, GoesOnAfterEitherSideCrashed) {
     const auto leads = cluster_.cluster().latest_leadership()->node;
     cluster_.sim().node(i % 2 == 0 ? away : leads).restart();
   }
-  until(coverage_point::snapshot_installed, 20s);
-  cluster_.heal_and_expect_life();
+  run_until_reached(coverage_point::snapshot_installed, 20s);
+  cluster_.heal_and_expect_progress();
   cluster_.finish();
 }
 
-// A node comes back with an empty disk: it votes for nobody until it has caught up.
-TEST_F(CatchUp, AnEmptyDirectoryVotesOnlyOnceItHasCaughtUp) {
+// A node that restarts with an empty disk must not vote until the node has caught up.
+TEST_F(CatchUp, EmptyReplicaVotesOnlyAfterCatchingUp) {
   const auto lost = a_follower();
   cluster_.sim().node(lost).restart_empty();
-  until(coverage_point::disk_lost);
+  run_until_reached(coverage_point::disk_lost);
   EXPECT_FALSE(votes(lost));
-  until(coverage_point::admitted);
+  run_until_reached(coverage_point::admitted);
   EXPECT_TRUE(votes(lost));
   cluster_.start_clients();
   cluster_.sim().run_for(1s);
   cluster_.finish();
 }
 
-// One disk is lost, and the only other node that knows all that was acknowledged is down: the
-// two that are left, one of them empty, elect nobody.
-TEST_F(CatchUp, AnEmptyDirectoryAndAStaleReplicaElectNobody) {
+// One replica loses its disk, and the only other replica with all acknowledged entries is down. The
+// empty replica and the stale replica must not elect a leader.
+TEST_F(CatchUp, EmptyAndStaleReplicasElectNoLeader) {
   const auto leader = cluster_.leader();
   const auto lost = a_follower();
   std::string stale;
   for (const auto& name : cluster_.sim().nodes())
     if (name != leader && name != lost) stale = name;
   cluster_.sim().network().isolate_for({stale}, 3s);
-  cluster_.sim().run_for(2s);  // what is acknowledged now, the stale one does not have
+  cluster_.sim().run_for(2s);  // The stale replica misses these writes.
   cluster_.sim().node(leader).crash();
   cluster_.sim().node(lost).restart_empty();
   const auto before = cluster_.leader_epoch();
   cluster_.sim().run_for(8s);
   EXPECT_EQ(cluster_.leader_epoch(), before) << "a leader without acknowledged entries";
   cluster_.sim().node(leader).start();
-  until(coverage_point::admitted);
-  cluster_.heal_and_expect_life();
+  run_until_reached(coverage_point::admitted);
+  cluster_.heal_and_expect_progress();
   cluster_.finish();
 }
 
-// A bit of the log flips on the disk while the node is down.
-TEST_F(CatchUp, ADamagedLogIsSetAsideAndRebuilt) {
-  const auto hurt = a_follower();
-  auto& node = cluster_.sim().node(hurt);
+// A byte of the log is corrupted while the node is down.
+TEST_F(CatchUp, CorruptedLogIsQuarantinedAndRebuilt) {
+  const auto corrupted = a_follower();
+  auto& node = cluster_.sim().node(corrupted);
   cluster_.sim().run_for(3s);
   node.crash();
-  const auto log = files(hurt, "lists/log");
+  const auto log = files(corrupted, "lists/log");
   ASSERT_FALSE(log.empty());
   ASSERT_TRUE(node.disk().corrupt_byte("lists/log/" + log.front(), 200));
   node.start();
-  until(coverage_point::data_corrupted);
-  EXPECT_FALSE(files(hurt, "lists/log.damaged").empty());
-  until(coverage_point::admitted);
-  EXPECT_TRUE(votes(hurt));
+  run_until_reached(coverage_point::data_corrupted);
+  EXPECT_FALSE(files(corrupted, "lists/log.damaged").empty());
+  run_until_reached(coverage_point::admitted);
+  EXPECT_TRUE(votes(corrupted));
   cluster_.start_clients();
   cluster_.sim().run_for(1s);
   cluster_.finish();
 }
 
-// The newest snapshot is damaged: the one before it and the log serve, or the others do.
-TEST_F(CatchUp, ADamagedSnapshotIsLeftOut) {
-  const auto hurt = a_follower();
-  auto& node = cluster_.sim().node(hurt);
+// The newest snapshot is corrupted. The replica recovers from the previous snapshot and the log, or
+// from its peers.
+TEST_F(CatchUp, CorruptedSnapshotIsSkipped) {
+  const auto corrupted = a_follower();
+  auto& node = cluster_.sim().node(corrupted);
   cluster_.sim().run_for(3s);
   node.crash();
-  const auto newest = newest_snapshot(hurt);
+  const auto newest = newest_snapshot(corrupted);
   ASSERT_FALSE(newest.empty());
   ASSERT_TRUE(node.disk().corrupt_byte("lists/snapshots/" + newest, 70));
   node.start();
-  until(coverage_point::snapshot_corrupted);
-  cluster_.heal_and_expect_life();
+  run_until_reached(coverage_point::snapshot_corrupted);
+  cluster_.heal_and_expect_progress();
   cluster_.finish();
 }
 
-// The leader's file is damaged on its disk: the follower that it was sent to says so, and is sent
-// another one.
-TEST_F(CatchUp, ASnapshotThatIsDamagedWhereItIsSentFromIsTakenAnew) {
+// The leader's snapshot file is corrupted. The follower rejects the snapshot, and the leader sends
+// another snapshot.
+TEST_F(CatchUp, LeaderReplacesSnapshotThatFollowerRejects) {
   const auto away = a_follower();
   cluster_.sim().node(away).crash();
   cluster_.sim().run_for(8s);
@@ -190,14 +195,14 @@ TEST_F(CatchUp, ASnapshotThatIsDamagedWhereItIsSentFromIsTakenAnew) {
   ASSERT_TRUE(
       cluster_.sim().node(cluster_.leader()).disk().corrupt_byte("lists/snapshots/" + newest, 70));
   cluster_.sim().node(away).start();
-  until(coverage_point::snapshot_rejected);
-  until(coverage_point::snapshot_installed);
-  cluster_.heal_and_expect_life();
+  run_until_reached(coverage_point::snapshot_rejected);
+  run_until_reached(coverage_point::snapshot_installed);
+  cluster_.heal_and_expect_progress();
   cluster_.finish();
 }
 
-// Power is lost after a leader's snapshot got its name and before the log began anew behind it.
-TEST_F(CatchUp, BeginsAtASnapshotThatTheLogHasNotReached) {
+// Power is lost after a received snapshot was renamed into place but before the log was reset.
+TEST_F(CatchUp, StartsFromInstalledSnapshotAheadOfLog) {
   const auto away = a_follower();
   cluster_.sim().node(away).crash();
   cluster_.sim().run_for(8s);
@@ -207,14 +212,14 @@ TEST_F(CatchUp, BeginsAtASnapshotThatTheLogHasNotReached) {
   const auto name = newest.substr(0, newest.rfind('.')) + ".installed";
   put_file(*cluster_.disk_of(away), "lists/snapshots", name, bytes);
   cluster_.sim().node(away).start();
-  until(coverage_point::snapshot_without_log, 1s);
-  cluster_.heal_and_expect_life();
+  run_until_reached(coverage_point::snapshot_without_log, 1s);
+  cluster_.heal_and_expect_progress();
   cluster_.finish();
 }
 
-// Answers overtake each other: some of those that a node sent before it lost its disk arrive after
-// the first of its new one. They promise what is no more.
-TEST_F(CatchUp, AnswersOfALostDiskAreNotCounted) {
+// The network reorders replies, so acknowledgements sent before a disk loss arrive after the first
+// reply from the new disk. The leader must ignore these stale acknowledgements.
+TEST_F(CatchUp, IgnoresRepliesSentBeforeDiskLoss) {
   const auto lost = a_follower();
   cluster_.sim().network().set_reordering(1);
   cluster_.sim().network().set_delay(1ms, 150ms);
@@ -225,12 +230,12 @@ TEST_F(CatchUp, AnswersOfALostDiskAreNotCounted) {
   EXPECT_GT(reached(coverage_point::reply_from_lost_disk), 0u);
   cluster_.sim().network().set_reordering(0);
   cluster_.sim().network().set_delay(100us, 400us);
-  cluster_.heal_and_expect_life();
+  cluster_.heal_and_expect_progress();
   cluster_.finish();
 }
 
-// A first start without one of the members waits for it.
-TEST(Founding, WaitsForEveryMember) {
+// A new group does not bootstrap until every initial member is up.
+TEST(Bootstrap, WaitsForEveryInitialMember) {
   sim_cluster cluster{{.seed = test_seed()}};
   cluster.sim().node("c").kill();
   EXPECT_FALSE(cluster.wait_for_leader(3s));

@@ -1,6 +1,6 @@
-// How much faster than time a simulated leader-follower cluster of five nodes with a steady load
-// runs. usage: simulated_cluster_bench [VIRTUAL_SECONDS=60] [quiet|calm|rough|brutal]
-// [local|lan|wan]
+// Measures the speed of the simulator relative to real time, for a five-node leader-follower
+// cluster under steady load.
+// usage: simulated_cluster_bench [VIRTUAL_SECONDS=60] [quiet|calm|rough|brutal] [local|lan|wan]
 #include "tests/leader_follower/sim_cluster.hpp"
 
 #include <chrono>
@@ -28,7 +28,7 @@ int main(int argc, char** argv) {
                           : how == "rough" ? understudy::intensity::rough
                                            : understudy::intensity::brutal,
        .fault_duration = std::chrono::seconds{seconds}}};
-  // Five clients, one to three requests every 50 ms each: 200 requests a second.
+  // Each of five clients sends one to three requests every 50 ms, about 200 requests per second.
   cluster.work().interval = 50ms;
   cluster.start_clients();
   if (how == "quiet")
@@ -39,7 +39,8 @@ int main(int argc, char** argv) {
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
   const std::chrono::duration<double> simulated = cluster.sim().now();
   std::printf(
-      "five nodes, %s: %.0f virtual seconds in %.2f s: %.0f times faster than time; %zu requests, "
+      "five nodes, %s: %.0f virtual seconds in %.2f s: %.0f times faster than real time; %zu "
+      "requests, "
       "%.2f million events\n",
       how.c_str(), simulated.count(), took.count(), simulated.count() / took.count(),
       cluster.work().history.operations().size(),

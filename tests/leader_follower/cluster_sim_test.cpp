@@ -1,4 +1,5 @@
-// Leader-follower replication in simulation: scenarios that read as sentences.
+// Tests basic leader-follower scenarios in a simulated cluster: election, failover, leadership
+// transfer, network partitions and catch-up.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 
@@ -11,8 +12,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// {a, b, c}, no fault. Raft 5.2.
-TEST(LeaderFollower, ElectsOneLeaderAndAnswers) {
+// Three nodes without faults (Raft, 5.2).
+TEST(LeaderFollower, ElectsOneLeaderAndServesRequests) {
   sim_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
@@ -21,11 +22,11 @@ TEST(LeaderFollower, ElectsOneLeaderAndAnswers) {
   EXPECT_EQ(cluster.work().history.count(outcome_kind::unknown), 0u);
   EXPECT_EQ(cluster.work().history.count(outcome_kind::rejected), 0u);
   cluster.finish();
-  EXPECT_EQ(cluster.leader_epoch(), 1u) << "nothing failed, so nobody else stood";
+  EXPECT_EQ(cluster.leader_epoch(), 1u) << "no second election is expected without faults";
 }
 
-// {a}: a majority of one.
-TEST(LeaderFollower, RunsAloneToo) {
+// A single node is its own majority.
+TEST(LeaderFollower, WorksWithSingleNode) {
   sim_cluster cluster{{.nodes = 1, .seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
@@ -34,8 +35,8 @@ TEST(LeaderFollower, RunsAloneToo) {
   cluster.finish();
 }
 
-// {a, b, c}, the leader loses power. Raft 5.2, 5.4.
-TEST(LeaderFollower, ReplacesACrashedLeaderWithinTheElectionTimeout) {
+// The leader of three nodes loses power (Raft, 5.2 and 5.4).
+TEST(LeaderFollower, ReplacesCrashedLeaderWithinElectionTimeout) {
   sim_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
@@ -50,9 +51,8 @@ TEST(LeaderFollower, ReplacesACrashedLeaderWithinTheElectionTimeout) {
   cluster.finish();
 }
 
-// Asked to, the leader hands over to the node that was named, and nobody waits for an election
-// timeout. Thesis 3.10.
-TEST(LeaderFollower, HandsOverToTheNodeThatIsWanted) {
+// A leadership transfer completes without waiting for an election timeout (Raft thesis, 3.10).
+TEST(LeaderFollower, TransfersLeadershipToRequestedNode) {
   sim_cluster cluster{{.nodes = 5, .seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
@@ -62,7 +62,7 @@ TEST(LeaderFollower, HandsOverToTheNodeThatIsWanted) {
     if (cluster.leader() == wanted) continue;
     cluster.cluster().request_leadership_transfer(wanted);
     ASSERT_TRUE(cluster.cluster().advance_until([&] { return cluster.leader() == wanted; }, 40ms));
-    EXPECT_EQ(cluster.leader_epoch(), before + 1) << "one election, at once";
+    EXPECT_EQ(cluster.leader_epoch(), before + 1) << "a transfer needs exactly one election";
     cluster.sim().run_for(300ms);
   }
   EXPECT_EQ(cluster.work().history.count(outcome_kind::unknown), 0u);
@@ -70,8 +70,9 @@ TEST(LeaderFollower, HandsOverToTheNodeThatIsWanted) {
   cluster.finish();
 }
 
-// The node that is wanted is cut off at that moment: the leader goes on after an election timeout.
-TEST(LeaderFollower, GoesOnWhenTheWantedNodeDoesNotTakeOver) {
+// The transfer target is isolated. The leader aborts the transfer after an election timeout and
+// resumes serving requests.
+TEST(LeaderFollower, AbortsTransferToUnreachableNode) {
   sim_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
@@ -91,15 +92,16 @@ TEST(LeaderFollower, GoesOnWhenTheWantedNodeDoesNotTakeOver) {
   cluster.sim().run_for(500ms);
   EXPECT_GT(cluster.work().history.count(outcome_kind::done), done);
   EXPECT_EQ(cluster.leader_epoch(), before);
-  cluster.cluster().request_leadership_transfer(wanted);  // it is not heard: refused at once
+  // Rejected immediately, because the target is unreachable.
+  cluster.cluster().request_leadership_transfer(wanted);
   EXPECT_EQ(cluster.leader(), leads);
   cluster.sim().network().heal();
   cluster.sim().run_for(1s);
   cluster.finish();
 }
 
-// {leader} | {the others}: the isolated leader answers nothing that it cannot confirm. Raft 6.4.
-TEST(LeaderFollower, AnIsolatedLeaderAnswersNoReads) {
+// An isolated leader cannot confirm its leadership, so it must not serve reads (Raft thesis, 6.4).
+TEST(LeaderFollower, IsolatedLeaderServesNoReads) {
   sim_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
@@ -109,11 +111,11 @@ TEST(LeaderFollower, AnIsolatedLeaderAnswersNoReads) {
   cluster.sim().run_for(3s);
   cluster.sim().network().heal();
   cluster.sim().run_for(2s);
-  cluster.finish();  // linearizable: no stale read
+  cluster.finish();  // The linearizability check detects stale reads.
 }
 
-// {leader} | {the others}: it steps down by itself, so that its clients look elsewhere. Raft 6.2.
-TEST(LeaderFollower, ALeaderThatHearsNoMajorityStepsDown) {
+// CheckQuorum: an isolated leader steps down, so that clients try other nodes (Raft thesis, 6.2).
+TEST(LeaderFollower, LeaderStepsDownWithoutMajority) {
   sim_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   const auto old = cluster.leader();
@@ -129,8 +131,8 @@ TEST(LeaderFollower, ALeaderThatHearsNoMajorityStepsDown) {
   EXPECT_TRUE(stepped_down);
 }
 
-// {a, b, c}, the leader is stopped and wakes up after another was elected (gray failure).
-TEST(LeaderFollower, APausedLeaderWakesUpAsAFollower) {
+// The leader is paused and resumes after a new leader was elected (gray failure).
+TEST(LeaderFollower, PausedLeaderResumesAsFollower) {
   sim_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
@@ -145,8 +147,8 @@ TEST(LeaderFollower, APausedLeaderWakesUpAsAFollower) {
   cluster.finish();
 }
 
-// {a, b, c}, a follower is away while much is written, then catches up from the log.
-TEST(LeaderFollower, AFollowerCatchesUpAfterAnAbsence) {
+// A follower is down during many writes and then catches up from the leader's log.
+TEST(LeaderFollower, FollowerCatchesUpAfterDowntime) {
   sim_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
@@ -159,8 +161,8 @@ TEST(LeaderFollower, AFollowerCatchesUpAfterAnAbsence) {
   cluster.finish();
 }
 
-// Orderly stop of the leader: leadership is handed over first. Thesis 3.10.
-TEST(LeaderFollower, AStoppingLeaderHandsOverFirst) {
+// A leader transfers leadership before a graceful shutdown (Raft thesis, 3.10).
+TEST(LeaderFollower, LeaderTransfersLeadershipBeforeShutdown) {
   sim_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
@@ -170,15 +172,16 @@ TEST(LeaderFollower, AStoppingLeaderHandsOverFirst) {
   cluster.sim().run_for(300ms);
   (void)cluster.wait_for_leader(10ms);
   EXPECT_NE(cluster.leader(), old);
-  EXPECT_EQ(cluster.leader_epoch(), 2u) << "one follower is asked, and votes are not split";
+  EXPECT_EQ(cluster.leader_epoch(), 2u) << "only one follower campaigns, so votes are not split";
   cluster.sim().node(old).start();
   cluster.start_clients();
   cluster.sim().run_for(2s);
   cluster.finish();
 }
 
-// No majority: writes are refused or unknown, never acknowledged, and go on after healing.
-TEST(LeaderFollower, WithoutAMajorityNothingIsAcknowledged) {
+// Without a majority, writes end as rejected or unknown. Writes succeed again after the network
+// heals.
+TEST(LeaderFollower, AcknowledgesNothingWithoutMajority) {
   sim_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();

@@ -1,4 +1,4 @@
-// When an answer may leave, by what its client was promised.
+// Unit tests for the pure rules that release a pending reply, for each acknowledgement mode.
 #include "actors/leader_follower/replication/commit_rules.hpp"
 
 #include <gtest/gtest.h>
@@ -8,40 +8,41 @@
 namespace understudy {
 namespace {
 
-pending_reply waits(acknowledgement when, std::uint64_t index, std::uint64_t round = 0) {
+pending_reply make_reply(acknowledgement when, std::uint64_t index, std::uint64_t round = 0) {
   return {{index}, round, {}, {}, when};
 }
 
-// Entry 9 is in the leader's log, 7 on its disk, 5 on a majority's, 4 on every in-sync one's.
+// The leader's log ends at entry 9. Entry 7 is durable on the leader, entry 5 on a majority, and
+// entry 4 on every in-sync replica.
 constexpr reply_watermarks now{{9}, {7}, {5}, {4}, 2};
 
-TEST(AnswerGate, AsyncWaitsForTheLeadersOwnDisk) {
-  EXPECT_TRUE(can_release(waits(acknowledgement::async, 7), now));
-  EXPECT_FALSE(can_release(waits(acknowledgement::async, 8), now));
+TEST(ReplyRelease, AsyncWaitsForLeadersDisk) {
+  EXPECT_TRUE(can_release(make_reply(acknowledgement::async, 7), now));
+  EXPECT_FALSE(can_release(make_reply(acknowledgement::async, 8), now));
 }
 
-TEST(AnswerGate, QuorumWaitsForTheCommitAndForTheRound) {
-  EXPECT_TRUE(can_release(waits(acknowledgement::quorum, 5), now));
-  EXPECT_FALSE(can_release(waits(acknowledgement::quorum, 6), now));
-  EXPECT_TRUE(can_release(waits(acknowledgement::quorum, 5, 2), now));
-  EXPECT_FALSE(can_release(waits(acknowledgement::quorum, 5, 3), now));
+TEST(ReplyRelease, QuorumWaitsForCommitAndHeartbeatRound) {
+  EXPECT_TRUE(can_release(make_reply(acknowledgement::quorum, 5), now));
+  EXPECT_FALSE(can_release(make_reply(acknowledgement::quorum, 6), now));
+  EXPECT_TRUE(can_release(make_reply(acknowledgement::quorum, 5, 2), now));
+  EXPECT_FALSE(can_release(make_reply(acknowledgement::quorum, 5, 3), now));
 }
 
-TEST(AnswerGate, AllWaitsForEveryInSyncFollowerToo) {
-  EXPECT_TRUE(can_release(waits(acknowledgement::all, 4), now));
-  EXPECT_FALSE(can_release(waits(acknowledgement::all, 5), now));
+TEST(ReplyRelease, AllAlsoWaitsForEveryInSyncFollower) {
+  EXPECT_TRUE(can_release(make_reply(acknowledgement::all, 4), now));
+  EXPECT_FALSE(can_release(make_reply(acknowledgement::all, 5), now));
   constexpr reply_watermarks not_committed{{9}, {7}, {5}, {7}, 2};
-  EXPECT_FALSE(can_release(waits(acknowledgement::all, 6), not_committed))
-      << "the set may be smaller than a majority";
+  EXPECT_FALSE(can_release(make_reply(acknowledgement::all, 6), not_committed))
+      << "the in-sync set may be smaller than a majority";
 }
 
-TEST(AnswerGate, ModesDoNotWaitForEachOther) {
+TEST(ReplyRelease, ModesDoNotBlockEachOther) {
   reply_queue queue;
-  queue.push(waits(acknowledgement::all, 5), {4});
-  queue.push(waits(acknowledgement::quorum, 6), {4});
-  queue.push(waits(acknowledgement::async, 6), {4});
-  queue.push(waits(acknowledgement::async, 8), {4});
-  queue.push(waits(acknowledgement::async, 7), {4});  // behind the one before it
+  queue.push(make_reply(acknowledgement::all, 5), {4});
+  queue.push(make_reply(acknowledgement::quorum, 6), {4});
+  queue.push(make_reply(acknowledgement::async, 6), {4});
+  queue.push(make_reply(acknowledgement::async, 8), {4});
+  queue.push(make_reply(acknowledgement::async, 7), {4});  // Queued behind the reply for entry 8.
   std::vector<std::uint64_t> left;
   queue.release(now, [&](const pending_reply& reply) { left.push_back(reply.index.value); });
   EXPECT_EQ(left, std::vector<std::uint64_t>{6});
@@ -51,11 +52,11 @@ TEST(AnswerGate, ModesDoNotWaitForEachOther) {
   EXPECT_TRUE(queue.empty());
 }
 
-TEST(AnswerGate, WhatIsCommittedWaitsForNoCommit) {
+TEST(ReplyRelease, CommittedReplyDoesNotWaitForLaterCommits) {
   reply_queue queue;
-  queue.push(waits(acknowledgement::quorum, 6), {4});
-  queue.push(waits(acknowledgement::quorum, 4, 2), {4});
-  queue.push(waits(acknowledgement::quorum, 4, 3), {4});
+  queue.push(make_reply(acknowledgement::quorum, 6), {4});
+  queue.push(make_reply(acknowledgement::quorum, 4, 2), {4});
+  queue.push(make_reply(acknowledgement::quorum, 4, 3), {4});
   std::vector<std::uint64_t> left;
   queue.release(now, [&](const pending_reply& reply) { left.push_back(reply.round); });
   EXPECT_EQ(left, std::vector<std::uint64_t>{2});

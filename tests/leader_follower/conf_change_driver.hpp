@@ -1,5 +1,6 @@
 #pragma once
-/// Who changes a group's members in a simulation: at random all the time, or once as told.
+/// Actors that submit membership changes in a simulation: either a continuous random workload or a
+/// single requested change.
 
 #include <understudy/actor.hpp>
 
@@ -13,20 +14,21 @@
 
 namespace understudy::test {
 
-/// Shared by the operators of one run.
-struct members_workload {
+/// State shared by all conf_change_driver actors of one simulation.
+struct conf_change_workload {
   bool running = false;
-  bool only_more = false;  ///< adds and promotes, removes nobody
+  bool never_remove = false;  ///< If true, the drivers add and promote but never remove.
   std::vector<std::string> nodes;
-  std::vector<std::string> witnesses;  ///< of them: have no records, and are added as what they are
-  sim::random_stream* chance = nullptr;
+  std::vector<std::string> witnesses;  ///< The subset of `nodes` that is added as witnesses.
+  sim::random_stream* random = nullptr;
   std::size_t done = 0;
 };
 
-/// One change after another, at random.
-class member_operator final : public node_actor {
+/// Submits random membership changes, one at a time.
+class conf_change_driver final : public node_actor {
  public:
-  member_operator(caf::actor_config& config, node_ptr node, std::shared_ptr<members_workload> work);
+  conf_change_driver(caf::actor_config& config, node_ptr node,
+                     std::shared_ptr<conf_change_workload> work);
 
   void on_exit() override;
 
@@ -34,19 +36,19 @@ class member_operator final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  void next();
-  void ask();
+  void schedule_next();
+  void submit_random_change();
 
-  std::shared_ptr<members_workload> work_;
+  std::shared_ptr<conf_change_workload> work_;
   std::shared_ptr<members_client> client_;
 };
 
-/// One change; its outcome is left in `into`.
-class member_request final : public node_actor {
+/// Submits one membership change, stores the outcome in `result` and quits.
+class conf_change_submitter final : public node_actor {
  public:
-  member_request(caf::actor_config& config, node_ptr node, members_client::change_request what,
-                 std::chrono::milliseconds timeout,
-                 std::shared_ptr<std::optional<change_outcome>> into);
+  conf_change_submitter(caf::actor_config& config, node_ptr node,
+                        members_client::change_request request, std::chrono::milliseconds timeout,
+                        std::shared_ptr<std::optional<change_outcome>> result);
 
   void on_exit() override;
 
@@ -54,9 +56,9 @@ class member_request final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  members_client::change_request what_;
+  members_client::change_request request_;
   std::chrono::milliseconds timeout_;
-  std::shared_ptr<std::optional<change_outcome>> into_;
+  std::shared_ptr<std::optional<change_outcome>> result_;
   std::shared_ptr<members_client> client_;
 };
 

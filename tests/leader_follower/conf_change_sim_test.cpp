@@ -1,5 +1,5 @@
-// Members of a group come, go and are replaced, step by step. What happens to them at random is in
-// sweep_test.cpp.
+// Tests scripted membership changes (add, promote, remove, replace) in a simulated cluster.
+// sweep_test.cpp covers random changes.
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -26,9 +26,9 @@ cluster_options three_and_a_spare() {
   return how;
 }
 
-class Members : public testing::Test {
+class MembershipChange : public testing::Test {
  protected:
-  explicit Members(group_limits limits = small_segments())
+  explicit MembershipChange(group_limits limits = small_segments())
       : cluster_(three_and_a_spare(), limits) {}
 
   void SetUp() override {
@@ -51,7 +51,7 @@ class Members : public testing::Test {
     const auto outcome = change(what, node);
     ASSERT_EQ(outcome.status, change_kind::done) << outcome.text;
   }
-  /// Until it has caught up; what is refused for that reason is asked for again.
+  /// Promotes the learner, retrying until the learner has caught up.
   void promote(const std::string& node) {
     for (int i = 0; i < 50; ++i) {
       if (change(action::PROMOTE, node).status == change_kind::done) return;
@@ -73,7 +73,7 @@ class Members : public testing::Test {
     return cluster_.cluster().world().node(leader()).replicas().front()->view().commit_index.value;
   }
   std::uint64_t reached(coverage_point what) { return cluster_.sim().coverage().count(what); }
-  bool answers(duration limit = 3s) {
+  bool makes_progress(duration limit = 3s) {
     const auto before = cluster_.work().history.count(outcome_kind::done);
     return cluster_.sim().run_until(
         [&] { return cluster_.work().history.count(outcome_kind::done) > before + 20; }, limit);
@@ -81,43 +81,44 @@ class Members : public testing::Test {
   bool votes(const std::string& name) {
     auto disk =
         sim::make_disk_port(std::make_shared<sim::disk_access>(cluster_.sim().node(name).disk()));
-    auto standing = load_recovery_state(*disk, "lists/standing");
-    return standing && standing->can_vote();
+    auto recovery = load_recovery_state(*disk, "lists/standing");
+    return recovery && recovery->can_vote();
   }
-  /// What the replica of that node thinks: how many voters there are.
+  /// Returns the number of voters in the configuration of the node's replica.
   std::size_t voters_seen_by(const std::string& name) {
     const auto& all = cluster_.sim().node(name).replicas();
     return all.empty() ? 0 : all.front()->view().voters;
   }
   void finish_with_all() {
-    cluster_.heal_and_expect_life();
+    cluster_.heal_and_expect_progress();
     cluster_.finish();
   }
 
   sim_cluster cluster_;
 };
 
-// A spare node on an empty disk waits; as learner it gets everything and counts for nothing.
-TEST_F(Members, ALearnerGetsTheLogAndDoesNotCount) {
+// A spare node with an empty disk waits to be added. As a learner, the node receives the log but
+// does not count towards the quorum.
+TEST_F(MembershipChange, LearnerReceivesLogButDoesNotCountForQuorum) {
   cluster_.sim().run_for(2s);
-  EXPECT_FALSE(has_committed("d", 1)) << "nobody has added it";
+  EXPECT_FALSE(has_committed("d", 1)) << "the node has not been added yet";
   expect_done(action::ADD, "d");
   const auto then = committed();
   EXPECT_TRUE(cluster_.sim().run_until([&] { return has_committed("d", then); }, 3s));
   EXPECT_EQ(cluster_.cluster().voter_count(), 3u);
-  // With one voter and the learner there is no majority of three.
+  // One voter and the learner do not form a majority of three voters.
   cluster_.sim().node(a_follower()).kill();
   const auto other = other_follower();
   cluster_.sim().node(other).kill();
   cluster_.sim().run_for(2s);
   EXPECT_TRUE(cluster_.leader().empty());
-  cluster_.heal_and_expect_life();
+  cluster_.heal_and_expect_progress();
   promote("d");
   finish_with_all();
 }
 
-// One of three dies for good: a new machine takes its place.
-TEST_F(Members, ADeadMemberIsReplaced) {
+// One of three members fails permanently, and a new node replaces that member.
+TEST_F(MembershipChange, ReplacesFailedMember) {
   const auto dead = a_follower();
   expect_done(action::ADD, "d");
   cluster_.sim().run_for(1s);
@@ -125,11 +126,11 @@ TEST_F(Members, ADeadMemberIsReplaced) {
   promote("d");
   expect_done(action::REMOVE, dead);
   EXPECT_EQ(cluster_.cluster().voter_count(), 3u);
-  // Any one of the new three may be lost now.
+  // The new configuration tolerates the failure of any one member.
   const auto former = leader();
   cluster_.sim().node(former).kill();
   ASSERT_TRUE(cluster_.wait_for_leader(5s));
-  EXPECT_TRUE(answers());
+  EXPECT_TRUE(makes_progress());
   cluster_.sim().node(former).start();
   cluster_.sim().node(dead).start();
   cluster_.sim().run_for(1s);
@@ -138,8 +139,9 @@ TEST_F(Members, ADeadMemberIsReplaced) {
   finish_with_all();
 }
 
-// Thesis 3.10, 4.2.2: the leader hands over, and its successor removes it.
-TEST_F(Members, TheLeaderIsRemoved) {
+// The leader transfers leadership, and the successor removes the old leader (Raft thesis, 3.10 and
+// 4.2.2).
+TEST_F(MembershipChange, RemovesLeader) {
   make_voter("d");
   const auto former = leader();
   const auto outcome = cluster_.change("d", action::REMOVE, former);
@@ -147,54 +149,57 @@ TEST_F(Members, TheLeaderIsRemoved) {
   EXPECT_NE(leader(), former);
   EXPECT_EQ(cluster_.cluster().voter_count(), 3u);
   EXPECT_GT(reached(coverage_point::timeout_now_sent), 0u);
-  EXPECT_TRUE(answers());
+  EXPECT_TRUE(makes_progress());
   make_voter(former);
   finish_with_all();
 }
 
-// Who was removed goes on alone and with its old log: it disturbs nobody. Thesis 4.2.3.
-TEST_F(Members, ARemovedOneDisturbsNobody) {
+// A removed member keeps campaigning with its old log. Pre-vote prevents disruption (Raft thesis,
+// 4.2.3).
+TEST_F(MembershipChange, RemovedMemberDoesNotDisruptGroup) {
   const auto removed = a_follower();
-  // It does not hear of its removal.
+  // The member does not receive the entry that removes it.
   cluster_.sim().network().isolate_for({removed}, 3s);
   cluster_.sim().run_for(500ms);
   expect_done(action::REMOVE, removed);
   cluster_.sim().run_for(4s);
   const auto before = cluster_.leader_epoch();
-  const auto asked = reached(coverage_point::pre_vote_rejected_leader_alive);
+  const auto rejected_pre_votes = reached(coverage_point::pre_vote_rejected_leader_alive);
   cluster_.sim().run_for(10s);
   EXPECT_EQ(cluster_.leader_epoch(), before);
-  EXPECT_GT(reached(coverage_point::pre_vote_rejected_leader_alive), asked) << "it has not tried";
-  EXPECT_TRUE(answers());
+  EXPECT_GT(reached(coverage_point::pre_vote_rejected_leader_alive), rejected_pre_votes)
+      << "the removed member did not campaign";
+  EXPECT_TRUE(makes_progress());
   make_voter(removed);
   make_voter("d");
   finish_with_all();
 }
 
-// It has the entry of its own removal: told by the leader before that forgets it.
-TEST_F(Members, ARemovedOneKnows) {
+// The leader replicates the removal entry to the removed member before dropping that member.
+TEST_F(MembershipChange, RemovedMemberLearnsOfRemovalAndDoesNotCampaign) {
   const auto removed = a_follower();
   expect_done(action::REMOVE, removed);
   cluster_.sim().run_for(1s);
   EXPECT_EQ(voters_seen_by(removed), 2u);
-  const auto asked = reached(coverage_point::pre_vote_rejected_leader_alive);
+  const auto rejected_pre_votes = reached(coverage_point::pre_vote_rejected_leader_alive);
   cluster_.sim().run_for(5s);
-  EXPECT_EQ(reached(coverage_point::pre_vote_rejected_leader_alive), asked)
-      << "it stands although it knows";
+  EXPECT_EQ(reached(coverage_point::pre_vote_rejected_leader_alive), rejected_pre_votes)
+      << "the member campaigns although it has the removal entry";
   make_voter(removed);
   make_voter("d");
   finish_with_all();
 }
 
-// The change is on the leader's disk only when that is cut off; another one leads, and it is cut.
-TEST_F(Members, AChangeThatIsNotCommittedIsUndone) {
+// Only the isolated leader has the configuration entry. A new leader is elected, and the entry is
+// truncated.
+TEST_F(MembershipChange, UncommittedChangeIsReverted) {
   const auto former = leader();
   cluster_.sim().network().isolate_for({former}, 4s);
   const auto outcome = cluster_.change(former, action::ADD, "d", false, 400ms);
   EXPECT_EQ(outcome.status, change_kind::unknown) << outcome.text;
   ASSERT_TRUE(
       cluster_.sim().run_until([&] { return !leader().empty() && leader() != former; }, 3s));
-  EXPECT_TRUE(answers());
+  EXPECT_TRUE(makes_progress());
   EXPECT_TRUE(cluster_.sim().run_until(
       [&] { return reached(coverage_point::conf_change_reverted) > 0; }, 6s));
   EXPECT_EQ(voters_seen_by(former), 3u);
@@ -202,18 +207,18 @@ TEST_F(Members, AChangeThatIsNotCommittedIsUndone) {
   finish_with_all();
 }
 
-TEST_F(Members, RefusalsSayWhy) {
+TEST_F(MembershipChange, RejectionsStateTheReason) {
   EXPECT_EQ(change(action::PROMOTE, "d").status, change_kind::rejected);
   cluster_.sim().node("d").kill();
   expect_done(action::ADD, "d");
-  auto refused = change(action::PROMOTE, "d");
-  EXPECT_EQ(refused.status, change_kind::rejected);
-  EXPECT_NE(refused.text.find("does not answer"), std::string::npos) << refused.text;
+  auto rejection = change(action::PROMOTE, "d");
+  EXPECT_EQ(rejection.status, change_kind::rejected);
+  EXPECT_NE(rejection.text.find("is unreachable"), std::string::npos) << rejection.text;
   cluster_.sim().node(a_follower()).kill();
   cluster_.sim().run_for(1s);
-  refused = change(action::REMOVE, other_follower());
-  EXPECT_EQ(refused.status, change_kind::rejected);
-  EXPECT_NE(refused.text.find("would not go on"), std::string::npos) << refused.text;
+  rejection = change(action::REMOVE, other_follower());
+  EXPECT_EQ(rejection.status, change_kind::rejected);
+  EXPECT_NE(rejection.text.find("without a quorum"), std::string::npos) << rejection.text;
   EXPECT_EQ(change(action::ADD, "nobody-knows-it").status, change_kind::rejected);
   expect_done(action::REMOVE, "d");
   expect_done(action::REMOVE, "d");
@@ -224,9 +229,9 @@ TEST_F(Members, RefusalsSayWhy) {
   finish_with_all();
 }
 
-// Every node restarts at once: the members are in the log, whatever the configuration files say.
-// (The files of a, b and c name d, too, after that.)
-TEST_F(Members, ARestartFindsThemInTheLog) {
+// After all nodes restart, the configuration in the log takes precedence over the configuration
+// files, which by then also list node d.
+TEST_F(MembershipChange, RestartRestoresConfigurationFromLog) {
   const auto removed = a_follower();
   expect_done(action::REMOVE, removed);
   cluster_.sim().run_for(500ms);
@@ -235,19 +240,20 @@ TEST_F(Members, ARestartFindsThemInTheLog) {
   cluster_.start_clients();
   EXPECT_EQ(cluster_.cluster().voter_count(), 2u);
   EXPECT_NE(leader(), removed);
-  EXPECT_TRUE(answers());
+  EXPECT_TRUE(makes_progress());
   make_voter(removed);
   make_voter("d");
   finish_with_all();
 }
 
-class MembersBySnapshot : public Members {
+class MembershipSnapshot : public MembershipChange {
  protected:
-  MembersBySnapshot() : Members(tiny_snapshots()) {}
+  MembershipSnapshot() : MembershipChange(tiny_snapshots()) {}
 };
 
-// The log no longer has the entry: the newcomer, and a restart, have the members from the snapshot.
-TEST_F(MembersBySnapshot, AreKnownWhenTheLogHasForgottenTheEntry) {
+// The configuration entry is compacted. New members and restarted members read the configuration
+// from the snapshot.
+TEST_F(MembershipSnapshot, RestoresConfigurationAfterLogCompaction) {
   const auto removed = a_follower();
   expect_done(action::REMOVE, removed);
   cluster_.sim().run_for(6s);
@@ -265,14 +271,13 @@ TEST_F(MembersBySnapshot, AreKnownWhenTheLogHasForgottenTheEntry) {
   const auto members = cluster_.cluster().members();
   EXPECT_EQ(std::ranges::count(members, removed), 0);
   EXPECT_EQ(std::ranges::count(members, "d"), 1);
-  EXPECT_TRUE(answers());
+  EXPECT_TRUE(makes_progress());
   make_voter(removed);
   finish_with_all();
 }
 
-// A learner that has caught up loses its disk: it has to catch up again before it may be promoted,
-// and its vote counts only then.
-TEST_F(Members, ALearnerWithoutItsDiskIsNotPromoted) {
+// A caught-up learner loses its disk. The learner must catch up again before promotion.
+TEST_F(MembershipChange, LearnerWithLostDiskIsNotPromoted) {
   expect_done(action::ADD, "d");
   cluster_.sim().run_for(2s);
   cluster_.sim().node("d").restart_empty();
@@ -284,8 +289,9 @@ TEST_F(Members, ALearnerWithoutItsDiskIsNotPromoted) {
   finish_with_all();
 }
 
-// The same, but the leader has not noticed yet: it asks first.
-TEST_F(Members, ALearnerThatHasJustLostItsDiskIsNotPromoted) {
+// The leader has not yet noticed that the learner lost its disk, so the leader must check with the
+// learner before promoting.
+TEST_F(MembershipChange, LearnerWithUndetectedDiskLossIsNotPromoted) {
   expect_done(action::ADD, "d");
   cluster_.sim().run_for(2s);
   cluster_.sim().node("d").restart_empty();
@@ -295,22 +301,23 @@ TEST_F(Members, ALearnerThatHasJustLostItsDiskIsNotPromoted) {
   finish_with_all();
 }
 
-// Seed 64 of ThreeStormMembers: of those who stay, one went down a moment ago, and comes back
-// without its disk. Were the other one removed, nothing could be committed ever again.
-TEST_F(Members, ARemovalThatLeavesOneThatIsGoneIsRefused) {
+// One remaining member has just failed and returns with an empty disk. Removing the other follower
+// would block commits forever. Found by seed 64 of ThreeStormMembers.
+TEST_F(MembershipChange, RejectsRemovalThatLeavesNoLiveMajority) {
   const auto gone = a_follower();
   cluster_.sim().node(gone).kill();
-  const auto refused = change(action::REMOVE, other_follower());
-  EXPECT_EQ(refused.status, change_kind::rejected);
-  EXPECT_NE(refused.text.find("no majority answers"), std::string::npos) << refused.text;
+  const auto rejection = change(action::REMOVE, other_follower());
+  EXPECT_EQ(rejection.status, change_kind::rejected);
+  EXPECT_NE(rejection.text.find("no majority of"), std::string::npos) << rejection.text;
   cluster_.sim().node(gone).restart_empty();
   expect_done(action::ADD, "d");
   promote("d");
   finish_with_all();
 }
 
-// Seed 223: one voter is left, and the one that would be the second has gone a moment ago.
-TEST_F(Members, AGroupOfOneIsNotMadeTwoByOneThatIsGone) {
+// The group has one voter, and the learner to be promoted has just failed. Found by seed 223 of
+// ThreeStormMembers.
+TEST_F(MembershipChange, SingleVoterDoesNotPromoteFailedLearner) {
   expect_done(action::ADD, "d");
   cluster_.sim().run_for(1s);
   const std::vector<std::string> removed{a_follower(), other_follower()};
@@ -318,10 +325,11 @@ TEST_F(Members, AGroupOfOneIsNotMadeTwoByOneThatIsGone) {
   ASSERT_EQ(cluster_.cluster().voter_count(), 1u);
   cluster_.sim().node("d").kill();
   EXPECT_EQ(change(action::PROMOTE, "d").status, change_kind::rejected);
-  EXPECT_TRUE(answers());
+  EXPECT_TRUE(makes_progress());
   cluster_.sim().node("d").restart_empty();
   promote("d");
-  for (const auto& each : removed) make_voter(each);  // they answer nobody until then
+  // Removed nodes serve no clients until they are added again.
+  for (const auto& each : removed) make_voter(each);
   finish_with_all();
 }
 

@@ -1,4 +1,5 @@
-// The rules of a group's members: who votes, when a change takes effect, what a leader answers.
+// Unit tests for the pure membership rules: which members vote, when a configuration takes effect,
+// and which changes a leader accepts.
 #include "actors/leader_follower/membership/configuration.hpp"
 
 #include <gtest/gtest.h>
@@ -27,8 +28,8 @@ group_configuration abc_and_learner_d(std::uint64_t index = 4) {
   return {{index}, {voter("a"), voter("b"), voter("c"), learner("d")}};
 }
 
-/// Leader a has committed everything, and hears everybody.
-conf_change_context all_is_well() {
+/// Returns a context in which leader a has committed all entries and every follower is reachable.
+conf_change_context healthy_context() {
   conf_change_context now;
   now.leader = node_id_of("a");
   now.own_epoch_committed = true;
@@ -40,7 +41,7 @@ conf_change_context all_is_well() {
   return now;
 }
 
-conf_change_context::follower_status& at(conf_change_context& s, const std::string& name) {
+conf_change_context::follower_status& status_of(conf_change_context& s, const std::string& name) {
   for (auto& other : s.followers)
     if (other.node == node_id_of(name)) return other;
   throw std::out_of_range{name};
@@ -60,7 +61,7 @@ TEST(Configuration, CountsVotersOnly) {
   EXPECT_EQ(to_string(four), "a, b, c; learner d");
 }
 
-TEST(Configuration, CountsWitnessesAndTellsThemApart) {
+TEST(Configuration, CountsAndIdentifiesWitnesses) {
   const group_configuration now{{4},
                                 {voter("a"), voter("b"), of_kind("w", member_kind::witness),
                                  of_kind("x", member_kind::witness_learner), learner("d")}};
@@ -79,64 +80,67 @@ TEST(Configuration, CountsWitnessesAndTellsThemApart) {
   EXPECT_EQ(again.members(), now.members());
 }
 
-TEST(Membership, AWitnessDoesNotStand) {
+TEST(ConfigurationHistory, WitnessNeverCampaigns) {
   configuration_history members;
   members.set_initial({{}, {voter("a"), voter("b"), of_kind("w", member_kind::witness)}});
   EXPECT_TRUE(members.can_campaign(node_id_of("a"), {}));
   EXPECT_FALSE(members.can_campaign(node_id_of("w"), {}));
   members.append({{5}, {voter("a"), voter("b")}});
   EXPECT_FALSE(members.can_campaign(node_id_of("w"), {4}))
-      << "nor while its removal is not committed";
+      << "a witness must not campaign while its removal is uncommitted";
 }
 
-// It knows once the group has committed that; not before, and not when it is to come back.
-TEST(Membership, KnowsWhoWasRemoved) {
+// A node counts as removed only if the removal is committed and no later configuration adds the
+// node again.
+TEST(ConfigurationHistory, ReportsRemovalOnlyOnceCommitted) {
   const auto c = node_id_of("c");
   const std::vector<group_member> a_and_b{voter("a"), voter("b")};
   configuration_history members;
   members.set_initial({{}, a_and_b});
   EXPECT_FALSE(members.is_removed(c, {9}))
-      << "no configuration is in the log: it may be a new node";
+      << "without a configuration in the log, the node may be new";
   members.restore(abc(3));
   EXPECT_FALSE(members.is_removed(c, {4}));
   members.append({{5}, a_and_b});
-  EXPECT_FALSE(members.is_removed(c, {4})) << "another leader may undo it";
+  EXPECT_FALSE(members.is_removed(c, {4})) << "another leader may revert the removal";
   EXPECT_TRUE(members.is_removed(c, {5}));
   EXPECT_FALSE(members.is_removed(node_id_of("a"), {5}));
   members.compact({5});
   members.append(abc(7));
-  EXPECT_FALSE(members.is_removed(c, {6})) << "it is to come back";
+  EXPECT_FALSE(members.is_removed(c, {6})) << "a later configuration adds the node again";
 }
 
-TEST(JudgeChange, AWitnessIsPromotedToOneAndStaysOne) {
+TEST(ConfChange, WitnessRemainsWitnessAfterPromotion) {
   auto now = abc();
   const auto added =
-      check_conf_change(now, {conf_change_action::add, "d", "", true}, all_is_well());
+      check_conf_change(now, {conf_change_action::add, "d", "", true}, healthy_context());
   ASSERT_EQ(added.verdict, conf_change_verdict::propose) << added.text;
   now = {{5}, added.new_members};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness_learner);
   const auto otherwise =
-      check_conf_change(now, {conf_change_action::add, "d", "", false}, all_is_well());
+      check_conf_change(now, {conf_change_action::add, "d", "", false}, healthy_context());
   EXPECT_EQ(otherwise.verdict, conf_change_verdict::rejected);
   EXPECT_TRUE(contains(otherwise.text, "empty its data directory")) << otherwise.text;
   const auto promoted =
-      check_conf_change(now, {conf_change_action::promote, "d", ""}, all_is_well());
+      check_conf_change(now, {conf_change_action::promote, "d", ""}, healthy_context());
   ASSERT_EQ(promoted.verdict, conf_change_verdict::propose) << promoted.text;
   now = {{6}, promoted.new_members};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness);
   EXPECT_EQ(now.voter_count(), 4u);
 }
 
-// Of a, w and x two could commit what neither has, and a restart of a could undo it.
-TEST(JudgeChange, EveryMajorityHasOneThatKeepsTheRecords) {
+// With voters a, w and x, the two witnesses could commit an entry whose data neither witness
+// stores, and a restart of a could lose the entry.
+TEST(ConfChange, EveryMajorityMustIncludeFullReplica) {
   const auto w = of_kind("w", member_kind::witness);
-  auto now = all_is_well();
+  auto now = healthy_context();
   for (const char* name : {"w", "x"}) now.followers.push_back({node_id_of(name), true, false, 0s});
   const group_configuration one_each{{1},
                                      {voter("a"), w, of_kind("x", member_kind::witness_learner)}};
   const auto promoted = check_conf_change(one_each, {conf_change_action::promote, "x", ""}, now);
   EXPECT_EQ(promoted.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(promoted.text, "of a; witness w, x a majority")) << promoted.text;
+  EXPECT_TRUE(contains(promoted.text, "configuration a; witness w, x, a majority"))
+      << promoted.text;
   const group_configuration two_each{
       {1}, {voter("a"), voter("b"), w, of_kind("x", member_kind::witness)}};
   EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "b", ""}, now).verdict,
@@ -148,14 +152,15 @@ TEST(JudgeChange, EveryMajorityHasOneThatKeepsTheRecords) {
             conf_change_verdict::propose);
 }
 
-TEST(JudgeChange, AWitnessDoesNotStayAlone) {
+TEST(ConfChange, WitnessCannotBeLastVoter) {
   const group_configuration now{{1}, {voter("b"), of_kind("w", member_kind::witness)}};
-  const auto judged = check_conf_change(now, {conf_change_action::remove, "b", ""}, all_is_well());
-  EXPECT_EQ(judged.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(judged.text, "last voter")) << judged.text;
+  const auto decision =
+      check_conf_change(now, {conf_change_action::remove, "b", ""}, healthy_context());
+  EXPECT_EQ(decision.verdict, conf_change_verdict::rejected);
+  EXPECT_TRUE(contains(decision.text, "last voter")) << decision.text;
 }
 
-TEST(Configuration, ComesBackFromASnapshotAsItWas) {
+TEST(Configuration, SurvivesSerializationRoundTrip) {
   group_configuration with_address{
       {7}, {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
   std::string bytes;
@@ -167,18 +172,18 @@ TEST(Configuration, ComesBackFromASnapshotAsItWas) {
   EXPECT_EQ(read.voter_count(), 1u);
 }
 
-TEST(Configuration, RefusesBytesThatAreNone) {
+TEST(Configuration, RejectsMalformedBytes) {
   std::string bytes;
   abc_and_learner_d().save(bytes);
   for (std::size_t length = 0; length < bytes.size(); ++length)
     EXPECT_FALSE(group_configuration{}.load(std::string_view{bytes}.substr(0, length))) << length;
   EXPECT_FALSE(group_configuration{}.load(bytes + "x"));
   auto many = bytes;
-  many[10] = '\x7f';  // of the count
+  many[10] = '\x7f';  // Corrupts the member count.
   EXPECT_FALSE(group_configuration{}.load(many));
 }
 
-TEST(Membership, IsInForceFromTheEntryOnAndUndoneWhenThatIsCut) {
+TEST(ConfigurationHistory, TakesEffectOnAppendAndRevertsOnTruncation) {
   configuration_history members;
   members.set_initial(abc(0));
   members.append(abc(1));
@@ -190,10 +195,10 @@ TEST(Membership, IsInForceFromTheEntryOnAndUndoneWhenThatIsCut) {
   EXPECT_EQ(members.latest().members().size(), 3u);
   EXPECT_EQ(members.latest().index(), log_index{1});
   EXPECT_TRUE(members.truncate_after({0}));
-  EXPECT_EQ(members.latest().index(), log_index{0}) << "the founders again";
+  EXPECT_EQ(members.latest().index(), log_index{0}) << "the initial members apply again";
 }
 
-TEST(Membership, OfTheLogOverridesTheConfigurationFile) {
+TEST(ConfigurationHistory, LogOverridesConfigurationFile) {
   configuration_history members;
   members.append(abc(1));
   members.set_initial({{}, {voter("x")}});
@@ -203,7 +208,7 @@ TEST(Membership, OfTheLogOverridesTheConfigurationFile) {
   EXPECT_EQ(members.latest().voter_count(), 3u);
 }
 
-TEST(Membership, KeepsWhatMayComeBack) {
+TEST(ConfigurationHistory, CompactionKeepsConfigurationNeededForRevert) {
   configuration_history members;
   members.set_initial(abc(0));
   members.append(abc(1));
@@ -214,7 +219,7 @@ TEST(Membership, KeepsWhatMayComeBack) {
   EXPECT_EQ(members.latest().index(), log_index{1});
 }
 
-TEST(Membership, ASnapshotReplacesIt) {
+TEST(ConfigurationHistory, SnapshotReplacesHistory) {
   configuration_history members;
   members.set_initial(abc(0));
   members.append(abc(1));
@@ -223,8 +228,8 @@ TEST(Membership, ASnapshotReplacesIt) {
   EXPECT_FALSE(members.truncate_after({40}));
 }
 
-// Thesis 4.2.2: who is removed may be the only one that has the entry.
-TEST(Membership, TheRemovedOneStandsUntilItsRemovalIsCommitted) {
+// The removed member may be the only node that has the removal entry (Raft thesis, 4.2.2).
+TEST(ConfigurationHistory, RemovedMemberMayCampaignUntilRemovalCommits) {
   configuration_history members;
   members.set_initial(abc(0));
   members.append(abc(1));
@@ -235,25 +240,26 @@ TEST(Membership, TheRemovedOneStandsUntilItsRemovalIsCommitted) {
   EXPECT_TRUE(members.can_campaign(node_id_of("a"), {6}));
 }
 
-TEST(Membership, ALearnerNeverStands) {
+TEST(ConfigurationHistory, LearnerNeverCampaigns) {
   configuration_history members;
   members.append(abc_and_learner_d(4));
   EXPECT_FALSE(members.can_campaign(node_id_of("d"), {}));
 }
 
-TEST(MemberChange, AddsAsLearner) {
-  const auto judged =
-      check_conf_change(abc(), {conf_change_action::add, "d", "host:1"}, all_is_well());
-  EXPECT_EQ(judged.verdict, conf_change_verdict::propose);
-  const group_configuration next{{10}, judged.new_members};
+TEST(ConfChange, AddsNodeAsLearner) {
+  const auto decision =
+      check_conf_change(abc(), {conf_change_action::add, "d", "host:1"}, healthy_context());
+  EXPECT_EQ(decision.verdict, conf_change_verdict::propose);
+  const group_configuration next{{10}, decision.new_members};
   EXPECT_EQ(next.voter_count(), 3u);
   ASSERT_NE(next.find(node_id_of("d")), nullptr);
   EXPECT_EQ(next.find(node_id_of("d"))->address, "host:1");
 }
 
-// Ongaro's correction of 2015: else two leaders may each change the same configuration.
-TEST(MemberChange, WaitsForAnEntryOfTheLeadersOwnEpoch) {
-  auto now = all_is_well();
+// Without this rule, two leaders could each change the same configuration (Ongaro's correction of
+// 2015).
+TEST(ConfChange, WaitsForCommitInLeadersOwnEpoch) {
+  auto now = healthy_context();
   now.own_epoch_committed = false;
   EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "d", ""}, now).verdict,
             conf_change_verdict::retry_later);
@@ -261,8 +267,8 @@ TEST(MemberChange, WaitsForAnEntryOfTheLeadersOwnEpoch) {
             conf_change_verdict::retry_later);
 }
 
-TEST(MemberChange, WaitsForTheOneBeforeIt) {
-  auto now = all_is_well();
+TEST(ConfChange, WaitsForPreviousChangeToCommit) {
+  auto now = healthy_context();
   now.commit = {3};
   EXPECT_EQ(
       check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d", ""}, now).verdict,
@@ -273,8 +279,8 @@ TEST(MemberChange, WaitsForTheOneBeforeIt) {
       conf_change_verdict::propose);
 }
 
-TEST(MemberChange, IsDoneOnceHoweverOftenItIsAskedFor) {
-  const auto now = all_is_well();
+TEST(ConfChange, IsIdempotent) {
+  const auto now = healthy_context();
   EXPECT_EQ(check_conf_change(abc_and_learner_d(), {conf_change_action::add, "d", ""}, now).verdict,
             conf_change_verdict::already_applied);
   EXPECT_EQ(check_conf_change(abc(), {conf_change_action::promote, "b", ""}, now).verdict,
@@ -283,103 +289,106 @@ TEST(MemberChange, IsDoneOnceHoweverOftenItIsAskedFor) {
             conf_change_verdict::already_applied);
 }
 
-TEST(MemberChange, OfAnAddressIsRefused) {
+TEST(ConfChange, RejectsAddressChange) {
   const group_configuration with{
       {2}, {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
   EXPECT_EQ(
-      check_conf_change(with, {conf_change_action::add, "d", "host:2"}, all_is_well()).verdict,
+      check_conf_change(with, {conf_change_action::add, "d", "host:2"}, healthy_context()).verdict,
       conf_change_verdict::rejected);
   EXPECT_EQ(
-      check_conf_change(with, {conf_change_action::add, "d", "host:1"}, all_is_well()).verdict,
+      check_conf_change(with, {conf_change_action::add, "d", "host:1"}, healthy_context()).verdict,
       conf_change_verdict::already_applied);
 }
 
-// A founder's address is in the configuration files only.
-TEST(MemberChange, OfTheAddressThatTheFileHasIsRefused) {
-  auto now = all_is_well();
+// The address of an initial member appears only in the configuration files.
+TEST(ConfChange, RejectsChangeOfAddressFromConfigurationFile) {
+  auto now = healthy_context();
   now.configured_address = "host:1";
-  const auto judged = check_conf_change(abc(), {conf_change_action::add, "b", "host:2"}, now);
-  EXPECT_EQ(judged.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(judged.text, "b is a member with the address host:1")) << judged.text;
+  const auto decision = check_conf_change(abc(), {conf_change_action::add, "b", "host:2"}, now);
+  EXPECT_EQ(decision.verdict, conf_change_verdict::rejected);
+  EXPECT_TRUE(contains(decision.text, "b is a member with the address host:1")) << decision.text;
   for (const char* same : {"", "host:1"})
     EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "b", same}, now).verdict,
               conf_change_verdict::already_applied);
 }
 
-// It may be asked for again, and a wrong name must not look as if it had gone well.
-TEST(MemberChange, RemovesNobodyWhomItDoesNotKnow) {
-  auto now = all_is_well();
+// A repeated removal must succeed, but a misspelled node name must be rejected.
+TEST(ConfChange, RejectsRemovalOfUnknownNode) {
+  auto now = healthy_context();
   const conf_change_spec remove{conf_change_action::remove, "e", ""};
   EXPECT_EQ(check_conf_change(abc(), remove, now).verdict, conf_change_verdict::already_applied);
   now.knows_address = false;
-  const auto judged = check_conf_change(abc(), remove, now);
-  EXPECT_EQ(judged.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(judged.text, "there is no member e")) << judged.text;
+  const auto decision = check_conf_change(abc(), remove, now);
+  EXPECT_EQ(decision.verdict, conf_change_verdict::rejected);
+  EXPECT_TRUE(contains(decision.text, "there is no member e")) << decision.text;
   EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "b", ""}, now).verdict,
             conf_change_verdict::propose);
 }
 
-TEST(MemberChange, NeedsAnAddress) {
-  auto now = all_is_well();
+TEST(ConfChange, AddRequiresAddress) {
+  auto now = healthy_context();
   now.knows_address = false;
-  const auto judged = check_conf_change(abc(), {conf_change_action::add, "d", ""}, now);
-  EXPECT_EQ(judged.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(judged.text, "--address")) << judged.text;
+  const auto decision = check_conf_change(abc(), {conf_change_action::add, "d", ""}, now);
+  EXPECT_EQ(decision.verdict, conf_change_verdict::rejected);
+  EXPECT_TRUE(contains(decision.text, "--address")) << decision.text;
 }
 
-TEST(MemberChange, PromotesOnlyWhoHasCaughtUp) {
-  auto now = all_is_well();
+TEST(ConfChange, PromotesOnlyCaughtUpLearner) {
+  auto now = healthy_context();
   const conf_change_spec promote{conf_change_action::promote, "d", ""};
   EXPECT_EQ(check_conf_change(abc(), promote, now).verdict, conf_change_verdict::rejected)
-      << "no member";
-  at(now, "d").lag = 1500ms;
-  auto judged = check_conf_change(abc_and_learner_d(), promote, now);
-  EXPECT_EQ(judged.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(judged.text, "1500 ms")) << judged.text;
-  at(now, "d").lag = 1s;
-  judged = check_conf_change(abc_and_learner_d(), promote, now);
-  EXPECT_EQ(judged.verdict, conf_change_verdict::propose);
-  EXPECT_EQ((group_configuration{{10}, judged.new_members}.voter_count()), 4u);
-  at(now, "d").recovering = true;
+      << "d is not a member";
+  status_of(now, "d").lag = 1500ms;
+  auto decision = check_conf_change(abc_and_learner_d(), promote, now);
+  EXPECT_EQ(decision.verdict, conf_change_verdict::rejected);
+  EXPECT_TRUE(contains(decision.text, "1500 ms")) << decision.text;
+  status_of(now, "d").lag = 1s;
+  decision = check_conf_change(abc_and_learner_d(), promote, now);
+  EXPECT_EQ(decision.verdict, conf_change_verdict::propose);
+  EXPECT_EQ((group_configuration{{10}, decision.new_members}.voter_count()), 4u);
+  status_of(now, "d").recovering = true;
   EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).verdict,
             conf_change_verdict::rejected);
-  at(now, "d").recovering = false;
-  at(now, "d").reachable = false;
+  status_of(now, "d").recovering = false;
+  status_of(now, "d").reachable = false;
   EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).verdict,
             conf_change_verdict::rejected);
 }
 
-TEST(MemberChange, RemovesADeadOneButNotTheMajority) {
-  auto now = all_is_well();
-  at(now, "c").reachable = false;
-  auto judged = check_conf_change(abc(), {conf_change_action::remove, "c", ""}, now);
-  EXPECT_EQ(judged.verdict, conf_change_verdict::propose);
-  EXPECT_EQ((group_configuration{{10}, judged.new_members}.voter_count()), 2u);
-  judged = check_conf_change(abc(), {conf_change_action::remove, "b", ""}, now);
-  EXPECT_EQ(judged.verdict, conf_change_verdict::rejected) << "a alone of {a, c} would be left";
+TEST(ConfChange, RemovesFailedMemberButKeepsLiveMajority) {
+  auto now = healthy_context();
+  status_of(now, "c").reachable = false;
+  auto decision = check_conf_change(abc(), {conf_change_action::remove, "c", ""}, now);
+  EXPECT_EQ(decision.verdict, conf_change_verdict::propose);
+  EXPECT_EQ((group_configuration{{10}, decision.new_members}.voter_count()), 2u);
+  decision = check_conf_change(abc(), {conf_change_action::remove, "b", ""}, now);
+  EXPECT_EQ(decision.verdict, conf_change_verdict::rejected)
+      << "only a of {a, c} would be reachable";
   EXPECT_EQ(
       check_conf_change(abc_and_learner_d(), {conf_change_action::remove, "d", ""}, now).verdict,
       conf_change_verdict::propose)
-      << "a learner is never needed";
+      << "removing a learner never affects the quorum";
 }
 
-TEST(MemberChange, TheLeaderHandsOverBeforeItIsRemoved) {
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "a", ""}, all_is_well()).verdict,
-            conf_change_verdict::transfer_leadership);
+TEST(ConfChange, LeaderTransfersLeadershipBeforeOwnRemoval) {
+  EXPECT_EQ(
+      check_conf_change(abc(), {conf_change_action::remove, "a", ""}, healthy_context()).verdict,
+      conf_change_verdict::transfer_leadership);
   const group_configuration alone{{4}, {voter("a"), learner("d")}};
-  EXPECT_EQ(check_conf_change(alone, {conf_change_action::remove, "a", ""}, all_is_well()).verdict,
-            conf_change_verdict::rejected);
+  EXPECT_EQ(
+      check_conf_change(alone, {conf_change_action::remove, "a", ""}, healthy_context()).verdict,
+      conf_change_verdict::rejected);
 }
 
-// Of those that would be left, one has priority 0 and one keeps no records.
-TEST(MemberChange, LeavesOneThatMayLead) {
+// Witnesses and nodes with priority 0 cannot lead, so some other voter must remain.
+TEST(ConfChange, KeepsOneVoterThatCanLead) {
   const group_configuration with{
       {4}, {voter("a"), voter("b"), voter("c"), of_kind("w", member_kind::witness)}};
-  auto now = all_is_well();
+  auto now = healthy_context();
   now.followers.push_back({node_id_of("w"), true, false, {}});
   now.zero_priority_nodes = {node_id_of("c")};
-  const auto judged = check_conf_change(with, {conf_change_action::remove, "b", ""}, now);
-  EXPECT_EQ(judged.verdict, conf_change_verdict::propose) << "a is left: " << judged.text;
+  const auto decision = check_conf_change(with, {conf_change_action::remove, "b", ""}, now);
+  EXPECT_EQ(decision.verdict, conf_change_verdict::propose) << "a is left: " << decision.text;
   now.zero_priority_nodes = {node_id_of("b"), node_id_of("c")};
   const auto last = check_conf_change(with, {conf_change_action::remove, "a", ""}, now);
   EXPECT_EQ(last.verdict, conf_change_verdict::rejected);
@@ -389,17 +398,17 @@ TEST(MemberChange, LeavesOneThatMayLead) {
             conf_change_verdict::propose);
 }
 
-TEST(MemberChange, HasBounds) {
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "", ""}, all_is_well()).verdict,
+TEST(ConfChange, EnforcesLimitsOnNameAndMemberCount) {
+  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "", ""}, healthy_context()).verdict,
             conf_change_verdict::rejected);
-  EXPECT_EQ(
-      check_conf_change(abc(), {conf_change_action::add, std::string(300, 'x'), ""}, all_is_well())
-          .verdict,
-      conf_change_verdict::rejected);
+  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, std::string(300, 'x'), ""},
+                              healthy_context())
+                .verdict,
+            conf_change_verdict::rejected);
   std::vector<group_member> many;
   for (std::size_t i = 0; i < members_max; ++i) many.push_back(voter("n" + std::to_string(i)));
   EXPECT_EQ(
-      check_conf_change({{1}, many}, {conf_change_action::add, "d", ""}, all_is_well()).verdict,
+      check_conf_change({{1}, many}, {conf_change_action::add, "d", ""}, healthy_context()).verdict,
       conf_change_verdict::rejected);
 }
 

@@ -1,5 +1,5 @@
-// Entries synced at intervals (durability = "interval"): who may forget what, and what becomes of
-// it.
+// Tests interval syncing (durability = "interval") in a simulated cluster: which failures may lose
+// entries, and how replicas regain their place in the quorum.
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -30,8 +30,8 @@ class Durability : public testing::Test {
       if (name != cluster_.leader()) all.push_back(name);
     return all;
   }
-  std::uint64_t reached(coverage_point what) { return sim().coverage().count(what); }
-  recovery_state standing_of(const std::string& name) {
+  std::uint64_t reached(coverage_point point) { return sim().coverage().count(point); }
+  recovery_state recovery_state_of(const std::string& name) {
     auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim().node(name).disk()));
     auto found = load_recovery_state(*disk, "lists/standing");
     if (!found) throw std::runtime_error{found.error().text};
@@ -39,7 +39,7 @@ class Durability : public testing::Test {
   }
   bool all_count() {
     for (const auto& name : sim().nodes())
-      if (!standing_of(name).counts_for_quorum()) return false;
+      if (!recovery_state_of(name).counts_for_quorum()) return false;
     return true;
   }
   void expect_all_count() {
@@ -49,7 +49,7 @@ class Durability : public testing::Test {
   sim_cluster cluster_{{.seed = test_seed()}, synced_at_intervals(small_segments())};
 };
 
-TEST_F(Durability, AProcessThatDiesForgetsNothing) {
+TEST_F(Durability, ProcessCrashLosesNothing) {
   for (const auto& name : sim().nodes()) sim().node(name).kill();
   for (const auto& name : sim().nodes()) sim().node(name).start();
   ASSERT_TRUE(cluster_.wait_for_leader(2s));
@@ -60,7 +60,7 @@ TEST_F(Durability, AProcessThatDiesForgetsNothing) {
   cluster_.finish();
 }
 
-TEST_F(Durability, OneThatLosesPowerCountsOnceItHasCaughtUp) {
+TEST_F(Durability, ReplicaCountsAfterPowerLossOnceCaughtUp) {
   const auto away = followers().front();
   sim().node(away).crash();
   sim().run_for(1s);
@@ -74,22 +74,22 @@ TEST_F(Durability, OneThatLosesPowerCountsOnceItHasCaughtUp) {
   EXPECT_FALSE(cluster_.majority_lost_power());
 }
 
-TEST_F(Durability, OneThatWasStoppedInOrderIsTrustedAfterAnyPowerLoss) {
+TEST_F(Durability, CleanShutdownKeepsReplicaTrustedAfterPowerLoss) {
   const auto away = followers().front();
   ASSERT_TRUE(sim().node(away).stop());
-  EXPECT_EQ(standing_of(away).boot_id, 0u);
+  EXPECT_EQ(recovery_state_of(away).boot_id, 0u);
   sim().node(away).disk().lose_unsynced();
   sim().node(away).start();
   sim().run_for(1s);
   EXPECT_EQ(reached(coverage_point::power_lost), 0u);
-  EXPECT_TRUE(standing_of(away).counts_for_quorum());
+  EXPECT_TRUE(recovery_state_of(away).counts_for_quorum());
   cluster_.start_clients();
   cluster_.finish();
 }
 
-// a leads; its power goes together with that of one follower, which may have held all that the
-// third lacks. The two that may have forgotten, and the third: only all of them together elect.
-TEST_F(Durability, TooFewSureVotersWaitForAll) {
+// The leader and one follower lose power together while the third node is down. Both may have lost
+// entries, so an election needs the votes of all three nodes.
+TEST_F(Durability, ElectionNeedsAllVotersIfMajorityLostPower) {
   const auto third = followers().front();
   sim().node(third).kill();
   sim().run_for(300ms);
@@ -97,7 +97,8 @@ TEST_F(Durability, TooFewSureVotersWaitForAll) {
     if (name != third) sim().node(name).crash();
   for (const auto& name : sim().nodes())
     if (name != third) sim().node(name).start();
-  EXPECT_FALSE(cluster_.wait_for_leader(5s)) << "what they have may be less than the third has";
+  EXPECT_FALSE(cluster_.wait_for_leader(5s))
+      << "the third node may have entries that the others lost";
   sim().node(third).start();
   EXPECT_TRUE(cluster_.wait_for_leader(5s));
   EXPECT_TRUE(cluster_.majority_lost_power());
@@ -107,8 +108,9 @@ TEST_F(Durability, TooFewSureVotersWaitForAll) {
   cluster_.finish();
 }
 
-// All lose power at once. What was acknowledged an interval and a sync before is there.
-TEST_F(Durability, AllAtOnceLoseNoMoreThanAnInterval) {
+// All nodes lose power at once. Writes acknowledged at least one interval plus one sync earlier
+// must survive.
+TEST_F(Durability, ClusterWidePowerLossLosesAtMostOneInterval) {
   const auto at = sim().now();
   for (const auto& name : sim().nodes()) sim().node(name).crash();
   for (const auto& name : sim().nodes()) sim().node(name).start();

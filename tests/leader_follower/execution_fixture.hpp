@@ -1,5 +1,5 @@
 #pragma once
-/// A leader's turn and what it executes ahead, without actors.
+/// Fixture that drives a leader's request_batch and uncommitted_state directly, without actors.
 
 #include "actors/leader_follower/requests/request_batch.hpp"
 #include "runtime/storage/state/memory_state.hpp"
@@ -34,7 +34,7 @@ inline service register_service() {
         r.read_only();
         reply.setValue(r.read().getValue());
       });
-  s.on<test::AppendOnce, test::Register>(  // here: writes where nothing is
+  s.on<test::AppendOnce, test::Register>(  // In this service, AppendOnce means put-if-absent.
       [](test::AppendOnce::Reader w) { return w.getKey(); },
       [](record<test::Register>& r, test::AppendOnce::Reader w, test::Register::Builder reply) {
         if (!r.exists()) r.edit().setValue(w.getItem());
@@ -59,8 +59,8 @@ class Execution : public ::testing::Test {
     store.state = make_memory_state();
     node.ports.clock = std::make_shared<fixed_clock>();
     node.id = node_id_of("a");
-    ahead.emplace(store);
-    now.emplace(node, of, *ahead);
+    uncommitted.emplace(store);
+    batch.emplace(node, replica_group, *uncommitted);
   }
 
   log_index next() const { return store.log->last_index().next(); }
@@ -68,42 +68,43 @@ class Execution : public ::testing::Test {
   session_id open() {
     auto request = make_frame<message::OpenSession>({}, [](auto b) { b.setNonce(7); });
     opened_frame opened{request};
-    auto gated = now->open_session(opened.body<message::OpenSession>(), from, {1}, next());
-    opened_frame answer{gated.frames.at(0)};
+    auto pending = batch->open_session(opened.body<message::OpenSession>(), requester, {1}, next());
+    opened_frame answer{pending.frames.at(0)};
     return {answer.body<message::SessionOpened>().getSession()};
   }
 
-  /// As the leader does when an entry is long enough.
-  std::function<log_index()> end_entry() {
+  /// Returns a callback that seals and appends the current entry, as the leader does when an entry
+  /// is full.
+  std::function<log_index()> entry_sealer() {
     return [this] {
-      ++entries_ended;
-      store.append(encode_entry(next(), {1}, now->seal()));
+      ++entries_sealed;
+      store.append(encode_entry(next(), {1}, batch->seal()));
       return next();
     };
   }
 
   template <class Body, class Fill>
-  pending_reply submit(session_id session, std::uint64_t sequence, std::uint64_t first_open,
+  pending_reply submit(session_id session, std::uint64_t sequence, std::uint64_t first_pending,
                        Fill fill, batch_limits limits = {}) {
     auto f = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
       b.setSession(session.value);
-      b.setFirstPending(first_open);
-      b.setAcknowledge(when);
-      b.setReadOnly(only_reads);
+      b.setFirstPending(first_pending);
+      b.setAcknowledge(acknowledge_mode);
+      b.setReadOnly(marked_read_only);
       auto r = b.initRequests(1)[0];
       r.setSequence(sequence);
-      r.setIdempotencyKey(once);
+      r.setIdempotencyKey(idempotency_key);
       r.setType(capnp::typeId<Body>());
       fill(r.getBody().template initAs<Body>());
     });
     opened_frame opened{f};
-    return now->execute(opened.body<message::SubmitBatch>(), from, {1}, next(), limits,
-                        end_entry());
+    return batch->execute(opened.body<message::SubmitBatch>(), requester, {1}, next(), limits,
+                          entry_sealer());
   }
   pending_reply write(session_id session, std::uint64_t sequence, std::uint64_t value,
-                      std::uint64_t first_open = 1, batch_limits limits = {}) {
+                      std::uint64_t first_pending = 1, batch_limits limits = {}) {
     return submit<test::Write>(
-        session, sequence, first_open,
+        session, sequence, first_pending,
         [&](test::Write::Builder w) {
           w.setKey("x");
           w.setValue(value);
@@ -127,9 +128,10 @@ class Execution : public ::testing::Test {
     return submit<test::Read>(session, sequence, 1, [](test::Read::Builder r) { r.setKey("x"); });
   }
 
-  /// The only reply of an answer, as "done 5", "rejected <reason number>" or "nothing".
-  static std::string text(const pending_reply& gated) {
-    opened_frame opened{gated.frames.at(0)};
+  /// Formats the single reply as "done <value>", "rejected <reason number>", "redirected <reason
+  /// number>" or "nothing".
+  static std::string text(const pending_reply& pending) {
+    opened_frame opened{pending.frames.at(0)};
     auto replies = opened.body<message::ReplyBatch>().getReplies();
     if (replies.size() == 0) return "nothing";
     auto reply = replies[0];
@@ -142,31 +144,32 @@ class Execution : public ::testing::Test {
     return "done " + std::to_string(reader.getRoot<test::Register>().getValue());
   }
 
-  /// Ends the turn as the leader does, and commits it when `commit`.
-  void end_turn(bool commit) {
-    store.append(encode_entry(next(), {1}, now->seal()));
+  /// Seals the batch and appends the entry, as the leader does. Also commits the entry if `commit`
+  /// is true.
+  void flush_batch(bool commit) {
+    store.append(encode_entry(next(), {1}, batch->seal()));
     if (commit)
       store.commit_up_to(store.log->last_index(),
-                         [&](const log_entry& e) { ahead->on_applied(e.index); });
+                         [&](const log_entry& e) { uncommitted->on_applied(e.index); });
     store.check_invariants();
   }
 
-  int entries_ended = 0;
-  std::uint64_t once = 0;   ///< the name of what is submitted
-  bool only_reads = false;  ///< what is submitted says so of itself
-  message::Acknowledge when = message::Acknowledge::SERVICE;
+  int entries_sealed = 0;
+  std::uint64_t idempotency_key = 0;  ///< Idempotency key of submitted requests; 0 means none.
+  bool marked_read_only = false;      ///< Read-only flag of submitted batches.
+  message::Acknowledge acknowledge_mode = message::Acknowledge::SERVICE;
   replica_store store;
   node_context node;
-  group of{.service = register_service(),
-           .partition = {},
-           .name = "register",
-           .directory = "register/log",
-           .replica = {9},
-           .monitor = {},
-           .limits = {}};
-  sender from{node_id_of("a"), {5}, {1}};
-  std::optional<uncommitted_state> ahead;
-  std::optional<request_batch> now;
+  group replica_group{.service = register_service(),
+                      .partition = {},
+                      .name = "register",
+                      .directory = "register/log",
+                      .replica = {9},
+                      .monitor = {},
+                      .limits = {}};
+  sender requester{node_id_of("a"), {5}, {1}};
+  std::optional<uncommitted_state> uncommitted;
+  std::optional<request_batch> batch;
 };
 
 }  // namespace understudy

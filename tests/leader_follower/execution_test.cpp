@@ -1,4 +1,5 @@
-// What a leader executes ahead of commit: transactions, retries, sessions. No actors.
+// Unit tests for request execution on the leader before commit, without actors: request views,
+// deduplication of retries, and client sessions.
 #include "tests/leader_follower/execution_fixture.hpp"
 
 #include <algorithm>
@@ -12,142 +13,147 @@ TEST_F(Execution, SeesItsOwnUncommittedWrites) {
   auto session = open();
   EXPECT_EQ(text(write(session, 1, 5)), "done 5");
   EXPECT_EQ(text(read(session, 2)), "done 5");
-  end_turn(false);
+  flush_batch(false);
   EXPECT_EQ(text(read(session, 3)), "done 5");
-  EXPECT_FALSE(store.state->get("x").has_value()) << "nothing is in the state before commit";
+  EXPECT_FALSE(store.state->get("x").has_value()) << "the state must not change before the commit";
   store.commit_up_to(store.log->last_index(),
-                     [&](const log_entry& e) { ahead->on_applied(e.index); });
+                     [&](const log_entry& e) { uncommitted->on_applied(e.index); });
   EXPECT_TRUE(store.state->get("x").has_value());
   EXPECT_EQ(text(read(session, 4)), "done 5");
 }
 
-// What is looked up are views of the entry that wrote a key last: the one before may go first.
-TEST_F(Execution, AKeyWrittenInTwoEntriesOutlivesTheFirst) {
+// The uncommitted state holds views into the last entry that wrote a key, so releasing an earlier
+// entry must not invalidate the key.
+TEST_F(Execution, KeyWrittenTwiceSurvivesCommitOfFirstEntry) {
   auto session = open();
   write(session, 1, 5);
-  end_turn(false);
+  flush_batch(false);
   write(session, 2, 6);
-  end_turn(false);
-  EXPECT_EQ(ahead->size(), 1u);
-  EXPECT_FALSE(ahead->empty());
-  store.commit_up_to({1}, [&](const log_entry& e) { ahead->on_applied(e.index); });
+  flush_batch(false);
+  EXPECT_EQ(uncommitted->size(), 1u);
+  EXPECT_FALSE(uncommitted->empty());
+  store.commit_up_to({1}, [&](const log_entry& e) { uncommitted->on_applied(e.index); });
   EXPECT_EQ(text(read(session, 3)), "done 6");
-  EXPECT_EQ(ahead->size(), 1u);
+  EXPECT_EQ(uncommitted->size(), 1u);
   erase(session, 4);
-  EXPECT_EQ(ahead->size(), 0u) << "it is in the state still";
-  EXPECT_TRUE(ahead->empty());
-  end_turn(true);
-  EXPECT_EQ(ahead->size(), 0u);
+  EXPECT_EQ(uncommitted->size(), 0u) << "the uncommitted erase must hide the committed record";
+  EXPECT_TRUE(uncommitted->empty());
+  flush_batch(true);
+  EXPECT_EQ(uncommitted->size(), 0u);
   EXPECT_EQ(store.state->size(), 0u);
 }
 
-TEST_F(Execution, GatesAnAnswerOnEverythingItMayHaveSeen) {
+TEST_F(Execution, ReplyWaitsForEveryEntryItMayHaveObserved) {
   auto session = open();
-  end_turn(false);  // entry 1
-  EXPECT_EQ(read(session, 1).index, log_index{1}) << "never for nothing";
-  EXPECT_EQ(write(session, 2, 5).index, log_index{2}) << "a write for its own";
-  EXPECT_EQ(read(session, 3).index, log_index{2}) << "a read behind a write for that write's";
+  flush_batch(false);  // Appends entry 1.
+  EXPECT_EQ(read(session, 1).index, log_index{1}) << "a read waits for the last entry";
+  EXPECT_EQ(write(session, 2, 5).index, log_index{2}) << "a write waits for its own entry";
+  EXPECT_EQ(read(session, 3).index, log_index{2}) << "a read waits for the preceding write";
 }
 
-TEST_F(Execution, ARetryIsAnsweredAndNotExecuted) {
+TEST_F(Execution, RetryGetsCachedReplyWithoutExecuting) {
   auto session = open();
   EXPECT_EQ(text(write(session, 1, 5)), "done 5");
   EXPECT_EQ(text(write(session, 2, 6)), "done 6");
-  EXPECT_EQ(text(write(session, 1, 5)), "done 5") << "in the same turn";
-  end_turn(false);
+  EXPECT_EQ(text(write(session, 1, 5)), "done 5") << "in the same batch";
+  flush_batch(false);
   EXPECT_EQ(text(write(session, 1, 5)), "done 5") << "before commit";
-  EXPECT_TRUE(now->empty());
+  EXPECT_TRUE(batch->empty());
   store.commit_up_to(store.log->last_index(),
-                     [&](const log_entry& e) { ahead->on_applied(e.index); });
+                     [&](const log_entry& e) { uncommitted->on_applied(e.index); });
   EXPECT_EQ(text(write(session, 1, 5)), "done 5") << "after commit";
-  EXPECT_TRUE(now->empty());
-  EXPECT_EQ(text(read(session, 3)), "done 6") << "and did not undo what came after it";
+  EXPECT_TRUE(batch->empty());
+  EXPECT_EQ(text(read(session, 3)), "done 6") << "the retry must not overwrite the later write";
 }
 
-TEST_F(Execution, ARetryIsKnownToTheNextLeaderBeforeItIsCommitted) {
+TEST_F(Execution, NextLeaderRecognizesRetryOfUncommittedRequest) {
   auto session = open();
   write(session, 1, 5);
-  end_turn(false);
+  flush_batch(false);
   uncommitted_state next_leader{store};
-  request_batch next_turn{node, of, next_leader};
+  request_batch next_batch{node, replica_group, next_leader};
   EXPECT_NE(next_leader.find_reply(session, {1}), nullptr);
   EXPECT_TRUE(next_leader.has_session(session));
 }
 
-TEST_F(Execution, ForgetsRepliesThatTheClientHasAndIgnoresWhatComesLate) {
+TEST_F(Execution, EvictsAcknowledgedRepliesAndIgnoresLateDuplicates) {
   auto session = open();
   write(session, 1, 5);
-  end_turn(true);
-  write(session, 2, 6, 2);  // the client has the answer to 1
-  end_turn(true);
+  flush_batch(true);
+  write(session, 2, 6, 2);  // The client acknowledges the reply to request 1.
+  flush_batch(true);
   EXPECT_EQ(store.sessions.find(session, {1}), nullptr);
-  EXPECT_EQ(text(write(session, 1, 5)), "nothing") << "a duplicate from long ago";
-  EXPECT_TRUE(now->empty());
+  EXPECT_EQ(text(write(session, 1, 5)), "nothing") << "a late duplicate is ignored";
+  EXPECT_TRUE(batch->empty());
 }
 
-TEST_F(Execution, RefusesAnUnknownSession) {
+TEST_F(Execution, RejectsUnknownSession) {
   EXPECT_EQ(text(write({12345}, 1, 5)),
             "rejected " + std::to_string(static_cast<int>(message::Reason::SESSION_EXPIRED)));
-  EXPECT_TRUE(now->empty());
+  EXPECT_TRUE(batch->empty());
 }
 
-TEST_F(Execution, AHandlerThatThrowsChangesNothing) {
+TEST_F(Execution, ThrowingHandlerChangesNothing) {
   auto session = open();
-  auto gated = submit<test::Fail>(session, 1, 1, [](test::Fail::Builder f) { f.setKey("x"); });
-  EXPECT_EQ(text(gated), "rejected " + std::to_string(static_cast<int>(message::Reason::FAILED)));
+  auto pending = submit<test::Fail>(session, 1, 1, [](test::Fail::Builder f) { f.setKey("x"); });
+  EXPECT_EQ(text(pending), "rejected " + std::to_string(static_cast<int>(message::Reason::FAILED)));
   EXPECT_EQ(text(read(session, 2)), "done 0");
 }
 
-// A retry of it may be under way while the client takes this answer: it must not find more to do.
-TEST_F(Execution, RemembersWhatChangedNothingUnlessItOnlyReads) {
+// A retry may be in flight when the client receives the reply to a write without effect. The retry
+// must not take effect later, so the reply is cached.
+TEST_F(Execution, CachesRepliesOfNoOpWritesButNotOfReads) {
   auto session = open();
-  end_turn(true);
+  flush_batch(true);
   EXPECT_EQ(text(read(session, 1)), "done 0");
-  EXPECT_TRUE(now->empty()) << "a read makes no entry";
+  EXPECT_TRUE(batch->empty()) << "a read makes no entry";
   EXPECT_EQ(text(write_if_absent(session, 2, 5)), "done 5");
-  EXPECT_EQ(text(write_if_absent(session, 3, 6)), "done 5") << "it is there already";
-  end_turn(true);
+  EXPECT_EQ(text(write_if_absent(session, 3, 6)), "done 5") << "the record already exists";
+  flush_batch(true);
   EXPECT_EQ(text(erase(session, 4)), "done 0");
-  EXPECT_EQ(text(write_if_absent(session, 3, 6)), "done 5") << "the retry is answered as before";
-  EXPECT_EQ(text(read(session, 5)), "done 0") << "and changed nothing";
+  EXPECT_EQ(text(write_if_absent(session, 3, 6)), "done 5") << "the retry gets the original reply";
+  EXPECT_EQ(text(read(session, 5)), "done 0") << "the retry must change nothing";
 }
 
-// Its client is told after a timeout that it may be sent again.
-TEST_F(Execution, RefusesAWriteThatSaysOfItselfThatItOnlyReads) {
+// After a timeout, the client treats a read-only request as safe to resend, so such a request must
+// never write.
+TEST_F(Execution, RejectsWriteMarkedAsReadOnly) {
   const auto not_a_read =
       "rejected " + std::to_string(static_cast<int>(message::Reason::NOT_READ_ONLY));
   auto session = open();
   write(session, 1, 5);
-  only_reads = true;
+  marked_read_only = true;
   EXPECT_EQ(text(write(session, 2, 6)), not_a_read);
-  EXPECT_EQ(text(write_if_absent(session, 3, 6)), not_a_read) << "it might change something later";
+  EXPECT_EQ(text(write_if_absent(session, 3, 6)), not_a_read)
+      << "a conditional write is not read-only";
   EXPECT_EQ(text(read(session, 4)), "done 5");
 }
 
-// What a handler rejects, it rejects for what it saw.
-TEST_F(Execution, ARejectionByAHandlerWaitsForWhatItSaw) {
+// A handler's rejection depends on the state that the handler read, which may be uncommitted.
+TEST_F(Execution, HandlerRejectionWaitsForObservedEntries) {
   auto session = open();
-  end_turn(false);
-  auto gated = submit<test::Fail>(session, 1, 1, [](test::Fail::Builder f) { f.setKey("x"); });
-  EXPECT_EQ(gated.index, log_index{1});
+  flush_batch(false);
+  auto pending = submit<test::Fail>(session, 1, 1, [](test::Fail::Builder f) { f.setKey("x"); });
+  EXPECT_EQ(pending.index, log_index{1});
   EXPECT_TRUE(write({12345}, 1, 5).index.is_none())
-      << "other refusals saw nothing and wait for nothing";
+      << "other rejections read no state and need not wait";
 }
 
-TEST_F(Execution, AFullDiskRefusesWritesAndLetsReadsGoOn) {
+TEST_F(Execution, FullDiskRejectsWritesButServesReads) {
   auto session = open();
   write(session, 1, 5);
-  end_turn(true);
+  flush_batch(true);
   EXPECT_EQ(text(write(session, 2, 6, 1, {.disk_full = true})),
             "rejected " + std::to_string(static_cast<int>(message::Reason::DISK_FULL)));
   EXPECT_EQ(text(read(session, 3)), "done 5");
 }
 
-// Their outcomes take space too. Clients that poll for a lock would use up what deletes need.
-TEST_F(Execution, AFullDiskTakesWritesWithoutEffectWhileThereIsMuchReserve) {
+// The cached replies of no-op writes also need disk space. Clients that poll for a lock must not
+// use up the reserve that deletes need.
+TEST_F(Execution, FullDiskAcceptsNoOpWritesOnlyWithSpareReserve) {
   auto session = open();
   write(session, 1, 5);
-  end_turn(true);
+  flush_batch(true);
   batch_limits full{.disk_full = true, .reserve_bytes = 64u << 10, .has_spare_reserve = true};
   EXPECT_EQ(text(write_if_absent(session, 2, 6, full)), "done 5");
   full.has_spare_reserve = false;
@@ -155,44 +161,46 @@ TEST_F(Execution, AFullDiskTakesWritesWithoutEffectWhileThereIsMuchReserve) {
             "rejected " + std::to_string(static_cast<int>(message::Reason::DISK_FULL)));
 }
 
-TEST_F(Execution, HandingOverRedirectsWhatIsNewAndAnswersRetries) {
+TEST_F(Execution, TransferRedirectsNewRequestsButAnswersRetries) {
   auto session = open();
   write(session, 1, 5);
-  end_turn(true);
+  flush_batch(true);
   EXPECT_EQ(text(write(session, 1, 5, 1, {.stopping = true})), "done 5");
   EXPECT_EQ(text(write(session, 2, 6, 1, {.stopping = true})),
             "redirected " + std::to_string(static_cast<int>(message::Reason::STOPPING)));
 }
 
-// What a request asks for goes before what the service is configured for.
-TEST_F(Execution, AnswersAsTheRequestOrElseTheServiceSays) {
+// The acknowledgement mode of a request takes precedence over the mode of the service.
+TEST_F(Execution, RequestModeOverridesServiceMode) {
   const auto session = open();
-  of.acknowledge.mode = acknowledgement::async;
+  replica_group.acknowledge.mode = acknowledgement::async;
   EXPECT_EQ(write(session, 1, 5).mode, acknowledgement::async);
   EXPECT_EQ(read(session, 2).mode, acknowledgement::async);
-  when = message::Acknowledge::QUORUM;
+  acknowledge_mode = message::Acknowledge::QUORUM;
   EXPECT_EQ(write(session, 3, 6).mode, acknowledgement::quorum);
-  when = message::Acknowledge::ALL;
+  acknowledge_mode = message::Acknowledge::ALL;
   EXPECT_EQ(write(session, 4, 7).mode, acknowledgement::all);
-  EXPECT_EQ(write(session, 4, 7).mode, acknowledgement::all) << "a retry is told of the same write";
-  EXPECT_EQ(read(session, 5).mode, acknowledgement::quorum) << "a read writes nothing anywhere";
+  EXPECT_EQ(write(session, 4, 7).mode, acknowledgement::all)
+      << "a retry waits like the original write";
+  EXPECT_EQ(read(session, 5).mode, acknowledgement::quorum) << "a read needs only a quorum";
   const auto request = make_frame<message::OpenSession>({}, [](auto b) { b.setNonce(7); });
   opened_frame opened{request};
-  EXPECT_EQ(now->open_session(opened.body<message::OpenSession>(), from, {1}, next()).mode,
+  EXPECT_EQ(batch->open_session(opened.body<message::OpenSession>(), requester, {1}, next()).mode,
             acknowledgement::quorum)
-      << "a lost tail must not take sessions along";
+      << "sessions must survive the loss of an uncommitted tail";
 }
 
-// For the loss journal: the request, and which of the entry's changes are its own.
-TEST_F(Execution, KeepsRequestsThatMayBeAnsweredEarlyInTheirEntry) {
+// The loss journal needs the request body and the range of the entry's changes that the request
+// made.
+TEST_F(Execution, StoresAsyncRequestsInTheirEntry) {
   const auto session = open();
-  when = message::Acknowledge::QUORUM;
+  acknowledge_mode = message::Acknowledge::QUORUM;
   write(session, 1, 5);
-  when = message::Acknowledge::ASYNC;
+  acknowledge_mode = message::Acknowledge::ASYNC;
   write(session, 2, 6);
-  write_if_absent(session, 3, 7);  // it is there: nothing is changed, so nothing can be lost
+  write_if_absent(session, 3, 7);  // The record exists, so this request has no change to lose.
   read(session, 4);
-  const auto content = now->seal();
+  const auto content = batch->seal();
   ASSERT_EQ(content.async_requests.size(), 1u);
   const auto& kept = content.async_requests[0];
   EXPECT_EQ(content.leader, node_id_of("a"));
@@ -204,25 +212,25 @@ TEST_F(Execution, KeepsRequestsThatMayBeAnsweredEarlyInTheirEntry) {
   EXPECT_EQ(body.getRoot<test::Write>().getValue(), 6u);
 }
 
-TEST_F(Execution, ARetryOfALostWriteIsExecutedOnceMore) {
+TEST_F(Execution, RetryOfLostWriteIsExecutedAgain) {
   const auto session = open();
-  end_turn(true);
-  when = message::Acknowledge::ASYNC;
+  flush_batch(true);
+  acknowledge_mode = message::Acknowledge::ASYNC;
   write(session, 1, 5);
-  end_turn(false);
-  store.truncate_after(store.commit);  // another leader does not have it
-  ahead.emplace(store);
-  now.emplace(node, of, *ahead);
+  flush_batch(false);
+  store.truncate_after(store.commit);  // The next leader lacks the entry.
+  uncommitted.emplace(store);
+  batch.emplace(node, replica_group, *uncommitted);
   EXPECT_EQ(text(read(session, 2)), "done 0");
   EXPECT_EQ(text(write(session, 1, 5)), "done 5");
-  EXPECT_FALSE(now->empty()) << "it is executed";
-  end_turn(true);
+  EXPECT_FALSE(batch->empty()) << "the retry must be executed";
+  flush_batch(true);
   EXPECT_EQ(text(write(session, 1, 5)), "done 5");
-  EXPECT_TRUE(now->empty()) << "and answered from memory from then on";
+  EXPECT_TRUE(batch->empty()) << "later retries get the cached reply";
 }
 
-// Retries come late, and what they find may leave in any order.
-TEST(BySequence, IsTheSameInWhateverOrderTheyCome) {
+// Retries arrive late, so elements are inserted and erased in any order.
+TEST(SequenceMap, IsIndependentOfInsertionOrder) {
   std::vector<std::uint64_t> order{1, 2, 3, 5, 8};
   do {
     sequence_map<std::string> kept;
@@ -252,7 +260,7 @@ TEST(BySequence, IsTheSameInWhateverOrderTheyCome) {
   } while (std::next_permutation(order.begin(), order.end()));
 }
 
-TEST(SessionTable, EvictsTheOneUsedLongestAgo) {
+TEST(ClientSessions, EvictsLeastRecentlyUsedSession) {
   client_sessions table{2};
   table.open_or_advance({1}, {1}, {1});
   table.open_or_advance({2}, {1}, {2});
@@ -263,8 +271,9 @@ TEST(SessionTable, EvictsTheOneUsedLongestAgo) {
   EXPECT_TRUE(table.contains({3}));
 }
 
-// An entry with a mark may have been made before the session's end was known.
-TEST(SessionTable, AnExpiredSessionIsNotRevivedByALaterMark) {
+// The leader may have created an entry that advances a session before the session's eviction was
+// applied.
+TEST(ClientSessions, LaterAdvanceDoesNotReviveExpiredSession) {
   client_sessions table{1};
   table.open_or_advance({1}, {1}, {1});
   table.record({1}, {1}, "r", {2});
@@ -272,11 +281,11 @@ TEST(SessionTable, AnExpiredSessionIsNotRevivedByALaterMark) {
   table.open_or_advance({2}, {1}, {3});
   ASSERT_FALSE(table.contains({1}));
   table.open_or_advance({1}, {2}, {4});
-  EXPECT_FALSE(table.contains({1})) << "it would not know that it has executed its request 2";
+  EXPECT_FALSE(table.contains({1})) << "a revived session would execute request 2 again";
   EXPECT_EQ(table.size(), 1u);
 }
 
-TEST_F(Execution, KeepsNothingOfAnUpkeepThatThrowsOrChangesTooMuch) {
+TEST_F(Execution, DiscardsPeriodicTaskThatThrowsOrWritesTooMuch) {
   const service::periodic_task writes{std::chrono::seconds{1}, [](record_view& view) {
                                         view.put("a", "12345");
                                         view.put("b", "67890");
@@ -286,16 +295,16 @@ TEST_F(Execution, KeepsNothingOfAnUpkeepThatThrowsOrChangesTooMuch) {
                                         writes.run(view);
                                         throw std::runtime_error{"not today"};
                                       }};
-  EXPECT_EQ(now->run_periodic_task(throws, next(), {}).error->text, "not today");
-  EXPECT_TRUE(now->run_periodic_task(writes, next(), {.request_bytes = 11}).error);
-  EXPECT_TRUE(now->empty());
-  const auto kept = now->run_periodic_task(writes, next(), {.request_bytes = 12});
+  EXPECT_EQ(batch->run_periodic_task(throws, next(), {}).error->text, "not today");
+  EXPECT_TRUE(batch->run_periodic_task(writes, next(), {.request_bytes = 11}).error);
+  EXPECT_TRUE(batch->empty());
+  const auto kept = batch->run_periodic_task(writes, next(), {.request_bytes = 12});
   EXPECT_FALSE(kept.error);
   EXPECT_TRUE(kept.has_more);
-  EXPECT_EQ(ahead->size(), 2u);
+  EXPECT_EQ(uncommitted->size(), 2u);
 }
 
-TEST_F(Execution, WalksInPiecesOverWhatIsCommittedAndWhatIsNot) {
+TEST_F(Execution, ScansCommittedAndUncommittedRecordsInChunks) {
   const auto name = [](int i) { return std::to_string(i); };
   for (int i = 0; i < 9000; ++i) {
     const auto key = name(i);
@@ -304,36 +313,36 @@ TEST_F(Execution, WalksInPiecesOverWhatIsCommittedAndWhatIsNot) {
   }
   for (int i = 6000; i < 12'000; ++i) {
     const auto kind = i % 2 == 0 ? change_kind::put : change_kind::erased;
-    ahead->add({kind, name(i), "new"}, {1});
+    uncommitted->add({kind, name(i), "new"}, {1});
   }
-  request_view t{*ahead, 0};
+  request_view t{*uncommitted, 0};
   t.put("own", "new");
   t.erase("0");
   std::map<std::string, std::string> seen;
   std::uint32_t at = 0;
-  int pieces = 0;
+  int chunks = 0;
   do {
     scan_budget budget{500};
     at = t.scan(at, budget,
                 [&](auto key, auto value) { EXPECT_TRUE(seen.emplace(key, value).second) << key; });
-    ++pieces;
+    ++chunks;
   } while (at != 0);
-  EXPECT_GT(pieces, 10);
+  EXPECT_GT(chunks, 10);
   std::map<std::string, std::string> expected{{"own", "new"}};
   for (int i = 1; i < 6000; ++i) expected[name(i)] = "old";
   for (int i = 6000; i < 12'000; i += 2) expected[name(i)] = "new";
   EXPECT_EQ(seen, expected);
 }
 
-TEST_F(Execution, TransactionsSeeClearsCountsAndSlotsAsTheyWillBe) {
+TEST_F(Execution, RequestViewReflectsUncommittedClearsAndCounts) {
   {
-    request_view t{*ahead, 0};
+    request_view t{*uncommitted, 0};
     t.put("a", "1");
     t.put("b", "2");
-    for (auto& c : t.take_changes()) ahead->add(c, {1});
+    for (auto& c : t.take_changes()) uncommitted->add(c, {1});
   }
-  EXPECT_EQ(ahead->size(), 2u);
-  request_view t{*ahead, 0};
+  EXPECT_EQ(uncommitted->size(), 2u);
+  request_view t{*uncommitted, 0};
   t.erase("a");
   EXPECT_EQ(t.size(), 1u);
   t.clear();
@@ -345,9 +354,9 @@ TEST_F(Execution, TransactionsSeeClearsCountsAndSlotsAsTheyWillBe) {
   scan_budget budget;
   EXPECT_EQ(t.scan(0, budget, [&](auto key, auto) { seen.emplace_back(key); }), 0u);
   EXPECT_EQ(seen, std::vector<std::string>{"c"});
-  for (auto& c : t.take_changes()) ahead->add(c, {2});
-  EXPECT_EQ(ahead->size(), 1u);
-  EXPECT_FALSE(ahead->get("a").has_value());
+  for (auto& c : t.take_changes()) uncommitted->add(c, {2});
+  EXPECT_EQ(uncommitted->size(), 1u);
+  EXPECT_FALSE(uncommitted->get("a").has_value());
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #pragma once
-/// A change log in memory for tests of rules: epochs by index, everything durable at once.
+/// An in-memory change_log for unit tests. The log stores only the epoch of each entry, and every
+/// write is durable immediately.
 
 #include "runtime/storage/log/change_log.hpp"
 

@@ -81,7 +81,7 @@ class GoldenFiles : public testing::Test {
   std::unique_ptr<replica_store> store_;
 };
 
-TEST_F(GoldenFiles, HoldTheRecordsAndSessions) {
+TEST_F(GoldenFiles, ContainRecordsAndSessions) {
   open();
   EXPECT_EQ(store_->epoch(), epoch{2});
   EXPECT_EQ(store_->log->vote().candidate, node_id{2});
@@ -103,7 +103,7 @@ TEST_F(GoldenFiles, HoldTheRecordsAndSessions) {
 }
 
 // The loss journal needs the original request of an uncommitted entry.
-TEST_F(GoldenFiles, KeepTheRequestsOfTheTail) {
+TEST_F(GoldenFiles, ContainRequestsOfUncommittedTail) {
   open();
   ASSERT_EQ(store_->unapplied.size(), 1u);
   node_context node;
@@ -125,7 +125,7 @@ TEST_F(GoldenFiles, AcceptNewEntries) {
   EXPECT_EQ(value_of("w"), "4");
 }
 
-TEST_F(GoldenFiles, HoldTheStanding) {
+TEST_F(GoldenFiles, ContainRecoveryState) {
   auto own = load_recovery_state(*disk_, "kv/standing");
   ASSERT_TRUE(own) << own.error().text;
   EXPECT_EQ(own->disk_id, 0xd15cu);
@@ -135,7 +135,7 @@ TEST_F(GoldenFiles, HoldTheStanding) {
   EXPECT_FALSE(own->witness);
 }
 
-TEST_F(GoldenFiles, HoldTheIdentityMembersAndLosses) {
+TEST_F(GoldenFiles, ContainIdentityMembersAndLosses) {
   EXPECT_TRUE(claim_directory(*disk_, "demo", "a"));
   EXPECT_EQ(claim_directory(*disk_, "demo", "b").error().code, errc::wrong_owner);
   open();

@@ -1,4 +1,5 @@
-// Requests that have a name are executed once; marks tell whether a record has changed.
+// Unit tests for idempotency keys, which deduplicate requests across sessions, and for record
+// revisions, which detect changes of a record.
 #include "tests/leader_follower/execution_fixture.hpp"
 
 #include <algorithm>
@@ -8,51 +9,51 @@
 namespace understudy {
 namespace {
 
-// A client that got no answer asks another node, which has a session of its own.
-TEST_F(Execution, ANamedRequestIsExecutedOnceWhateverItsSession) {
+// A client without a reply retries at another node, which uses a different session.
+TEST_F(Execution, IdempotencyKeyDeduplicatesAcrossSessions) {
   const auto one = open();
   const auto other = open();
-  once = 77;
+  idempotency_key = 77;
   EXPECT_EQ(text(write_if_absent(one, 1, 5)), "done 5");
-  EXPECT_EQ(text(write_if_absent(other, 1, 5)), "done 5") << "in the same turn";
-  end_turn(false);
-  once = 0;
+  EXPECT_EQ(text(write_if_absent(other, 1, 5)), "done 5") << "in the same batch";
+  flush_batch(false);
+  idempotency_key = 0;
   EXPECT_EQ(text(erase(one, 2)), "done 0");
-  once = 77;
+  idempotency_key = 77;
   const auto again = write_if_absent(other, 2, 5);
-  EXPECT_EQ(text(again), "done 5") << "before its commit";
-  EXPECT_EQ(again.index, next()) << "for which its answer waits";
-  end_turn(true);
-  EXPECT_EQ(text(write_if_absent(other, 3, 5)), "done 5") << "after it";
-  EXPECT_FALSE(store.state->get("x").has_value()) << "it was not executed anew";
-  once = 78;
+  EXPECT_EQ(text(again), "done 5") << "before the commit";
+  EXPECT_EQ(again.index, next()) << "the reply waits for the commit";
+  flush_batch(true);
+  EXPECT_EQ(text(write_if_absent(other, 3, 5)), "done 5") << "after the commit";
+  EXPECT_FALSE(store.state->get("x").has_value()) << "the request must not be executed again";
+  idempotency_key = 78;
   EXPECT_EQ(text(write_if_absent(other, 4, 5)), "done 5");
-  end_turn(true);
-  EXPECT_TRUE(store.state->get("x").has_value()) << "another name is another request";
+  flush_batch(true);
+  EXPECT_TRUE(store.state->get("x").has_value()) << "another key identifies another request";
 }
 
-TEST_F(Execution, ANameThatAnotherRequestHasIsRefused) {
+TEST_F(Execution, RejectsIdempotencyKeyReusedForOtherRequest) {
   const auto session = open();
-  once = 77;
+  idempotency_key = 77;
   EXPECT_EQ(text(write(session, 1, 5)), "done 5");
   EXPECT_EQ(text(write(session, 2, 6)),
             "rejected " + std::to_string(static_cast<int>(message::Reason::MALFORMED)));
   EXPECT_EQ(text(write(session, 3, 5)), "done 5");
 }
 
-// A read may be executed as often as it comes; what was refused was not executed.
-TEST_F(Execution, ANameIsTakenOnlyByWhatWasExecutedAndMayChangeSomething) {
+// Reads are safe to repeat, and rejected requests were not executed, so neither uses up the key.
+TEST_F(Execution, OnlyExecutedWritesConsumeIdempotencyKey) {
   const auto session = open();
-  end_turn(true);
-  once = 77;
+  flush_batch(true);
+  idempotency_key = 77;
   EXPECT_EQ(text(read(session, 1)), "done 0");
-  EXPECT_TRUE(now->empty());
+  EXPECT_TRUE(batch->empty());
   EXPECT_EQ(text(write(session, 2, 5, 1, {.disk_full = true})),
             "rejected " + std::to_string(static_cast<int>(message::Reason::DISK_FULL)));
   EXPECT_EQ(text(write(session, 3, 5)), "done 5");
 }
 
-TEST(SessionTable, NamesLeaveTheSessionsOfClientsAlone) {
+TEST(ClientSessions, IdempotencyKeysDoNotEvictClientSessions) {
   client_sessions table{1};
   const session_id client{5};
   table.open_or_advance(client, {1}, {1});
@@ -62,76 +63,79 @@ TEST(SessionTable, NamesLeaveTheSessionsOfClientsAlone) {
     table.record(name(i), {1}, "reply", {i + 1});
   }
   EXPECT_TRUE(table.contains(client));
-  EXPECT_FALSE(table.contains(name(1))) << "the oldest goes";
+  EXPECT_FALSE(table.contains(name(1))) << "the oldest key is evicted";
   EXPECT_TRUE(table.contains(name(2)));
   const std::string large(client_sessions::idempotency_bytes_max, 'x');
   table.open_or_advance(name(1), {1}, {100'000});
   table.record(name(1), {1}, large, {100'000});
-  EXPECT_NE(table.find(name(1), {1}), nullptr) << "the newest is kept, however large";
+  EXPECT_NE(table.find(name(1), {1}), nullptr) << "the newest key is kept regardless of size";
   EXPECT_EQ(table.size(), 2u);
   std::string saved;
   table.save(saved);
   client_sessions loaded{1};
   ASSERT_TRUE(loaded.load(saved));
   loaded.open_or_advance(name(2), {1}, {100'001});
-  EXPECT_EQ(loaded.size(), 3u) << "its reply has no bytes yet";
+  EXPECT_EQ(loaded.size(), 3u) << "the new key has no reply yet";
   loaded.record(name(2), {1}, "reply", {100'001});
   EXPECT_EQ(loaded.size(), 2u);
   EXPECT_NE(loaded.find(name(2), {1}), nullptr);
 }
 
-TEST_F(Execution, AMarkHoldsUntilItsRecordIsChanged) {
-  const auto mark = [this] { return request_view{*ahead, 0}.revision("x"); };
+TEST_F(Execution, RevisionIsStableUntilRecordChanges) {
+  const auto revision_of = [this] { return request_view{*uncommitted, 0}.revision("x"); };
   auto session = open();
-  const auto absent = mark();
+  const auto absent = revision_of();
   EXPECT_NE(absent, 0u);
-  EXPECT_EQ(mark(), absent);
+  EXPECT_EQ(revision_of(), absent);
   write(session, 1, 5);
-  const auto five = mark();
+  const auto five = revision_of();
   EXPECT_NE(five, absent);
-  end_turn(true);
+  flush_batch(true);
   read(session, 2);
-  EXPECT_EQ(mark(), five) << "a commit and a read change nothing";
+  EXPECT_EQ(revision_of(), five) << "a commit and a read change nothing";
   write(session, 3, 6);
   write(session, 4, 5);
-  EXPECT_NE(mark(), five) << "the same value again is a change";
+  EXPECT_NE(revision_of(), five) << "restoring the old value is a change";
   erase(session, 5);
-  EXPECT_NE(mark(), absent) << "so is the same absence";
+  EXPECT_NE(revision_of(), absent) << "erasing the record again is a change";
 }
 
-TEST_F(Execution, ClearingChangesTheRecordsThatThereAre) {
-  const auto mark = [this](const char* key) { return request_view{*ahead, 0}.revision(key); };
+TEST_F(Execution, ClearChangesRevisionsOfExistingRecordsOnly) {
+  const auto revision_of = [this](const char* key) {
+    return request_view{*uncommitted, 0}.revision(key);
+  };
   write(open(), 1, 5);
-  const auto there = mark("x");
-  const auto absent = mark("y");
-  request_view clears{*ahead, 0};
+  const auto there = revision_of("x");
+  const auto absent = revision_of("y");
+  request_view clears{*uncommitted, 0};
   clears.clear();
-  for (auto& c : clears.take_changes()) ahead->add(c, {2});
-  EXPECT_NE(mark("x"), there);
-  EXPECT_EQ(mark("y"), absent);
+  for (auto& c : clears.take_changes()) uncommitted->add(c, {2});
+  EXPECT_NE(revision_of("x"), there);
+  EXPECT_EQ(revision_of("y"), absent);
 }
 
-TEST_F(Execution, AMarkOfAnotherLeaderDoesNotHold) {
-  const auto before = request_view{*ahead, 0}.revision("x");
+TEST_F(Execution, RevisionChangesWithLeader) {
+  const auto before = request_view{*uncommitted, 0}.revision("x");
   store.log->store_vote({store.epoch().next(), {}}, [] {});
   uncommitted_state next_leader{store};
   EXPECT_NE(request_view(next_leader, 0).revision("x"), before);
 }
 
-TEST_F(Execution, ARequestSeesNoMarkOfWhatItChangedItself) {
-  request_view t{*ahead, 0};
+TEST_F(Execution, RequestSeesNoRevisionForItsOwnWrite) {
+  request_view t{*uncommitted, 0};
   t.put("x", "1");
   EXPECT_EQ(t.revision("x"), 0u);
 }
 
-TEST(RecordMarks, AreBoundedAndLiveForAtLeastSoManyOthers) {
+TEST(RecordRevisions, EvictsRevisionsOnlyBeyondCapacity) {
   constexpr std::size_t kept = 100;
-  record_revisions marks{{1}, kept};
-  const auto first = marks.revision("x", true);
-  for (std::size_t i = 1; i < kept; ++i) marks.revision(std::to_string(i), true);
-  EXPECT_EQ(marks.revision("x", true), first);
-  for (std::size_t i = 0; i < 10 * kept; ++i) marks.revision("other " + std::to_string(i), true);
-  EXPECT_NE(marks.revision("x", true), first);
+  record_revisions revisions{{1}, kept};
+  const auto first = revisions.revision("x", true);
+  for (std::size_t i = 1; i < kept; ++i) revisions.revision(std::to_string(i), true);
+  EXPECT_EQ(revisions.revision("x", true), first);
+  for (std::size_t i = 0; i < 10 * kept; ++i)
+    revisions.revision("other " + std::to_string(i), true);
+  EXPECT_NE(revisions.revision("x", true), first);
 }
 
 }  // namespace

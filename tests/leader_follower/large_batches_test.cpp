@@ -1,4 +1,4 @@
-// A batch that changes or answers more than fits into an entry, or into a message.
+// Unit tests for batches whose changes exceed one log entry or whose replies exceed one message.
 #include "actors/replica/replies.hpp"
 #include "messages/text.hpp"
 #include "tests/leader_follower/execution_fixture.hpp"
@@ -10,12 +10,12 @@ namespace {
 
 class LargeBatches : public Execution {
  protected:
-  /// One batch of writes to x, of requests 1 to `count`.
+  /// Executes one batch of writes to key x, with sequence numbers 1 to `count`.
   pending_reply writes(session_id session, unsigned count, const batch_limits& limits) {
     const auto f = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
       b.setSession(session.value);
       b.setFirstPending(1);
-      b.setAcknowledge(when);
+      b.setAcknowledge(acknowledge_mode);
       auto requests = b.initRequests(count);
       for (unsigned i = 0; i < count; ++i) {
         requests[i].setSequence(i + 1);
@@ -26,12 +26,12 @@ class LargeBatches : public Execution {
       }
     });
     opened_frame opened{f};
-    return now->execute(opened.body<message::SubmitBatch>(), from, {1}, next(), limits,
-                        end_entry());
+    return batch->execute(opened.body<message::SubmitBatch>(), requester, {1}, next(), limits,
+                          entry_sealer());
   }
-  static std::vector<message::Outcome> outcomes(const pending_reply& gated) {
+  static std::vector<message::Outcome> outcomes(const pending_reply& pending) {
     std::vector<message::Outcome> all;
-    for (const auto& part : gated.frames) {
+    for (const auto& part : pending.frames) {
       opened_frame opened{part};
       for (auto reply : opened.body<message::ReplyBatch>().getReplies())
         all.push_back(reply.getOutcome());
@@ -40,54 +40,54 @@ class LargeBatches : public Execution {
   }
 };
 
-TEST_F(LargeBatches, AreSpreadOverEntries) {
+TEST_F(LargeBatches, AreSplitAcrossEntries) {
   const auto session = open();
-  end_turn(true);
-  const auto gated = writes(session, 5, {.entry_bytes = 100});
-  EXPECT_GE(entries_ended, 2);
+  flush_batch(true);
+  const auto pending = writes(session, 5, {.entry_bytes = 100});
+  EXPECT_GE(entries_sealed, 2);
   EXPECT_GT(store.log->last_index(), log_index{2});
-  if (!now->empty()) end_turn(false);
-  EXPECT_EQ(gated.index, store.log->last_index()) << "the answers wait for the last of them";
-  EXPECT_EQ(outcomes(gated), std::vector(5, message::Outcome::DONE));
+  if (!batch->empty()) flush_batch(false);
+  EXPECT_EQ(pending.index, store.log->last_index()) << "the replies wait for the last entry";
+  EXPECT_EQ(outcomes(pending), std::vector(5, message::Outcome::DONE));
   store.commit_up_to(store.log->last_index(),
-                     [&](const log_entry& e) { ahead->on_applied(e.index); });
+                     [&](const log_entry& e) { uncommitted->on_applied(e.index); });
   EXPECT_EQ(text(read(session, 6)), "done 5");
   EXPECT_EQ(text(write(session, 2, 2)), "done 2") << "a retry";
-  EXPECT_TRUE(now->empty());
+  EXPECT_TRUE(batch->empty());
 }
 
-TEST_F(LargeBatches, AreRefusedWhatGoesBeyondTheRoom) {
+TEST_F(LargeBatches, RejectRequestsBeyondAvailableSpace) {
   const auto session = open();
-  end_turn(true);
-  const auto told = outcomes(writes(session, 10, {.available_bytes = 150}));
-  const auto done = std::ranges::count(told, message::Outcome::DONE);
+  flush_batch(true);
+  const auto results = outcomes(writes(session, 10, {.available_bytes = 150}));
+  const auto done = std::ranges::count(results, message::Outcome::DONE);
   EXPECT_GE(done, 1);
   EXPECT_LT(done, 5);
-  EXPECT_EQ(std::ranges::count(told, message::Outcome::REJECTED), 10 - done);
+  EXPECT_EQ(std::ranges::count(results, message::Outcome::REJECTED), 10 - done);
   EXPECT_EQ(text(read(session, 11)), "done " + std::to_string(done));
 }
 
-TEST_F(LargeBatches, AreRefusedWhatComesAfterTooLongAnswers) {
+TEST_F(LargeBatches, RejectRequestsBeyondReplySizeLimit) {
   const auto session = open();
-  end_turn(true);
-  const auto told = outcomes(writes(session, 10, {.reply_bytes = 40}));
-  EXPECT_EQ(told.front(), message::Outcome::DONE);
-  EXPECT_EQ(told.back(), message::Outcome::REJECTED);
+  flush_batch(true);
+  const auto results = outcomes(writes(session, 10, {.reply_bytes = 40}));
+  EXPECT_EQ(results.front(), message::Outcome::DONE);
+  EXPECT_EQ(results.back(), message::Outcome::REJECTED);
 }
 
-TEST_F(LargeBatches, ARequestThatDoesNotFitIntoAMessageIsRefusedWhole) {
+TEST_F(LargeBatches, RejectOversizedRequestAtomically) {
   const auto session = open();
-  end_turn(true);
+  flush_batch(true);
   const auto rejected = "rejected " + std::to_string(static_cast<int>(message::Reason::FAILED));
   EXPECT_EQ(text(write(session, 1, 5, 1, {.request_bytes = 20})), rejected);
-  EXPECT_TRUE(now->empty());
+  EXPECT_TRUE(batch->empty());
   EXPECT_EQ(text(read(session, 2)), "done 0");
-  EXPECT_EQ(text(write(session, 1, 5)), rejected) << "its copy is refused as it was";
+  EXPECT_EQ(text(write(session, 1, 5)), rejected) << "the retry gets the same rejection";
 }
 
-// A request that came over a link can be walked through some 8,190 times with a key of this length,
-// and no more; the loss journal's copy of it is one of them.
-TEST_F(LargeBatches, ARequestWhoseMessageCannotBeCopiedAnyMoreHasChangedNothing) {
+// With a key of this length, Cap'n Proto's traversal limit allows about 8,190 reads of a request
+// received over a link. The copy for the loss journal counts as one read.
+TEST_F(LargeBatches, RequestExceedingTraversalLimitChangesNothing) {
   int walks = 0;
   service walking{"walking"};
   walking.on<test::Erase, test::Register>(
@@ -95,42 +95,42 @@ TEST_F(LargeBatches, ARequestWhoseMessageCannotBeCopiedAnyMoreHasChangedNothing)
       [&walks](record<test::Register>& r, test::Erase::Reader e, test::Register::Builder) {
         for (int i = 0; i < walks; ++i) r.edit().setValue(e.getKey().size());
       });
-  of.service = std::move(walking);
-  when = message::Acknowledge::ASYNC;
+  replica_group.service = std::move(walking);
+  acknowledge_mode = message::Acknowledge::ASYNC;
   const auto session = open();
-  end_turn(true);
+  flush_batch(true);
   const auto built = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
     b.setFirstPending(1);
     b.setSession(session.value);
-    b.setAcknowledge(when);
+    b.setAcknowledge(acknowledge_mode);
     auto requests = b.initRequests(1);
     requests[0].setSequence(1);
     requests[0].setType(capnp::typeId<test::Erase>());
     requests[0].getBody().initAs<test::Erase>().setKey(std::string(64u << 10, 'k').c_str());
   });
-  bool refused = false;
-  for (walks = 8'150; walks < 8'250 && !refused; ++walks) {
+  bool was_rejected = false;
+  for (walks = 8'150; walks < 8'250 && !was_rejected; ++walks) {
     frame over_a_link;
     ASSERT_EQ(frame::decode(built.payload(), {}, over_a_link), frame_error::none);
-    ahead.emplace(store);
-    now.emplace(node, of, *ahead);
+    uncommitted.emplace(store);
+    batch.emplace(node, replica_group, *uncommitted);
     opened_frame opened{over_a_link};
-    const auto gated =
-        now->execute(opened.body<message::SubmitBatch>(), from, {1}, next(), {}, end_entry());
-    refused = outcomes(gated).at(0) != message::Outcome::DONE;
-    EXPECT_EQ(now->empty(), refused) << walks;
+    const auto pending = batch->execute(opened.body<message::SubmitBatch>(), requester, {1}, next(),
+                                        {}, entry_sealer());
+    was_rejected = outcomes(pending).at(0) != message::Outcome::DONE;
+    EXPECT_EQ(batch->empty(), was_rejected) << walks;
   }
-  EXPECT_TRUE(refused);
+  EXPECT_TRUE(was_rejected);
 }
 
-/// A stream message as long as that.
+/// Returns a record of `words` 8-byte words with varying content.
 std::string large_record(std::size_t words) {
   std::string record(8 * words, 'r');
   for (std::size_t i = 0; i < record.size(); i += 1000) record[i] = static_cast<char>(i / 1000);
   return record;
 }
 
-TEST(LargeEntries, HaveTheirValuesWhole) {
+TEST(LargeEntries, PreserveLargeValues) {
   entry_content content;
   for (const std::size_t words : {10u, 200'000u, 300'000u})
     content.changes.push_back({change_kind::put, std::to_string(words), large_record(words)});
@@ -144,7 +144,7 @@ TEST(LargeEntries, HaveTheirValuesWhole) {
   }
 }
 
-TEST(LargeEntries, StayInTheFrameThatTheyCameIn) {
+TEST(LargeEntries, ReferenceReceivedFrameWithoutCopying) {
   entry_content content;
   content.changes.push_back({change_kind::put, "x", large_record(200'000)});
   const auto sent = encode_entry({9}, {3}, content);
@@ -164,7 +164,7 @@ TEST(LargeEntries, StayInTheFrameThatTheyCameIn) {
   EXPECT_EQ(*taken->bytes, *sent.bytes);
 }
 
-TEST(Answers, GoIntoSeveralMessagesIfTheyAreLongAndRefusalsIntoTheFirst) {
+TEST(Replies, SplitAcrossMessagesWithRedirectsInFirst) {
   std::vector<request_reply> answers;
   for (std::uint64_t i = 1; i <= 9; ++i) {
     request_reply each;
@@ -180,20 +180,20 @@ TEST(Answers, GoIntoSeveralMessagesIfTheyAreLongAndRefusalsIntoTheFirst) {
   EXPECT_EQ(encode(1u << 20).size(), 1u);
   const auto parts = encode(2500);
   ASSERT_EQ(parts.size(), 3u);
-  std::vector<std::uint64_t> told;
+  std::vector<std::uint64_t> results;
   for (const auto& part : parts) {
     opened_frame opened{part};
     const auto batch = opened.body<message::ReplyBatch>();
     EXPECT_EQ(batch.getSession(), 7u);
     for (auto reply : batch.getReplies()) {
-      told.push_back(reply.getSequence());
+      results.push_back(reply.getSequence());
       if (reply.getOutcome() == message::Outcome::REDIRECTED) {
         EXPECT_EQ(&part, &parts.front());
       }
     }
   }
-  std::ranges::sort(told);
-  EXPECT_EQ(told, (std::vector<std::uint64_t>{1, 2, 3, 4, 5, 6, 7, 8, 9}));
+  std::ranges::sort(results);
+  EXPECT_EQ(results, (std::vector<std::uint64_t>{1, 2, 3, 4, 5, 6, 7, 8, 9}));
 }
 
 }  // namespace

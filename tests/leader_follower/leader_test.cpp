@@ -1,4 +1,5 @@
-// A leader alone, told by frames what its followers answer: whom it counts.
+// Tests a single leader actor on a manual node. Each test injects follower replies and checks
+// quorum counting, batching and heartbeats.
 #include "actors/leader_follower/leader.hpp"
 #include "tests/leader_follower/append_service.hpp"
 #include "tests/leader_follower/fake_log.hpp"
@@ -17,8 +18,8 @@
 namespace understudy::test {
 namespace {
 
-/// Keeps the entries in memory, to be sent.
-class kept_log final : public fake_log {
+/// A log that keeps whole entries in memory, so that the leader can replicate them.
+class caching_log final : public fake_log {
  public:
   void append(log_entry entry, log_index commit) override {
     entries_.push_back(entry);
@@ -35,61 +36,61 @@ class kept_log final : public fake_log {
 class Leader : public testing::Test {
  protected:
   explicit Leader(
-      service what = append_service(),
+      service definition = append_service(),
       const std::function<void(understudy::group&)>& change = [](understudy::group&) {}) {
-    auto log = std::make_unique<kept_log>();
-    log->store_vote({{1}, at_.node()->id}, [] {});
+    auto log = std::make_unique<caching_log>();
+    log->store_vote({{1}, node_.node()->id}, [] {});
     auto store = store_with(std::move(log));
     store_ = store.get();
-    auto start = start_alone(at_, std::move(store), {}, {}, std::move(what));
-    auto of = std::make_shared<understudy::group>(*start.group);
-    change(*of);
-    start.group = std::move(of);
-    role_ = at_.system().spawn<leader_actor>(std::move(start), leader);
-    at_.run();
+    auto start = make_role_args(node_, std::move(store), {}, {}, std::move(definition));
+    auto replica_group = std::make_shared<understudy::group>(*start.group);
+    change(*replica_group);
+    start.group = std::move(replica_group);
+    role_ = node_.system().spawn<leader_actor>(std::move(start), leader);
+    node_.run();
   }
   ~Leader() override {
     caf::anon_send_exit(role_, caf::exit_reason::kill);
-    at_.run();
+    node_.run();
   }
 
-  struct answer {
+  struct follower_reply {
     std::uint64_t disk;
     std::uint64_t match = 0;
     std::uint64_t round = 0;
     bool recovering = false;
   };
-  void hears(const std::string& follower, const answer& told) {
+  void receive_reply(const std::string& follower, const follower_reply& reported) {
     caf::anon_send(role_, make_frame<message::AppendReply>(
                               {0, {node_id_of(follower), replica_key_}, replica_key_, {1}},
                               [&](message::AppendReply::Builder reply) {
-                                reply.setMatch(told.match);
-                                reply.setRound(told.round);
-                                reply.setDiskId(told.disk);
-                                reply.setRecovering(told.recovering);
-                                reply.setRequestsAdmission(told.recovering);
+                                reply.setMatch(reported.match);
+                                reply.setRound(reported.round);
+                                reply.setDiskId(reported.disk);
+                                reply.setRecovering(reported.recovering);
+                                reply.setRequestsAdmission(reported.recovering);
                               }));
-    at_.run();
+    node_.run();
   }
   bool admits(const std::string& follower) {
-    return std::ranges::any_of(std::exchange(at_.network().sent, {}), [&](const auto& sent) {
+    return std::ranges::any_of(std::exchange(node_.network().sent, {}), [&](const auto& sent) {
       return sent.first == node_id_of(follower) &&
              sent.second.type() == capnp::typeId<message::Admitted>();
     });
   }
-  /// Whether it has sent signs of life since the last call.
+  /// Returns true if the leader sent an AppendRequest since the previous call.
   bool leads() {
-    return std::ranges::any_of(std::exchange(at_.network().sent, {}), [](const auto& sent) {
+    return std::ranges::any_of(std::exchange(node_.network().sent, {}), [](const auto& sent) {
       return sent.second.type() == capnp::typeId<message::AppendRequest>();
     });
   }
   session_id open_session() {
     caf::anon_send(role_, make_frame<message::OpenSession>({0, client_, replica_key_, {}},
                                                            [](auto open) { open.setNonce(1); }));
-    at_.run();
+    node_.run();
     for (const auto& follower : {"b", "c"})
-      hears(follower, {.disk = 1, .match = store_->log->last_index().value});
-    for (const auto& [to, f] : std::exchange(at_.network().sent, {}))
+      receive_reply(follower, {.disk = 1, .match = store_->log->last_index().value});
+    for (const auto& [to, f] : std::exchange(node_.network().sent, {}))
       if (f.type() == capnp::typeId<message::SessionOpened>())
         return {opened_frame{f}.body<message::SessionOpened>().getSession()};
     return {};
@@ -107,15 +108,16 @@ class Leader : public testing::Test {
                                 request.setType(capnp::typeId<Body>());
                                 request.getBody().initAs<Body>().setKey(key);
                               }));
-    at_.run();
+    node_.run();
   }
   void submit(session_id session, std::uint64_t sequence, message::Acknowledge when) {
     submit<AppendOnce>(session, sequence, when, "x");
   }
-  /// The entries that a follower was sent since the last call, of each request.
+  /// Returns the entry count of each non-empty AppendRequest sent to `follower` since the previous
+  /// call.
   std::vector<unsigned> entries_sent(const std::string& follower) {
     std::vector<unsigned> sizes;
-    for (const auto& [to, f] : std::exchange(at_.network().sent, {})) {
+    for (const auto& [to, f] : std::exchange(node_.network().sent, {})) {
       if (to != node_id_of(follower) || f.type() != capnp::typeId<message::AppendRequest>())
         continue;
       opened_frame opened{f};
@@ -124,10 +126,11 @@ class Leader : public testing::Test {
     }
     return sizes;
   }
-  /// Of beats to a follower since the last call: the entry before, and whether they overtake.
+  /// Returns the previous index and the may_overtake flag of each heartbeat sent to `follower`
+  /// since the previous call.
   std::vector<std::pair<std::uint64_t, bool>> heartbeats_sent(const std::string& follower) {
     std::vector<std::pair<std::uint64_t, bool>> heartbeats;
-    for (const auto& [to, f] : std::exchange(at_.network().sent, {})) {
+    for (const auto& [to, f] : std::exchange(node_.network().sent, {})) {
       if (to != node_id_of(follower) || f.type() != capnp::typeId<message::AppendRequest>())
         continue;
       opened_frame opened{f};
@@ -137,47 +140,47 @@ class Leader : public testing::Test {
     }
     return heartbeats;
   }
-  /// The leader's next sign of life; all that were sent carry rounds up to `newest_round`.
-  void heartbeat() { at_.advance(at_.node()->timing.leader_heartbeat); }
+  /// Advances time to the next heartbeat. The admission test sends no round above `newest_round`.
+  void heartbeat() { node_.advance(node_.node()->timing.leader_heartbeat); }
 
   static constexpr std::uint64_t newest_round = 3;
-  manual_node at_;
+  manual_node node_;
   replica_store* store_ = nullptr;
-  const actor_key replica_key_ = lone_replica_key();
+  const actor_key replica_key_ = test_replica_key();
   const address client_{node_id_of("c"), actor_key_of("client")};
   caf::actor role_;
 };
 
-// What a node said before it lost its disk arrives after its first answer from the new one, and
-// promises an entry that is no more: it is not admitted for that.
-TEST_F(Leader, AdmitsNobodyForWhatALostDiskHad) {
-  hears("b", {.disk = 1});
-  hears("c", {.disk = 7, .match = 1, .round = 1});
+// An acknowledgement sent before a disk loss arrives after the first reply from the new disk. The
+// leader must not admit the follower based on this stale acknowledgement.
+TEST_F(Leader, DoesNotAdmitFollowerOnReplyFromLostDisk) {
+  receive_reply("b", {.disk = 1});
+  receive_reply("c", {.disk = 7, .match = 1, .round = 1});
   ASSERT_EQ(store_->commit, log_index{1});
-  hears("b", {.disk = 2, .recovering = true});
-  hears("b", {.disk = 1, .match = 1});
+  receive_reply("b", {.disk = 2, .recovering = true});
+  receive_reply("b", {.disk = 1, .match = 1});
   heartbeat();
   heartbeat();
-  hears("c", {.disk = 7, .match = 1, .round = newest_round});
+  receive_reply("c", {.disk = 7, .match = 1, .round = newest_round});
   (void)admits("b");
-  hears("b", {.disk = 2, .round = newest_round, .recovering = true});
-  EXPECT_FALSE(admits("b")) << "it has nothing";
-  hears("b", {.disk = 2, .match = 1, .round = newest_round, .recovering = true});
+  receive_reply("b", {.disk = 2, .round = newest_round, .recovering = true});
+  EXPECT_FALSE(admits("b")) << "the new disk has no entries";
+  receive_reply("b", {.disk = 2, .match = 1, .round = newest_round, .recovering = true});
   EXPECT_TRUE(admits("b"));
 }
 
-// Answers that were on their way for long are no sign that a majority follows now. Found by seed 83
-// of ThreeStormLeaseTransfers: a leader that was replaced stayed for as long as they came.
-TEST_F(Leader, CountsAnAnswerByWhenItsQuestionWasSent) {
-  const duration silence = 2 * at_.node()->timing.election_timeout_min;
+// Delayed replies do not prove that a majority still follows the leader. Found by seed 83 of
+// ThreeStormLeaseTransfers, where delayed replies kept a deposed leader from stepping down.
+TEST_F(Leader, CheckQuorumUsesSendTimeOfAcknowledgedRound) {
+  const duration silence = 2 * node_.node()->timing.election_timeout_min;
   std::uint64_t round = 1;
-  for (duration gone{0}; gone < 2 * silence; gone += at_.node()->timing.leader_heartbeat) {
-    hears("b", {.disk = 1, .match = 1, .round = round++});
+  for (duration gone{0}; gone < 2 * silence; gone += node_.node()->timing.leader_heartbeat) {
+    receive_reply("b", {.disk = 1, .match = 1, .round = round++});
     heartbeat();
   }
-  EXPECT_TRUE(leads()) << "they come in time";
-  for (duration gone{0}; gone < 2 * silence; gone += at_.node()->timing.leader_heartbeat) {
-    hears("b", {.disk = 1, .match = 1, .round = round});
+  EXPECT_TRUE(leads()) << "the replies arrive in time";
+  for (duration gone{0}; gone < 2 * silence; gone += node_.node()->timing.leader_heartbeat) {
+    receive_reply("b", {.disk = 1, .match = 1, .round = round});
     heartbeat();
   }
   (void)leads();
@@ -185,75 +188,75 @@ TEST_F(Leader, CountsAnAnswerByWhenItsQuestionWasSent) {
   EXPECT_FALSE(leads());
 }
 
-TEST_F(Leader, SendsTogetherWhatNobodyWaitsForAndAtOnceWhatAClientDoes) {
+TEST_F(Leader, DelaysAsyncEntriesButSendsQuorumEntriesAtOnce) {
   using namespace std::chrono_literals;
   using testing::ElementsAre;
   using testing::IsEmpty;
   constexpr auto async = message::Acknowledge::ASYNC;
-  hears("b", {.disk = 1, .match = 1});
-  hears("c", {.disk = 1, .match = 1});
+  receive_reply("b", {.disk = 1, .match = 1});
+  receive_reply("c", {.disk = 1, .match = 1});
   const auto session = open_session();
   ASSERT_FALSE(session.is_none());
   submit(session, 1, async);
   submit(session, 2, async);
   EXPECT_THAT(entries_sent("b"), IsEmpty());
-  at_.advance(4ms);
+  node_.advance(4ms);
   EXPECT_THAT(entries_sent("b"), ElementsAre(2u)) << "the rest of a burst";
-  at_.advance(2ms);
+  node_.advance(2ms);
   submit(session, 3, async);
-  EXPECT_THAT(entries_sent("b"), ElementsAre(1u)) << "a single one waits for nothing";
+  EXPECT_THAT(entries_sent("b"), ElementsAre(1u)) << "a single entry is not delayed";
   submit(session, 4, async);
   EXPECT_THAT(entries_sent("b"), IsEmpty());
   submit(session, 5, message::Acknowledge::QUORUM);
-  EXPECT_THAT(entries_sent("b"), ElementsAre(2u)) << "takes along what goes before it";
+  EXPECT_THAT(entries_sent("b"), ElementsAre(2u)) << "a quorum entry flushes the delayed entries";
   submit(session, 6, async);
   EXPECT_THAT(entries_sent("b"), ElementsAre(1u)) << "a client waits";
-  for (const auto& follower : {"b", "c"}) hears(follower, {.disk = 1, .match = 8});
+  for (const auto& follower : {"b", "c"}) receive_reply(follower, {.disk = 1, .match = 8});
   submit(session, 7, async);
-  at_.advance(2ms);
+  node_.advance(2ms);
   submit(session, 8, async);
-  EXPECT_THAT(entries_sent("b"), ElementsAre(2u)) << "a later turn is as good as a timer";
+  EXPECT_THAT(entries_sent("b"), ElementsAre(2u)) << "a later batch flushes like the timer";
 }
 
-TEST_F(Leader, GathersWhatComesUntilWhatIsOnItsWayIsCommitted) {
+TEST_F(Leader, BatchesRequestsUntilInFlightEntriesCommit) {
   using namespace std::chrono_literals;
   using testing::ElementsAre;
   using testing::IsEmpty;
   constexpr auto quorum = message::Acknowledge::QUORUM;
-  hears("b", {.disk = 1, .match = 1});
-  hears("c", {.disk = 1, .match = 1});
+  receive_reply("b", {.disk = 1, .match = 1});
+  receive_reply("c", {.disk = 1, .match = 1});
   const auto session = open_session();
   ASSERT_FALSE(session.is_none());
   submit(session, 1, quorum);
-  EXPECT_THAT(entries_sent("b"), ElementsAre(1u)) << "nothing is on its way";
+  EXPECT_THAT(entries_sent("b"), ElementsAre(1u)) << "no entry is in flight";
   submit(session, 2, quorum);
   submit(session, 3, quorum);
   EXPECT_THAT(entries_sent("b"), IsEmpty());
-  hears("c", {.disk = 1, .match = 3});
-  EXPECT_THAT(entries_sent("c"), ElementsAre(1u)) << "both in one";
+  receive_reply("c", {.disk = 1, .match = 3});
+  EXPECT_THAT(entries_sent("c"), ElementsAre(1u)) << "both requests share one entry";
   submit(session, 4, quorum);
-  at_.advance(1ms);
+  node_.advance(1ms);
   EXPECT_THAT(entries_sent("c"), IsEmpty());
-  at_.advance(1ms);
-  EXPECT_THAT(entries_sent("c"), ElementsAre(1u)) << "nobody has answered for long";
+  node_.advance(1ms);
+  EXPECT_THAT(entries_sent("c"), ElementsAre(1u)) << "the linger time has expired";
   submit(session, 5, quorum);
   EXPECT_THAT(entries_sent("c"), IsEmpty());
-  hears("c", {.disk = 1, .match = 4});
-  EXPECT_THAT(entries_sent("c"), IsEmpty()) << "one of the two is on its way still";
-  hears("c", {.disk = 1, .match = 5});
+  receive_reply("c", {.disk = 1, .match = 4});
+  EXPECT_THAT(entries_sent("c"), IsEmpty()) << "one of the two entries is still in flight";
+  receive_reply("c", {.disk = 1, .match = 5});
   EXPECT_THAT(entries_sent("c"), ElementsAre(1u));
   EXPECT_EQ(store_->log->last_index().value, 6u);
 }
 
-// Reads wait for a round of beats, and not until a value of megabytes is through. A beat behind it
-// tells whether it was lost.
-TEST_F(Leader, ConfirmsReadsPastALargeEntry) {
+// Reads wait for a heartbeat round, so heartbeats must overtake a multi-megabyte entry. A second,
+// ordered heartbeat detects whether the entry was lost.
+TEST_F(Leader, HeartbeatsForReadsOvertakeLargeEntry) {
   using testing::Contains;
   using testing::ElementsAre;
   using testing::Pair;
   constexpr auto quorum = message::Acknowledge::QUORUM;
-  hears("b", {.disk = 1, .match = 1});
-  hears("c", {.disk = 1, .match = 1});
+  receive_reply("b", {.disk = 1, .match = 1});
+  receive_reply("c", {.disk = 1, .match = 1});
   const auto session = open_session();
   submit<AppendOnce>(session, 1, quorum, std::string(2u << 20, 'x'));
   const auto large = store_->log->last_index().value;
@@ -264,63 +267,65 @@ TEST_F(Leader, ConfirmsReadsPastALargeEntry) {
   const auto heartbeats = heartbeats_sent("b");
   EXPECT_THAT(heartbeats, Contains(Pair(large - 1, true)));
   EXPECT_THAT(heartbeats, Contains(Pair(large, false)));
-  hears("b", {.disk = 1, .match = large});
+  receive_reply("b", {.disk = 1, .match = large});
   submit<Read>(session, 3, quorum, "y");
   EXPECT_THAT(heartbeats_sent("b"), ElementsAre(Pair(large, false)));
 }
 
-/// b is a witness, and any entry that is on its way counts as a large one.
-class LeaderOfAWitness : public Leader {
+/// Node b is a witness, and every in-flight entry counts as large.
+class LeaderWithWitness : public Leader {
  protected:
-  LeaderOfAWitness()
-      : Leader(append_service(), [](understudy::group& of) {
-          of.witnesses = {node_id_of("b")};
-          of.limits.append_bytes = 1;
+  LeaderWithWitness()
+      : Leader(append_service(), [](understudy::group& replica_group) {
+          replica_group.witnesses = {node_id_of("b")};
+          replica_group.limits.append_bytes = 1;
         }) {}
 };
 
-// A replica that is told that it is a witness gives up its records for good.
-TEST_F(LeaderOfAWitness, TellsEachWhatItIsPastALargeEntry) {
-  hears("b", {.disk = 1, .match = 1});
-  hears("c", {.disk = 1, .match = 1});
+// The witness flag must be right in every heartbeat, because a replica that receives the flag
+// permanently discards its records.
+TEST_F(LeaderWithWitness, OvertakingHeartbeatsCarryCorrectWitnessFlag) {
+  receive_reply("b", {.disk = 1, .match = 1});
+  receive_reply("c", {.disk = 1, .match = 1});
   const auto session = open_session();
   ASSERT_FALSE(session.is_none());
   submit(session, 1, message::Acknowledge::QUORUM);
-  at_.network().sent.clear();
+  node_.network().sent.clear();
   heartbeat();
-  std::map<node_id, bool> told;
-  for (const auto& [to, f] : at_.network().sent) {
+  std::map<node_id, bool> reported;
+  for (const auto& [to, f] : node_.network().sent) {
     if (f.type() != capnp::typeId<message::AppendRequest>() || !f.head().may_overtake) continue;
     opened_frame opened{f};
-    told[to] = opened.body<message::AppendRequest>().getWitness();
+    reported[to] = opened.body<message::AppendRequest>().getWitness();
   }
-  EXPECT_EQ(told, (std::map<node_id, bool>{{node_id_of("b"), true}, {node_id_of("c"), false}}));
+  EXPECT_EQ(reported, (std::map<node_id, bool>{{node_id_of("b"), true}, {node_id_of("c"), false}}));
 }
 
-// It was restored from a snapshot that may have seen a part of entries that are not applied yet.
-TEST_F(Leader, AnswersALocalReadOnceItsStateIsExact) {
+// The state was restored from a fuzzy snapshot, which may contain some effects of entries that are
+// not applied yet.
+TEST_F(Leader, ServesLocalReadOnlyOnceStateIsConsistent) {
   store_->consistent_index = store_->log->last_index();
   ASSERT_LT(store_->applied, store_->consistent_index);
-  at_.network().sent.clear();
+  node_.network().sent.clear();
   caf::anon_send(role_, make_frame<message::SubmitBatch>({0, client_, replica_key_, {}},
                                                          [](message::SubmitBatch::Builder b) {
                                                            b.setReads(message::ReadMode::LOCAL);
                                                            b.initRequests(1)[0].setSequence(1);
                                                          }));
-  at_.run();
+  node_.run();
   const auto answered = [&] {
-    return std::ranges::any_of(at_.network().sent, [](const auto& sent) {
+    return std::ranges::any_of(node_.network().sent, [](const auto& sent) {
       return sent.second.type() == capnp::typeId<message::ReplyBatch>();
     });
   };
   EXPECT_FALSE(answered());
-  std::uint64_t round = 0;  // the newest sign of life that asks who still follows
-  for (const auto& [to, f] : at_.network().sent) {
+  std::uint64_t round = 0;  // The newest heartbeat round.
+  for (const auto& [to, f] : node_.network().sent) {
     if (f.type() != capnp::typeId<message::AppendRequest>()) continue;
     opened_frame opened{f};
     round = std::max(round, opened.body<message::AppendRequest>().getRound());
   }
-  hears("b", {.disk = 1, .match = store_->consistent_index.value, .round = round});
+  receive_reply("b", {.disk = 1, .match = store_->consistent_index.value, .round = round});
   EXPECT_TRUE(answered());
 }
 
@@ -338,12 +343,12 @@ class LeaderWithFailingPeriodicTask : public Leader {
   LeaderWithFailingPeriodicTask() : Leader(failing_periodic_task()) {}
 };
 
-TEST_F(LeaderWithFailingPeriodicTask, SaysSoOnceAndLeadsOn) {
+TEST_F(LeaderWithFailingPeriodicTask, LogsErrorOnceAndKeepsLeading) {
   const auto last = store_->log->last_index();
-  at_.advance(std::chrono::milliseconds{35});
-  const auto said = at_.log().matching(severity::error);
-  ASSERT_EQ(said.size(), 1u) << "of three times for the same reason";
-  EXPECT_NE(said[0].message.find("not today"), std::string::npos) << said[0].message;
+  node_.advance(std::chrono::milliseconds{35});
+  const auto errors = node_.log().matching(severity::error);
+  ASSERT_EQ(errors.size(), 1u) << "three identical failures are logged once";
+  EXPECT_NE(errors[0].message.find("not today"), std::string::npos) << errors[0].message;
   EXPECT_EQ(store_->log->last_index(), last);
   EXPECT_TRUE(leads());
 }

@@ -1,4 +1,4 @@
-// A leader that hands over in order, and what members are told of priorities, in simulation.
+// Tests leadership transfer and election priorities in a simulated cluster.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 #include "tests/leader_follower/status_request.hpp"
@@ -10,12 +10,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Answers leave with what the leader's own disk has, and the followers have just missed some of it:
-// who takes over in order has everything that was answered all the same.
-TEST(Handover, LosesNothingThatWasAnsweredEarly) {
+// In async mode, the followers have just missed some acknowledged entries. The transfer target must
+// receive all these entries before taking over.
+TEST(LeadershipTransfer, LosesNoAsyncAcknowledgedWrite) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     sim_cluster run{{.seed = seed}, small_segments(), {.mode = acknowledgement::async}};
-    run.watch_cuts();
+    run.observe_truncations();
     ASSERT_TRUE(run.wait_for_leader(2s));
     run.work().interval = 5ms;
     run.start_clients();
@@ -31,12 +31,12 @@ TEST(Handover, LosesNothingThatWasAnsweredEarly) {
         << "seed " << seed;
     run.sim().run_for(500ms);
     run.finish();
-    EXPECT_EQ(run.cuts().cut(), 0u) << "seed " << seed;
+    EXPECT_EQ(run.truncations().truncated_count(), 0u) << "seed " << seed;
     EXPECT_GT(run.sim().coverage().count(coverage_point::replied_before_commit), 0u);
   }
 }
 
-TEST(MemberStatus, TellsThePriorityOfEach) {
+TEST(MemberStatus, ReportsPriorityOfEachMember) {
   sim_cluster run{{.seed = test_seed(), .priorities = {{"a", 0}, {"b", 100}}}};
   ASSERT_TRUE(run.wait_for_leader(2s));
   auto answer = std::make_shared<std::optional<frame>>();
@@ -45,18 +45,18 @@ TEST(MemberStatus, TellsThePriorityOfEach) {
   });
   ASSERT_TRUE(run.sim().run_until([&] { return answer->has_value(); }, 1s));
   opened_frame opened{**answer};
-  std::map<std::string, unsigned> told;
+  std::map<std::string, unsigned> reported;
   for (auto member : opened.body<message::ServiceStatus>().getMembers())
-    told.emplace(member.getName(), member.getPriority());
-  EXPECT_EQ(told, (std::map<std::string, unsigned>{{"a", 0}, {"b", 100}, {"c", 1}}));
+    reported.emplace(member.getName(), member.getPriority());
+  EXPECT_EQ(reported, (std::map<std::string, unsigned>{{"a", 0}, {"b", 100}, {"c", 1}}));
 }
 
-TEST(MemberRemoval, LeavesOneThatMayLead) {
+TEST(MemberRemoval, KeepsOneVoterThatCanLead) {
   sim_cluster run{{.seed = test_seed(), .priorities = {{"a", 0}, {"b", 0}}}};
   ASSERT_TRUE(run.wait_for_leader(2s));
   run.sim().run_for(500ms);
-  const auto refused = run.change("a", message::ConfChangeAction::REMOVE, "c");
-  EXPECT_EQ(refused.status, change_outcome::kind::rejected) << refused.text;
+  const auto rejection = run.change("a", message::ConfChangeAction::REMOVE, "c");
+  EXPECT_EQ(rejection.status, change_outcome::kind::rejected) << rejection.text;
   EXPECT_EQ(run.leader(), "c");
   const auto removed = run.change("a", message::ConfChangeAction::REMOVE, "b");
   EXPECT_EQ(removed.status, change_outcome::kind::done) << removed.text;

@@ -1,3 +1,4 @@
+// Unit tests for the lease duration under clock drift and for the send times of heartbeat rounds.
 #include "actors/leader_follower/election/lease.hpp"
 
 #include <gtest/gtest.h>
@@ -7,9 +8,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// The voter's clock runs as fast as it may, the leader's as slowly: the promise is over for both at
-// once, and never later for the leader.
-TEST(Lease, IsNeverLongerThanThePromiseByTheWorstClocks) {
+// With the fastest allowed clock on the voter and the slowest on the leader, the lease must still
+// expire no later than the voter's grant.
+TEST(Lease, NeverOutlastsGrantUnderWorstCaseDrift) {
   for (const std::uint32_t ppm : {0u, 500u, 10'000u, 50'000u, 500'000u}) {
     const double rate = ppm / 1e6;
     for (const duration promise : {duration{1ms}, duration{150ms}, duration{3s}, duration{1h}}) {
@@ -17,12 +18,12 @@ TEST(Lease, IsNeverLongerThanThePromiseByTheWorstClocks) {
       const double leaders_time = static_cast<double>(lease.count()) / (1 - rate);
       const double voters_time = static_cast<double>(promise.count()) / (1 + rate);
       EXPECT_LE(leaders_time, voters_time + 1) << ppm;
-      EXPECT_GT(leaders_time, voters_time * 0.9) << ppm << ": it is of use";
+      EXPECT_GT(leaders_time, voters_time * 0.9) << ppm << ": the lease is needlessly short";
     }
   }
 }
 
-TEST(RoundTimes, KnowsTheLastSecondsAndNeverALaterTime) {
+TEST(RoundSendTimes, KeepsRecentRoundsAndNeverOverestimates) {
   round_send_times times;
   EXPECT_FALSE(times.sent_at(0));
   for (std::uint64_t round = 1; round <= 100'000; ++round)

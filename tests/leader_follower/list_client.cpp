@@ -16,7 +16,7 @@ caf::behavior list_client::make_behavior() {
   client_ = partitioned_client::make(
       shared_node(), handle(), key, {.service = "lists"}, work_->partitions,
       [this](request_sequence s, const outcome& o) { on_outcome(s, o); });
-  next();
+  schedule_next();
   return serve(dispatch_table{client_->handlers()});
 }
 
@@ -25,96 +25,99 @@ void list_client::on_exit() {
   client_.reset();
 }
 
-void list_client::next() {
+void list_client::schedule_next() {
   after(work_->interval, [this] {
     if (work_->stopped)
-      read_left();
-    else if (!work_->reads.empty() && work_->chance->between(0, 2) == 0)
-      read_some();
+      submit_final_read();
+    else if (!work_->reads.empty() && work_->random->between(0, 2) == 0)
+      submit_random_reads();
     else
-      submit_some();
-    next();
+      submit_random_batch();
+    schedule_next();
   });
 }
 
-void list_client::submit_some() {
-  auto& chance = *work_->chance;
-  const auto count = chance.between(1, 3);
+void list_client::submit_random_batch() {
+  auto& random = *work_->random;
+  const auto count = random.between(1, 3);
   submit_options options;
   if (!work_->modes.empty())
-    options.acknowledge = work_->modes[chance.between(0, work_->modes.size() - 1)];
-  std::vector<draft> some;
-  while (some.size() < count) some.push_back(some_request());
-  submit(some, options);
+    options.acknowledge = work_->modes[random.between(0, work_->modes.size() - 1)];
+  std::vector<request_spec> batch;
+  while (batch.size() < count) batch.push_back(random_request());
+  submit(batch, options);
 }
 
-/// New lists every second, so that none gets long; former ones are read now and then.
-list_client::draft list_client::some_request() {
-  auto& chance = *work_->chance;
-  const bool write = chance.between(0, 2) > 0;
+/// Returns a random request. Keys change every second to keep the lists short, and some reads
+/// target older lists.
+list_client::request_spec list_client::random_request() {
+  auto& random = *work_->random;
+  const bool write = random.between(0, 2) > 0;
   const auto second = static_cast<std::uint64_t>(work_->now() / std::chrono::seconds{1});
-  const auto back = write ? 0 : std::min(second, chance.between(0, 4) / 2);
-  draft made;
-  made.key = "list-" + std::to_string(second - back) + "-" +
-             std::to_string(chance.between(1, work_->keys));
-  if (!write) return made;
-  made.item = work_->next_item++;
-  made.conditional = chance.between(0, 3) == 0;
-  return made;
+  const auto back = write ? 0 : std::min(second, random.between(0, 4) / 2);
+  request_spec spec;
+  spec.key = "list-" + std::to_string(second - back) + "-" +
+             std::to_string(random.between(1, work_->keys));
+  if (!write) return spec;
+  spec.item = work_->next_item++;
+  spec.conditional = random.between(0, 3) == 0;
+  return spec;
 }
 
-/// Of the last seconds'.
+/// Returns the key of a random list from the current or the previous second.
 std::string list_client::key_to_read() {
-  auto& chance = *work_->chance;
+  auto& random = *work_->random;
   const auto second = static_cast<std::uint64_t>(work_->now() / std::chrono::seconds{1});
-  return "list-" + std::to_string(second - std::min(second, chance.between(0, 4) / 3)) + "-" +
-         std::to_string(chance.between(1, work_->keys));
+  return "list-" + std::to_string(second - std::min(second, random.between(0, 4) / 3)) + "-" +
+         std::to_string(random.between(1, work_->keys));
 }
 
-void list_client::read_some() {
-  auto& chance = *work_->chance;
-  submit_options options{.reads = work_->reads[chance.between(0, work_->reads.size() - 1)]};
-  if (chance.between(0, 1) == 0) options.reads.min_index = work_->newest;
-  const auto count = chance.between(1, 2);
-  std::vector<draft> some;
-  while (some.size() < count) some.push_back({key_to_read()});
-  submit(some, options);
+void list_client::submit_random_reads() {
+  auto& random = *work_->random;
+  submit_options options{.reads = work_->reads[random.between(0, work_->reads.size() - 1)]};
+  if (random.between(0, 1) == 0) options.reads.min_index = work_->newest;
+  const auto count = random.between(1, 2);
+  std::vector<request_spec> batch;
+  while (batch.size() < count) batch.push_back({key_to_read()});
+  submit(batch, options);
 }
 
-void list_client::read_left() {
+void list_client::submit_final_read() {
   if (work_->to_read.empty()) return;
   const auto key = work_->to_read.back();
   work_->to_read.pop_back();
-  submit({draft{key}});
+  submit({request_spec{key}});
 }
 
-void list_client::submit(const std::vector<draft>& what, const submit_options& options) {
-  const bool early = options.acknowledge.value_or(work_->service_mode) == acknowledgement::async;
+void list_client::submit(const std::vector<request_spec>& requests, const submit_options& options) {
+  const bool is_async = options.acknowledge.value_or(work_->service_mode) == acknowledgement::async;
   std::vector<std::size_t> operations;
-  for (const auto& each : what)
+  for (const auto& each : requests)
     operations.push_back(work_->history.begin(each.key, each.item, each.conditional, work_->now(),
-                                              early, options.reads));
+                                              is_async, options.reads));
   auto sequence = client_->submit(
-      what.size(),
+      requests.size(),
       [&](std::size_t i, message::Request::Builder to) {
-        if (what[i].item == 0) {
+        if (requests[i].item == 0) {
           to.setType(capnp::typeId<Read>());
-          return to.getBody().initAs<Read>().setKey(what[i].key);
+          return to.getBody().initAs<Read>().setKey(requests[i].key);
         }
         to.setType(capnp::typeId<AppendOnce>());
         auto body = to.getBody().initAs<AppendOnce>();
-        body.setKey(what[i].key);
-        body.setItem(what[i].item);
-        body.setIfEven(what[i].conditional);
+        body.setKey(requests[i].key);
+        body.setItem(requests[i].item);
+        body.setIfEven(requests[i].conditional);
       },
-      [&](std::size_t i) { return request_route{partition_of(what[i].key, work_->partitions)}; },
+      [&](std::size_t i) {
+        return request_route{partition_of(requests[i].key, work_->partitions)};
+      },
       128, options);
-  for (auto operation : operations) under_way_[sequence.value++] = operation;
+  for (auto operation : operations) in_flight_[sequence.value++] = operation;
 }
 
 void list_client::on_outcome(request_sequence sequence, const outcome& o) {
-  auto at = under_way_.find(sequence.value);
-  if (at == under_way_.end()) return;
+  auto at = in_flight_.find(sequence.value);
+  if (at == in_flight_.end()) return;
   std::vector<std::uint64_t> seen;
   if (o.kind == outcome_kind::done) {
     capnp::FlatArrayMessageReader reader{as_words(o.reply)};
@@ -122,7 +125,7 @@ void list_client::on_outcome(request_sequence sequence, const outcome& o) {
   }
   work_->newest = std::max(work_->newest, o.index);
   work_->history.end(at->second, work_->now(), o, std::move(seen));
-  under_way_.erase(at);
+  in_flight_.erase(at);
 }
 
 }  // namespace understudy::test

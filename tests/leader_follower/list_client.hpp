@@ -1,6 +1,6 @@
 #pragma once
-/// A client of the tests' service on a simulated node: keeps a number of requests under way and
-/// records what became of each.
+/// A simulated client of the list-append service. The client submits random requests and records
+/// each outcome in a history.
 
 #include <understudy/actor.hpp>
 #include <understudy/client.hpp>
@@ -16,24 +16,24 @@
 
 namespace understudy::test {
 
-/// Shared by the clients of one run.
+/// State shared by all clients of one simulation.
 struct workload {
   list_history history;
   std::uint64_t next_item = 1;
   bool stopped = false;
-  std::vector<std::string> to_read;  ///< once stopped: each is read once
+  std::vector<std::string> to_read;  ///< Keys to read once each after `stopped` is set.
   std::function<duration()> now;
-  sim::random_stream* chance = nullptr;
+  sim::random_stream* random = nullptr;
   std::size_t keys = 4;
   duration interval = std::chrono::milliseconds{20};
-  /// One of these each time: when its requests are answered. Empty: as the service says.
+  /// Acknowledgement modes, chosen at random per batch. If empty, the service's mode applies.
   std::vector<acknowledgement> modes;
   acknowledgement service_mode = acknowledgement::quorum;
-  /// Unless empty, now and then a batch of reads by one of these, on what this client or, as a
-  /// client that has moved would, another has seen.
+  /// Policies for occasional read-only batches; empty disables these batches. Half of the batches
+  /// set min_index to `newest`, like a client that has moved between nodes.
   std::vector<read_policy> reads;
-  log_index newest;              ///< of all answers
-  std::uint32_t partitions = 1;  ///< of the service
+  log_index newest;              ///< Highest log index of any reply.
+  std::uint32_t partitions = 1;  ///< Partition count of the service.
 };
 
 class list_client final : public node_actor {
@@ -46,26 +46,26 @@ class list_client final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  /// A request; an item of 0 is a read.
-  struct draft {
+  /// A request to submit. Item 0 means a read.
+  struct request_spec {
     std::string key;
     std::uint64_t item = 0;
     bool conditional = false;
   };
 
-  void next();
-  void submit_some();
-  draft some_request();
-  void read_some();
+  void schedule_next();
+  void submit_random_batch();
+  request_spec random_request();
+  void submit_random_reads();
   std::string key_to_read();
-  void read_left();
-  void submit(const std::vector<draft>& what, const submit_options& options = {});
+  void submit_final_read();
+  void submit(const std::vector<request_spec>& requests, const submit_options& options = {});
   void on_outcome(request_sequence sequence, const outcome& o);
 
   std::shared_ptr<workload> work_;
   int number_;
   std::shared_ptr<partitioned_client> client_;
-  std::unordered_map<std::uint64_t, std::size_t> under_way_;  ///< sequence -> operation
+  std::unordered_map<std::uint64_t, std::size_t> in_flight_;  ///< Maps sequence to history index.
 };
 
 }  // namespace understudy::test

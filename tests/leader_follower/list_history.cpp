@@ -8,29 +8,29 @@
 namespace understudy::test {
 
 std::size_t list_history::begin(std::string key, std::uint64_t item, bool conditional, duration now,
-                                bool early, const read_policy& reads) {
+                                bool is_async, const read_policy& reads) {
   operations_.push_back(
-      {std::move(key), item, conditional, early, reads, now, {}, {}, {}, {}, {}, {}});
+      {std::move(key), item, conditional, is_async, reads, now, {}, {}, {}, {}, {}, {}});
   return operations_.size() - 1;
 }
 
-void list_history::end(std::size_t at, duration now, const understudy::outcome& how,
+void list_history::end(std::size_t at, duration now, const understudy::outcome& result,
                        std::vector<std::uint64_t> seen) {
   auto& o = operations_[at];
-  ++counts_[static_cast<std::size_t>(how.kind)];
+  ++counts_[static_cast<std::size_t>(result.kind)];
   o.ended = now;
-  o.outcome = how.kind;
+  o.outcome = result.kind;
   o.seen = std::move(seen);
-  o.why = how.text;
-  o.index = how.index;
-  o.age = how.age;
+  o.reason = result.text;
+  o.index = result.index;
+  o.age = result.age;
 }
 
 std::size_t list_history::count(outcome_kind outcome) const {
   return counts_[static_cast<std::size_t>(outcome)];
 }
 
-std::size_t list_history::open() const {
+std::size_t list_history::pending_count() const {
   return static_cast<std::size_t>(std::count_if(operations_.begin(), operations_.end(),
                                                 [](const operation& o) { return !o.outcome; }));
 }
@@ -39,7 +39,7 @@ std::optional<std::string> list_history::check() const {
   std::map<std::string_view, std::vector<const operation*>> by_key;
   for (const auto& o : operations_) by_key[o.key].push_back(&o);
   for (const auto& [key, operations] : by_key)
-    if (auto wrong = check_key(std::string{key}, operations)) return wrong;
+    if (auto violation = check_key(std::string{key}, operations)) return violation;
   return std::nullopt;
 }
 
@@ -52,7 +52,8 @@ std::string saw_less(const operation& read, const operation& other) {
 
 }  // namespace
 
-/// `done`: what was answered by the leader. Clocks of nodes may run slower than time by `drift`.
+/// Checks the staleness bound and the reported age of `read` against `done`, the completed
+/// linearizable operations. Node clocks may run slow by the factor `drift`.
 std::optional<std::string> list_history::check_stale(const operation& read,
                                                      const std::vector<const operation*>& done) {
   constexpr double drift = 1.06;
@@ -72,15 +73,16 @@ std::optional<std::string> list_history::check_stale(const operation& read,
   return std::nullopt;
 }
 
-/// `answered`: by anybody, replicas too, to any client: a session passes an index on to wherever it
-/// goes. A leader's answer may have seen only a part of the entry that it names.
+/// Checks the log index of `read` against `answered`, the completed operations of all clients at
+/// all replicas, because a client may carry an index to any replica. A leader's reply may reflect
+/// only part of the entry at its index.
 std::optional<std::string> list_history::check_index(
     const operation& read, const std::vector<const operation*>& answered) {
   const auto by = "a read by " + to_string(read.reads);
   if (read.index < read.reads.min_index)
-    return by + " tells index " + to_string(read.index) + ", and " +
+    return by + " reports index " + to_string(read.index) + ", and " +
            to_string(read.reads.min_index) + " was asked for";
-  if (read.index.is_none() && !read.seen.empty()) return by + " saw items and tells no index";
+  if (read.index.is_none() && !read.seen.empty()) return by + " saw items but reports no index";
   for (const auto* o : answered) {
     if (o->seen.size() <= read.seen.size() || o->index.is_none()) continue;
     const auto at = " at index " + to_string(o->index);
@@ -97,7 +99,7 @@ std::optional<std::string> list_history::check_key(
   std::vector<std::uint64_t> longest;
   std::map<std::uint64_t, std::string> rejected;
   for (const auto* o : operations) {
-    if (o->outcome == outcome_kind::rejected && o->item != 0) rejected.emplace(o->item, o->why);
+    if (o->outcome == outcome_kind::rejected && o->item != 0) rejected.emplace(o->item, o->reason);
     if (o->outcome != outcome_kind::done) continue;
     done.push_back(o);
     if (o->seen.size() > longest.size()) longest = o->seen;
@@ -116,9 +118,9 @@ std::optional<std::string> list_history::check_key(
     const bool appended = !o->seen.empty() && o->seen.back() == o->item;
     if (o->conditional && !appended) {
       if (o->seen.size() % 2 == 0)
-        return key + ": " + item(o->item) + " was refused by a list of even length";
+        return key + ": " + item(o->item) + " was not appended to a list of even length";
       if (once.contains(o->item))
-        return key + ": " + item(o->item) + " was refused and yet executed";
+        return key + ": " + item(o->item) + " was reported as not appended but is in the list";
       continue;
     }
     if (o->item != 0 && !appended)
@@ -134,11 +136,11 @@ std::optional<std::string> list_history::check_key(
     return true;
   });
   for (const auto* o : stale) {
-    if (auto wrong = check_stale(*o, done)) return key + ": " + *wrong;
-    if (auto wrong = check_index(*o, answered)) return key + ": " + *wrong;
+    if (auto violation = check_stale(*o, done)) return key + ": " + *violation;
+    if (auto violation = check_index(*o, answered)) return key + ": " + *violation;
   }
-  // In order of their beginning, every request sees at least what had been seen by those that ended
-  // before.
+  // Real-time order: each request observes at least as many items as every request that ended
+  // before it began.
   auto by_begin = done, by_end = done;
   std::sort(by_begin.begin(), by_begin.end(), [](auto* x, auto* y) { return x->began < y->began; });
   std::sort(by_end.begin(), by_end.end(), [](auto* x, auto* y) { return *x->ended < *y->ended; });

@@ -1,12 +1,13 @@
 #pragma once
-/// A history of requests on lists, and its check: linearizable, nothing acknowledged lost, nothing
-/// executed twice.
+/// Records a history of list-append requests and checks linearizability, durability of acknowledged
+/// appends and at-most-once execution.
 ///
-/// Every answer holds the whole list, so the order of requests on a key is the order of the lists
-/// by length, and linearizability is decided exactly: all lists are prefixes of one, and a request
-/// that began after another had ended saw at least as much. Reads by another policy than
-/// linearizable are held to what that and their answers promise: no older than the bound and the
-/// told age, and, by whoever passes an answer's index on, never older than that answer.
+/// Every reply contains the whole list, so list lengths order the requests on a key and the check
+/// is exact. All observed lists must be prefixes of one list. A request that starts after another
+/// request ended must observe at least as many items.
+///
+/// Reads with a weaker policy are checked against their own guarantees. Such a read must respect
+/// its staleness bound, the age that its reply reports, and its min_index.
 
 #include "actors/client/service_client.hpp"
 #include "runtime/ports/clock.hpp"
@@ -23,15 +24,15 @@ namespace understudy::test {
 
 struct operation {
   std::string key;
-  std::uint64_t item = 0;    ///< 0: a read
-  bool conditional = false;  ///< an append only to a list of even length
-  bool early = false;        ///< may be answered before a majority has it
-  read_policy reads = {};    ///< of a read
+  std::uint64_t item = 0;    ///< 0 means a read.
+  bool conditional = false;  ///< Appends only if the list has even length.
+  bool is_async = false;     ///< May be acknowledged before the commit.
+  read_policy reads = {};    ///< Policy, if the operation is a read.
   duration began{};
   std::optional<duration> ended;
   std::optional<outcome_kind> outcome;
   std::vector<std::uint64_t> seen;
-  std::string why;  ///< rejected or unknown
+  std::string reason;  ///< Error text of a rejected or unknown outcome.
   log_index index;
   std::optional<duration> age;
 };
@@ -39,14 +40,14 @@ struct operation {
 class list_history {
  public:
   std::size_t begin(std::string key, std::uint64_t item, bool conditional, duration now,
-                    bool early = false, const read_policy& reads = {});
-  void end(std::size_t operation, duration now, const understudy::outcome& how,
+                    bool is_async = false, const read_policy& reads = {});
+  void end(std::size_t operation, duration now, const understudy::outcome& result,
            std::vector<std::uint64_t> seen);
 
-  /// nullopt, or what is wrong.
+  /// Returns a description of the first violation, or nullopt if the history is valid.
   std::optional<std::string> check() const;
   std::size_t count(outcome_kind outcome) const;
-  std::size_t open() const;
+  std::size_t pending_count() const;
   const std::deque<operation>& operations() const { return operations_; }
 
  private:
@@ -57,8 +58,8 @@ class list_history {
   static std::optional<std::string> check_index(const operation& read,
                                                 const std::vector<const operation*>& answered);
 
-  std::deque<operation> operations_;     ///< long runs have many: none is moved for the next
-  std::array<std::size_t, 3> counts_{};  ///< by outcome
+  std::deque<operation> operations_;     ///< A deque avoids moves in long runs.
+  std::array<std::size_t, 3> counts_{};  ///< Indexed by outcome_kind.
 };
 
 }  // namespace understudy::test

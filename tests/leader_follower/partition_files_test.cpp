@@ -1,4 +1,5 @@
-// How many partitions a data directory was made for is known for ever.
+// Tests the layout of partition directories on a simulated disk. A data directory permanently
+// records its partition count.
 #include "actors/leader_follower/group.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -16,7 +17,7 @@ class PartitionFiles : public testing::Test {
     ASSERT_TRUE((*file)->truncate(0));
     ASSERT_TRUE((*file)->write_at(0, std::as_bytes(std::span{text})));
   }
-  std::string refused(std::uint32_t count) {
+  std::string partition_count_error(std::uint32_t count) {
     auto claimed = ensure_partition_count(*disk_, "kv", count);
     return claimed ? "" : claimed.error().text;
   }
@@ -25,48 +26,49 @@ class PartitionFiles : public testing::Test {
   std::shared_ptr<disk> disk_ = sim::make_disk_port(std::make_shared<sim::disk_access>(image_));
 };
 
-TEST_F(PartitionFiles, LieInTheServiceDirectoryWithOnePartition) {
+TEST_F(PartitionFiles, SinglePartitionUsesServiceDirectory) {
   EXPECT_EQ(log_directory_of("kv", {}), "kv/log");
   EXPECT_EQ(log_directory_of("kv", {5, 8}), "kv/partitions/5/log");
-  EXPECT_EQ(refused(1), "");
+  EXPECT_EQ(partition_count_error(1), "");
   EXPECT_TRUE(disk_->list("kv")->empty()) << "one partition needs no count file";
-  EXPECT_TRUE(loss_directories(*disk_, "kv")->empty()) << "it has nothing of the service";
+  EXPECT_TRUE(loss_directories(*disk_, "kv")->empty()) << "the service has no files yet";
   ASSERT_TRUE(disk_->make_directory("kv"));
   write("kv/standing", "x");
   EXPECT_EQ(*loss_directories(*disk_, "kv"), std::vector<std::string>{"kv/losses"});
 }
 
-TEST_F(PartitionFiles, RememberTheirNumber) {
-  EXPECT_EQ(refused(8), "");
-  EXPECT_EQ(refused(8), "");
+TEST_F(PartitionFiles, PersistPartitionCount) {
+  EXPECT_EQ(partition_count_error(8), "");
+  EXPECT_EQ(partition_count_error(8), "");
   EXPECT_EQ(loss_directories(*disk_, "kv")->size(), 8u);
   EXPECT_EQ(loss_directories(*disk_, "kv")->at(7), "kv/partitions/7/losses");
   image_.lose_unsynced();
-  EXPECT_EQ(refused(16),
+  EXPECT_EQ(partition_count_error(16),
             "the data directory holds kv in 8 partitions, and the configuration has 16: the number "
-            "never changes; set service.kv.partitions = 8, or begin with empty data directories "
+            "never changes; set service.kv.partitions = 8, or start with empty data directories "
             "on all nodes");
-  EXPECT_NE(refused(1), "");
-  EXPECT_EQ(refused(8), "");
+  EXPECT_NE(partition_count_error(1), "");
+  EXPECT_EQ(partition_count_error(8), "");
 }
 
-TEST_F(PartitionFiles, AreNotMadeBesideDataOfOnePartition) {
+TEST_F(PartitionFiles, RejectPartitioningOfSinglePartitionData) {
   ASSERT_TRUE(disk_->make_directory("kv"));
   write("kv/standing", "x");
-  EXPECT_NE(refused(8).find("holds kv in 1 partition, and the configuration has 8"),
+  EXPECT_NE(partition_count_error(8).find("holds kv in 1 partition, and the configuration has 8"),
             std::string::npos)
-      << refused(8);
-  EXPECT_EQ(refused(1), "");
+      << partition_count_error(8);
+  EXPECT_EQ(partition_count_error(1), "");
 }
 
-TEST_F(PartitionFiles, SayWhenTheirNumberIsDamaged) {
-  ASSERT_EQ(refused(8), "");
+TEST_F(PartitionFiles, ReportCorruptedCountFile) {
+  ASSERT_EQ(partition_count_error(8), "");
   const std::string head = "understudy partitions, format ";
   for (const auto& text : std::vector<std::string>{
            "", "8\n", head + "1\n", head + "1\n8", head + "1\nx\n", head + "1\n1\n",
            head + "1\n99999\n", head + "1\n8\n8\n", head + "0\n8\n", head + "x\n8\n"}) {
     write("kv/partitions/count", text);
-    EXPECT_NE(refused(8).find("kv/partitions/count: is damaged"), std::string::npos) << text;
+    EXPECT_NE(partition_count_error(8).find("kv/partitions/count: is damaged"), std::string::npos)
+        << text;
   }
 }
 
@@ -74,12 +76,13 @@ TEST_F(PartitionFiles, AreReadInFormat1) {
   ASSERT_TRUE(disk_->make_directory("kv"));
   ASSERT_TRUE(disk_->make_directory("kv/partitions"));
   write("kv/partitions/count", "understudy partitions, format 1\n8\n");
-  EXPECT_EQ(refused(8), "");
-  EXPECT_NE(refused(16).find("holds kv in 8 partitions"), std::string::npos) << refused(16);
+  EXPECT_EQ(partition_count_error(8), "");
+  EXPECT_NE(partition_count_error(16).find("holds kv in 8 partitions"), std::string::npos)
+      << partition_count_error(16);
 }
 
-TEST_F(PartitionFiles, OfANewerFormatAreRefused) {
-  ASSERT_EQ(refused(8), "");
+TEST_F(PartitionFiles, RejectNewerFormat) {
+  ASSERT_EQ(partition_count_error(8), "");
   write("kv/partitions/count", "understudy partitions, format 2\nwhatever that holds\n");
   auto claimed = ensure_partition_count(*disk_, "kv", 8);
   ASSERT_FALSE(claimed);
@@ -90,12 +93,13 @@ TEST_F(PartitionFiles, OfANewerFormatAreRefused) {
   EXPECT_EQ(loss_directories(*disk_, "kv").error().code, errc::newer_format);
 }
 
-TEST_F(PartitionFiles, ShareTheLimitsOfTheService) {
+TEST_F(PartitionFiles, ShareLimitsOfService) {
   group_limits all;
   EXPECT_EQ(partition_limits(all, 1).log.segment_bytes, all.log.segment_bytes);
   EXPECT_EQ(partition_limits(all, 4).log.segment_bytes, all.log.segment_bytes / 4);
   EXPECT_EQ(partition_limits(all, 4).retention.bytes, all.retention.bytes / 4);
-  EXPECT_EQ(partition_limits(all, 4096).log.segment_bytes, 64u << 10) << "small, but not too small";
+  EXPECT_EQ(partition_limits(all, 4096).log.segment_bytes, 64u << 10)
+      << "the segment size has a lower bound";
   all.snapshot_bytes = 1;
   EXPECT_EQ(partition_limits(all, 8).snapshot_bytes, 1u) << "never more than is configured";
 }

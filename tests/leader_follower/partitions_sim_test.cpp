@@ -1,5 +1,5 @@
-// A service with several groups on the same nodes, in simulation: losses of each, and a leader that
-// is cut off while it rests. What happens to them at random is in sweep_test.cpp.
+// Tests a partitioned service in a simulated cluster: per-partition loss journals, and the lease of
+// a quiescent leader. sweep_test.cpp covers random faults.
 #include "actors/replica/partition_files.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
@@ -23,13 +23,13 @@ std::string key_of_chosen() {
     if (auto key = std::to_string(i); partition_of(key, partitions) == chosen) return key;
 }
 
-// {a} | {b, c}: each group that a led notes what a acknowledged alone. finish() holds every item
-// and every entry that was cut against the journals.
-TEST(PartitionedLosses, AreNotedByEachGroupForItself) {
+// Node a is isolated. Each group that node a led journals the writes that only node a acknowledged.
+// finish() compares the journals with all items and truncated entries.
+TEST(PartitionedLosses, AreJournaledPerPartition) {
   sim_cluster run{{.seed = test_seed(), .partitions = partitions},
                   small_segments(),
                   {.mode = acknowledgement::async}};
-  run.watch_cuts();
+  run.observe_truncations();
   ASSERT_TRUE(run.cluster().wait_for_leader());
   run.work().interval = 5ms;
   run.work().keys = 16;
@@ -47,9 +47,9 @@ TEST(PartitionedLosses, AreNotedByEachGroupForItself) {
   ASSERT_EQ(directories->size(), partitions);
   int lost = 0;
   for (const auto& directory : *directories) {
-    auto noted = read_noted_losses(*run.disk_of("a"), directory);
+    auto noted = read_journaled_losses(*run.disk_of("a"), directory);
     ASSERT_TRUE(noted);
-    lost += std::ranges::any_of(*noted, [](const noted_loss& each) {
+    lost += std::ranges::any_of(*noted, [](const journaled_loss& each) {
       return each.kind == loss_kind::ACKNOWLEDGED && each.state == loss_state::LOST;
     });
   }
@@ -57,9 +57,9 @@ TEST(PartitionedLosses, AreNotedByEachGroupForItself) {
   run.finish();
 }
 
-// Its beats have confirmed nothing since it rests, and waking confirms nothing either: another one
-// leads when it notices that it is cut off.
-TEST(RestingLeader, HasNoLeaseWhenItWakes) {
+// A quiescent leader sends no heartbeat rounds, and unquiescing does not renew the lease. Another
+// node may already lead when the old leader notices the network partition.
+TEST(QuiescentLeader, HasNoLeaseAfterUnquiescing) {
   int elected = 0;
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     sim_cluster run{
@@ -87,7 +87,7 @@ TEST(RestingLeader, HasNoLeaseWhenItWakes) {
     auto seen = cluster.client_at(former).call<Read, Register>(
         [](Read::Builder to) { to.setKey(key_of_chosen()); });
     cluster.advance(20ms);
-    EXPECT_FALSE(seen.done()) << "seed " << seed << ": it does not know of the write";
+    EXPECT_FALSE(seen.done()) << "seed " << seed << ": the old leader served a stale read";
   }
   EXPECT_GT(elected, 5);
 }

@@ -1,4 +1,4 @@
-// Reads that replicas answer themselves, in simulation.
+// Tests follower reads (local, bounded staleness and min_index) in a simulated cluster.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 
@@ -45,17 +45,17 @@ class Reads : public testing::Test {
   }
 
   sim_cluster cluster{{.seed = test_seed()}};
-  std::string one, other;  ///< followers
+  std::string one, other;  ///< The two followers.
 };
 
-// {one} | {the others}: what was known until then is new enough for a while, and not for longer.
-TEST_F(Reads, AReplicaAnswersAloneForAsLongAsTheBoundAllows) {
+// An isolated follower serves bounded reads until its state is older than the bound.
+TEST_F(Reads, IsolatedReplicaServesReadsWithinStalenessBound) {
   expect_appended(one, 1);
   auto asked = read(one, within(0ms));
   cluster.sim().run_for(200ms);
   ASSERT_EQ(length(asked), 1u) << asked.error_message();
   ASSERT_TRUE(asked.age());
-  EXPECT_LT(*asked.age(), 100ms) << "it asked the leader";
+  EXPECT_LT(*asked.age(), 100ms) << "the follower must have queried the leader";
   cluster.sim().network().isolate({one});
   expect_appended(other, 2);
   auto in_bound = read(one, within(10s));
@@ -77,7 +77,7 @@ TEST_F(Reads, AReplicaAnswersAloneForAsLongAsTheBoundAllows) {
   EXPECT_EQ(length(healed), 2u) << healed.error_message();
 }
 
-TEST_F(Reads, ABoundOfZeroSeesWhatWasAcknowledgedBefore) {
+TEST_F(Reads, ZeroBoundSeesAllAcknowledgedWrites) {
   for (std::uint64_t item = 1; item <= 20; ++item) {
     auto written = append(other, item);
     while (!written.completed()) cluster.sim().run_for(1ms);
@@ -88,8 +88,8 @@ TEST_F(Reads, ABoundOfZeroSeesWhatWasAcknowledgedBefore) {
   }
 }
 
-// Of a client that moves from node to node.
-TEST_F(Reads, WhatAnAnswerHasSeenIsSeenElsewhere) {
+// Read-your-writes for a client that moves between nodes.
+TEST_F(Reads, MinIndexGivesReadYourWritesOnOtherReplica) {
   auto old = read(one, within(0ms));
   cluster.sim().run_for(500ms);
   ASSERT_TRUE(old.done());
@@ -105,28 +105,28 @@ TEST_F(Reads, WhatAnAnswerHasSeenIsSeenElsewhere) {
   cluster.sim().run_for(300ms);
   EXPECT_TRUE(stale.done());
   EXPECT_EQ(length(stale), 0u);
-  EXPECT_FALSE(read_own.completed()) << "it is not there yet";
+  EXPECT_FALSE(read_own.completed()) << "the replica has not applied the write yet";
   cluster.sim().network().heal();
   cluster.sim().run_for(1s);
   EXPECT_EQ(length(read_own), 1u) << read_own.error_message();
 }
 
-// {the others} | {other}: a client reads at one and moves to the other, which lacks what it saw. It
-// waits there, and is refused in the end; it never sees an older state.
-TEST_F(Reads, AClientThatMovesToALaggingReplicaSeesNothingOlder) {
+// Monotonic reads: a client moves to an isolated, lagging replica. The read waits and is finally
+// rejected, but never returns an older state.
+TEST_F(Reads, MinIndexGivesMonotonicReadsOnLaggingReplica) {
   cluster.sim().network().isolate({other});
   expect_appended(cluster.leader(), 1);
   auto seen = read(one, local);
   cluster.sim().run_for(1ms);
   ASSERT_EQ(length(seen), 1u) << seen.error_message();
-  EXPECT_FALSE(seen.index().is_none()) << "it tells nothing to pass on";
+  EXPECT_FALSE(seen.index().is_none()) << "the reply has no index";
   auto after = local;
   after.min_index = seen.index();
   auto moved = read(other, after);
   auto lags = read(other, local);
   cluster.sim().run_for(300ms);
   ASSERT_TRUE(lags.done());
-  EXPECT_EQ(length(lags), 0u) << "it does not lag";
+  EXPECT_EQ(length(lags), 0u) << "the isolated replica should lag";
   EXPECT_LT(lags.index(), seen.index());
   EXPECT_FALSE(moved.completed()) << "it saw " << length(moved) << " items";
   cluster.sim().run_for(6s);
@@ -140,7 +140,7 @@ TEST_F(Reads, AClientThatMovesToALaggingReplicaSeesNothingOlder) {
   EXPECT_GE(waits.index(), seen.index());
 }
 
-TEST_F(Reads, WhatMayChangeSomethingIsForTheLeader) {
+TEST_F(Reads, RejectWritesSentWithWeakReadPolicy) {
   for (const auto& at : {one, cluster.leader()})
     for (const auto& how : {local, within(1s)}) {
       auto call = cluster.cluster().client_at(at).call<AppendOnce, Register>(
@@ -155,9 +155,9 @@ TEST_F(Reads, WhatMayChangeSomethingIsForTheLeader) {
   EXPECT_EQ(length(left), 0u);
 }
 
-// {leader, a follower} | {three}: the old leader does not know that it is replaced, and its
-// follower asks it: it must not tell how far the group is.
-TEST(ReadsOfFive, ALeaderThatWasReplacedTellsNobodyHowFarTheGroupIs) {
+// The leader and one follower are separated from the other three nodes. The deposed leader must not
+// give its follower a read index.
+TEST(FiveNodeReads, DeposedLeaderGivesNoReadIndex) {
   sim_cluster cluster{{.nodes = 5, .seed = test_seed()}};
   cluster.work().stopped = true;
   ASSERT_TRUE(cluster.wait_for_leader(2s));
@@ -186,8 +186,8 @@ TEST(ReadsOfFive, ALeaderThatWasReplacedTellsNobodyHowFarTheGroupIs) {
   EXPECT_EQ(seen.reply().getItems().size(), 1u);
 }
 
-// A majority is gone, and with it whoever could lead.
-TEST_F(Reads, LocalReadsNeedNobodyElse) {
+// A majority is down, so the group has no leader.
+TEST_F(Reads, LocalReadsWorkWithoutMajority) {
   expect_appended(one, 1);
   for (const auto& name : cluster.sim().nodes())
     if (name != one) cluster.sim().node(name).crash();

@@ -1,4 +1,5 @@
-// What a replica says of its past comes back as it was stored, or not at all.
+// Tests the recovery state file on a simulated disk: round trip, format version, copy detection and
+// corruption.
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 
@@ -10,7 +11,7 @@
 namespace understudy {
 namespace {
 
-class StandingFile : public testing::Test {
+class RecoveryStateFile : public testing::Test {
  protected:
   void write(std::uint64_t offset, std::string_view bytes) {
     auto file = disk_->open("standing", open_mode::read_write);
@@ -24,7 +25,7 @@ class StandingFile : public testing::Test {
       .kind = recovery_kind::member, .disk_id = 7, .initial_members = {{{1}, 7}, {{2}, 8}}};
 };
 
-TEST_F(StandingFile, ComesBackAsItWasStored) {
+TEST_F(RecoveryStateFile, SurvivesRoundTrip) {
   ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
   auto found = load_recovery_state(*disk_, "standing");
   ASSERT_TRUE(found) << found.error().text;
@@ -33,7 +34,7 @@ TEST_F(StandingFile, ComesBackAsItWasStored) {
   EXPECT_EQ(found->initial_members, own_.initial_members);
 }
 
-TEST_F(StandingFile, OfANewerFormatIsRefused) {
+TEST_F(RecoveryStateFile, RejectsNewerFormat) {
   ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
   write(8, std::string_view{"\2\0\0\0", 4});
   auto found = load_recovery_state(*disk_, "standing");
@@ -43,7 +44,7 @@ TEST_F(StandingFile, OfANewerFormatIsRefused) {
             "standing: written in format 2, this program knows up to 1; run the newer program");
 }
 
-TEST_F(StandingFile, ShowsThatItIsACopy) {
+TEST_F(RecoveryStateFile, DetectsCopiedFile) {
   ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
   EXPECT_FALSE(load_recovery_state(*disk_, "standing")->is_copy);
   image_.restore(image_.back_up(), true);
@@ -52,7 +53,7 @@ TEST_F(StandingFile, ShowsThatItIsACopy) {
   EXPECT_FALSE(load_recovery_state(*disk_, "standing")->is_copy);
 }
 
-TEST_F(StandingFile, ThatIsDamagedIsNoStanding) {
+TEST_F(RecoveryStateFile, ReportsCorruption) {
   ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
   write(16, "x");
   auto found = load_recovery_state(*disk_, "standing");

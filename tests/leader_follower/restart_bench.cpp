@@ -1,5 +1,5 @@
-// How long a replica takes to start from what is on its disk, and how much disk and memory it
-// needs: from the log alone, and from a snapshot, with either engine of the state.
+// Measures a replica's startup time, disk usage and memory usage, starting from the log alone and
+// from a snapshot, with either state engine.
 // usage: restart_bench [DIRECTORY] [KEYS=1000000] [memory|rocksdb]
 #include "actors/leader_follower/open_store.hpp"
 #include "runtime/live/live_disk.hpp"
@@ -32,7 +32,7 @@ class counted final : public random_source {
   std::uint64_t count_ = 0;
 };
 
-/// Resident, after what is free was given back.
+/// Returns the resident set size in bytes, after releasing free heap memory.
 double resident_bytes() {
   ::malloc_trim(0);
   std::ifstream from{"/proc/self/statm"};
@@ -41,7 +41,7 @@ double resident_bytes() {
   return pages * static_cast<double>(::sysconf(_SC_PAGESIZE));
 }
 
-/// 128 bytes that do not compress.
+/// Returns 128 incompressible bytes.
 std::string value_of(std::uint64_t number) {
   std::string value;
   for (std::uint64_t part = 1; part <= 16; ++part) {
@@ -81,7 +81,7 @@ class bench {
     (*opened)->log->attach(test::new_owner(), {});
     return std::move(*opened);
   }
-  /// Keys of 16 bytes, values of 128, a hundred in an entry.
+  /// Writes 16-byte keys with 128-byte values, 100 per entry.
   void fill() {
     auto store = open();
     for (std::uint64_t i = 0; i < keys_;) {
@@ -95,7 +95,8 @@ class bench {
       if (store->log->last_index().value % 100 == 0) jobs_->run_all();
       store->commit_up_to(store->log->last_index());
     }
-    store->append(encode_entry(store->log->last_index().next(), {1}, {}));  // stores the commit
+    // Persists the commit index.
+    store->append(encode_entry(store->log->last_index().next(), {1}, {}));
     jobs_->run_all();
   }
   void take_snapshot() {
@@ -119,8 +120,9 @@ class bench {
     auto store = open();
     const auto took = since(began);
     const auto keys = static_cast<double>(store->state->size());
-    std::printf("start from %s: %.2f s, %.0f keys, %.0f bytes resident a key, %.0f of disk\n", from,
-                took, keys, (resident_bytes() - before) / keys, disk_bytes() / keys);
+    std::printf(
+        "start from %s: %.2f s, %.0f keys, %.0f resident bytes per key, %.0f disk bytes per key\n",
+        from, took, keys, (resident_bytes() - before) / keys, disk_bytes() / keys);
   }
   double disk_bytes() const {
     double sum = 0;

@@ -1,4 +1,5 @@
-// Entries that are too old are removed also where nothing happens any more.
+// Tests in a simulated cluster that age-based log retention also compacts the log of an idle
+// service.
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
@@ -16,7 +17,7 @@ group_limits kept_for(duration age) {
   return limits;
 }
 
-TEST(Retention, OfAnIdleServiceEndsByAge) {
+TEST(Retention, CompactsLogOfIdleServiceByAge) {
   sim_cluster cluster{{.seed = test_seed()}, kept_for(1min)};
   const auto segments = [&](const std::string& node) {
     return list_segments(*cluster.disk_of(node), "lists/log")->size();
@@ -27,10 +28,11 @@ TEST(Retention, OfAnIdleServiceEndsByAge) {
   cluster.work().stopped = true;
   cluster.sim().run_for(7s);
   for (const auto* node : {"a", "b", "c"})
-    EXPECT_GT(segments(node), 8u) << node << " has room for all of them, and they are young";
+    EXPECT_GT(segments(node), 8u) << node << " must keep segments within the size and age limits";
   cluster.sim().run_for(2min);
   for (const auto* node : {"a", "b", "c"})
-    EXPECT_LE(segments(node), 4u) << node << " keeps what no snapshot covers, and what it reserves";
+    EXPECT_LE(segments(node), 4u)
+        << node << " must keep only reserved segments and those after the snapshot";
   cluster.finish();
 }
 

@@ -1,5 +1,5 @@
-// A replica's store with its records in RocksDB, on a real disk: what it is opened from after a
-// crash at each step, and after its engine was changed.
+// Tests a replica store with the RocksDB engine on a real disk: recovery after a crash at each
+// step, and switching between engines.
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/live/live_disk.hpp"
@@ -22,7 +22,7 @@ namespace {
 using namespace std::chrono_literals;
 using testing::HasSubstr;
 
-class kept_lines final : public log_sink {
+class event_recorder final : public log_sink {
  public:
   void write(severity level, std::string_view what, std::initializer_list<log_field>) override {
     if (level == severity::event) events += std::string{what} + "\n";
@@ -47,7 +47,7 @@ class RocksStore : public testing::Test {
     ports_.executor = jobs_;
     ports_.clock = time_;
     ports_.random = std::make_shared<numbers>();
-    ports_.log = said_;
+    ports_.log = log_lines_;
     limits_.snapshot_bytes = UINT64_MAX / 2;
     limits_.log.segment_bytes = 1u << 16;
     limits_.retention.bytes = 0;
@@ -57,7 +57,7 @@ class RocksStore : public testing::Test {
     auto opened = open_store(ports_, "lists/log", limits_, engine);
     if (!opened) throw std::runtime_error{opened.error().text};
     store_ = std::move(*opened);
-    if (store_->recovery.kind == recovery_kind::fresh) {  // it takes entries: it belongs to a group
+    if (store_->recovery.kind == recovery_kind::fresh) {  // Only a group member accepts entries.
       store_->recovery.admit();
       ASSERT_TRUE(
           store_recovery_state(*ports_.disk, recovery_state_file("lists/log"), store_->recovery));
@@ -65,13 +65,13 @@ class RocksStore : public testing::Test {
     store_->log->attach(new_owner(), {});
     store_->snapshots->attach(new_owner(), *store_, limits_);
   }
-  /// The process ends; what was not written to a file is gone.
+  /// Simulates a process crash, which discards all pending disk jobs.
   void crash() {
     jobs_->drop_all();
     store_.reset();
   }
-  /// Entries up to `last`, each puts one of a hundred keys and opens a session; and one more, which
-  /// is empty and stores that they are committed.
+  /// Appends entries up to index `last`. Each entry writes one of 100 keys and opens a session. A
+  /// final empty entry persists the commit index.
   void fill(std::uint64_t last) {
     while (store_->log->last_index().value < last) {
       const auto i = store_->log->last_index().value + 1;
@@ -100,7 +100,7 @@ class RocksStore : public testing::Test {
     store_->snapshots->attach(new_owner(), *store_, limits_);
   }
   void run_snapshots() {
-    // RocksDB's threads take their time, which is real.
+    // RocksDB's background threads run in real time.
     const auto limit = std::chrono::steady_clock::now() + 1min;
     while (store_->snapshots->is_in_progress() && std::chrono::steady_clock::now() < limit) {
       jobs_->run_all();
@@ -111,7 +111,7 @@ class RocksStore : public testing::Test {
     ASSERT_FALSE(store_->snapshots->is_in_progress());
     jobs_->run_all();
   }
-  /// Everything that was filled in.
+  /// Expects the store to contain all records and the last session that fill() wrote.
   void expect_everything() {
     EXPECT_GE(store_->applied.value, last_session_.value);
     EXPECT_GE(store_->applied, store_->consistent_index);
@@ -132,7 +132,7 @@ class RocksStore : public testing::Test {
   const temporary_directory home_;
   std::shared_ptr<manual_executor> jobs_ = std::make_shared<manual_executor>();
   std::shared_ptr<manual_clock> time_ = std::make_shared<manual_clock>();
-  std::shared_ptr<kept_lines> said_ = std::make_shared<kept_lines>();
+  std::shared_ptr<event_recorder> log_lines_ = std::make_shared<event_recorder>();
   understudy::ports ports_;
   group_limits limits_;
   const engine_ptr rocks_ = rocks_engine();
@@ -141,16 +141,16 @@ class RocksStore : public testing::Test {
   session_id last_session_;
 };
 
-TEST_F(RocksStore, WithoutASnapshotIsMadeOfTheLogAlone) {
+TEST_F(RocksStore, RecoversFromLogWithoutSnapshot) {
   open(rocks_);
   fill(50);
   crash();
   open(rocks_);
   expect_everything();
-  EXPECT_EQ(databases().size(), 1u) << "the former one is deleted";
+  EXPECT_EQ(databases().size(), 1u) << "the previous database is deleted";
 }
 
-TEST_F(RocksStore, GoesOnFromItsRecordsAndTheLogAfterThem) {
+TEST_F(RocksStore, RecoversFromDatabaseAndLogSuffix) {
   open(rocks_);
   fill(1000);
   take_snapshot();
@@ -158,7 +158,7 @@ TEST_F(RocksStore, GoesOnFromItsRecordsAndTheLogAfterThem) {
   ASSERT_NE(newest, nullptr);
   EXPECT_FALSE(newest->contains_records());
   EXPECT_EQ(newest->id.index.value, 1001u);
-  EXPECT_GT(store_->log->first_index().value, 500u) << "the log was cut";
+  EXPECT_GT(store_->log->first_index().value, 500u) << "the log must be compacted";
   fill(1100);
   const auto before = databases();
   crash();
@@ -167,8 +167,9 @@ TEST_F(RocksStore, GoesOnFromItsRecordsAndTheLogAfterThem) {
   EXPECT_EQ(databases(), before);
 }
 
-// The records are further than the snapshot: they are not applied again, sessions are.
-TEST_F(RocksStore, GoesOnFromRecordsThatAreAheadOfTheirSnapshot) {
+// The database is ahead of the snapshot. Recovery replays the sessions but does not apply the
+// records again.
+TEST_F(RocksStore, RecoversFromDatabaseAheadOfSnapshot) {
   open(rocks_);
   fill(200);
   take_snapshot();
@@ -180,8 +181,9 @@ TEST_F(RocksStore, GoesOnFromRecordsThatAreAheadOfTheirSnapshot) {
   expect_everything();
 }
 
-// The process ends between the records' becoming durable and the snapshot that names them.
-TEST_F(RocksStore, DoesNotRelyOnASnapshotThatHasNoNameYet) {
+// The process crashes after the database was flushed but before the snapshot that refers to the
+// database is complete.
+TEST_F(RocksStore, IgnoresUnfinishedSnapshot) {
   open(rocks_);
   fill(200);
   auto limits = limits_;
@@ -195,7 +197,7 @@ TEST_F(RocksStore, DoesNotRelyOnASnapshotThatHasNoNameYet) {
   expect_everything();
 }
 
-TEST_F(RocksStore, WhoseRecordsAreGoneIsRebuiltFromTheOthers) {
+TEST_F(RocksStore, RebuildsFromPeersIfDatabaseIsMissing) {
   open(rocks_);
   fill(1000);
   take_snapshot();
@@ -204,11 +206,11 @@ TEST_F(RocksStore, WhoseRecordsAreGoneIsRebuiltFromTheOthers) {
   open(rocks_);
   EXPECT_FALSE(store_->recovery.counts_for_quorum());
   EXPECT_TRUE(store_->applied.is_none());
-  EXPECT_THAT(said_->events, HasSubstr("will be rebuilt from the other replicas"));
-  EXPECT_THAT(said_->events, HasSubstr("are gone"));
+  EXPECT_THAT(log_lines_->events, HasSubstr("will be rebuilt from the other replicas"));
+  EXPECT_THAT(log_lines_->events, HasSubstr("are missing"));
 }
 
-TEST_F(RocksStore, WhoseRecordsAreThoseOfAnotherReplicaIsRebuilt) {
+TEST_F(RocksStore, RebuildsIfDatabaseBelongsToAnotherReplica) {
   open(rocks_);
   fill(1000);
   take_snapshot();
@@ -225,10 +227,10 @@ TEST_F(RocksStore, WhoseRecordsAreThoseOfAnotherReplicaIsRebuilt) {
   std::filesystem::rename(home_ / "elsewhere/0000000000001267", mine);
   open(rocks_);
   EXPECT_FALSE(store_->recovery.counts_for_quorum());
-  EXPECT_THAT(said_->events, HasSubstr("not those that its snapshot names"));
+  EXPECT_THAT(log_lines_->events, HasSubstr("does not match the snapshot that references it"));
 }
 
-TEST_F(RocksStore, WhoseLogIsOlderThanItsRecordsIsRebuilt) {
+TEST_F(RocksStore, RebuildsIfLogIsOlderThanDatabase) {
   open(rocks_);
   fill(1000);
   take_snapshot();
@@ -240,10 +242,10 @@ TEST_F(RocksStore, WhoseLogIsOlderThanItsRecordsIsRebuilt) {
   std::filesystem::rename(home_ / "older", home_ / "lists/log");
   open(rocks_);
   EXPECT_FALSE(store_->recovery.counts_for_quorum());
-  EXPECT_THAT(said_->events, HasSubstr("do not go with the snapshot of entry 1001"));
+  EXPECT_THAT(log_lines_->events, HasSubstr("do not match the snapshot of entry 1001"));
 }
 
-TEST_F(RocksStore, WithDamagedRecordsIsRebuilt) {
+TEST_F(RocksStore, RebuildsIfDatabaseIsCorrupted) {
   open(rocks_);
   fill(1000);
   take_snapshot();
@@ -251,10 +253,10 @@ TEST_F(RocksStore, WithDamagedRecordsIsRebuilt) {
   std::ofstream{path_of_database() + "/CURRENT"} << "damage\n";
   open(rocks_);
   EXPECT_FALSE(store_->recovery.counts_for_quorum());
-  EXPECT_THAT(said_->events, HasSubstr("is damaged and will be rebuilt"));
+  EXPECT_THAT(log_lines_->events, HasSubstr("is damaged and will be rebuilt"));
 }
 
-TEST_F(RocksStore, TakesASnapshotWithTheRecordsOnlyForAFollower) {
+TEST_F(RocksStore, TakesFullSnapshotOnlyOnDemandForFollower) {
   open(rocks_);
   fill(1000);
   take_snapshot();
@@ -280,10 +282,10 @@ TEST_F(RocksStore, TakesASnapshotWithTheRecordsOnlyForAFollower) {
   store_->snapshots->unpin(id);
   store_->snapshots->advance();
   run_snapshots();
-  EXPECT_FALSE(ports_.disk->open(path, open_mode::read)) << "nobody needs it any more";
+  EXPECT_FALSE(ports_.disk->open(path, open_mode::read)) << "the unused snapshot must be deleted";
 }
 
-TEST_F(RocksStore, TakesOverWhatTheMemoryEngineLeft) {
+TEST_F(RocksStore, MigratesFromMemoryEngine) {
   open(memory_engine());
   fill(1000);
   take_snapshot();
@@ -299,17 +301,17 @@ TEST_F(RocksStore, TakesOverWhatTheMemoryEngineLeft) {
   expect_everything();
 }
 
-TEST_F(RocksStore, LeavesToTheMemoryEngineWhatTheLogStillHas) {
+TEST_F(RocksStore, MigratesToMemoryEngineIfLogIsComplete) {
   open(rocks_);
   fill(50);
-  take_snapshot();  // one segment: nothing of the log is cut
+  take_snapshot();  // The log has one segment, so no entry is compacted.
   crash();
   open(memory_engine());
   expect_everything();
   EXPECT_TRUE(databases().empty());
 }
 
-TEST_F(RocksStore, IsRefusedByTheMemoryEngineWhenTheLogIsCut) {
+TEST_F(RocksStore, RejectsMemoryEngineIfLogIsCompacted) {
   open(rocks_);
   fill(1000);
   take_snapshot();
@@ -322,8 +324,9 @@ TEST_F(RocksStore, IsRefusedByTheMemoryEngineWhenTheLogIsCut) {
   expect_everything();
 }
 
-// A crash between the name of what a leader sent and the log that begins anew after it.
-TEST_F(RocksStore, GoesOnFromWhatWasInstalledThoughTheLogIsStillTheFormerOne) {
+// The process crashes after a received snapshot was renamed into place but before the log was
+// reset.
+TEST_F(RocksStore, RecoversFromInstalledSnapshotBeforeLogReset) {
   open(rocks_);
   fill(200);
   take_snapshot();
@@ -345,11 +348,11 @@ TEST_F(RocksStore, GoesOnFromWhatWasInstalledThoughTheLogIsStillTheFormerOne) {
   EXPECT_EQ(store_->log->last_index().value, 5000u);
   EXPECT_EQ(store_->state->size(), 1u);
   EXPECT_EQ(*store_->state->get("sent"), "by the leader");
-  EXPECT_EQ(databases().size(), 1u) << "the former records are deleted";
+  EXPECT_EQ(databases().size(), 1u) << "the previous database is deleted";
 }
 
-// What a crash in the middle of an install leaves: records that no snapshot names.
-TEST_F(RocksStore, DeletesRecordsThatWereNotFinished) {
+// A crash during snapshot installation leaves a database that no snapshot refers to.
+TEST_F(RocksStore, DeletesPartiallyInstalledDatabase) {
   open(rocks_);
   fill(1000);
   take_snapshot();

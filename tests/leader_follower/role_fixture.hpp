@@ -1,6 +1,6 @@
 #pragma once
-/// What a role is started with in tests that have nothing but this role: records in memory, a log
-/// of the test's choice, a group without monitor.
+/// Builds the arguments for testing a single role actor: in-memory records, a log supplied by the
+/// test, and a group without a heartbeat monitor.
 
 #include "actors/leader_follower/role_actor.hpp"
 #include "runtime/storage/state/memory_state.hpp"
@@ -18,23 +18,23 @@ inline std::unique_ptr<replica_store> store_with(std::unique_ptr<change_log> log
   return store;
 }
 
-inline actor_key lone_replica_key() {
-  return actor_key_of("seat/lists");
+inline actor_key test_replica_key() {
+  return actor_key_of("replica/lists");
 }
 
-inline role_args start_alone(const manual_node& at, std::unique_ptr<replica_store> store,
-                             caf::actor replica = {}, const acknowledge_policy& acknowledge = {},
-                             service what = service{"lists"}) {
-  auto of = std::make_shared<const group>(group{.service = std::move(what),
-                                                .partition = {},
-                                                .name = "lists",
-                                                .directory = "lists/log",
-                                                .replica = lone_replica_key(),
-                                                .monitor = {},
-                                                .limits = {},
-                                                .acknowledge = acknowledge});
+inline role_args make_role_args(const manual_node& at, std::unique_ptr<replica_store> store,
+                                caf::actor replica = {}, const acknowledge_policy& acknowledge = {},
+                                service definition = service{"lists"}) {
+  auto replica_group = std::make_shared<const group>(group{.service = std::move(definition),
+                                                           .partition = {},
+                                                           .name = "lists",
+                                                           .directory = "lists/log",
+                                                           .replica = test_replica_key(),
+                                                           .monitor = {},
+                                                           .limits = {},
+                                                           .acknowledge = acknowledge});
   return {at.node(),
-          std::move(of),
+          std::move(replica_group),
           std::move(replica),
           std::make_shared<std::unique_ptr<replica_store>>(std::move(store)),
           "",

@@ -1,4 +1,5 @@
-// The rules of leader-follower replication as golden tables. Raft 5.2-5.4, thesis 9.6.
+// Table-driven unit tests for the pure Raft rules: voting, log matching, commit and follower
+// progress (Raft, 5.2 to 5.4; Raft thesis, 9.6).
 #include "actors/leader_follower/election/voting_rules.hpp"
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/replication/log_matching.hpp"
@@ -13,41 +14,42 @@ namespace {
 
 constexpr node_id a{1}, b{2}, c{3};
 
-ballot asks(node_id candidate, std::uint64_t epoch, std::uint64_t last_epoch, std::uint64_t last) {
+ballot make_ballot(node_id candidate, std::uint64_t epoch, std::uint64_t last_epoch,
+                   std::uint64_t last) {
   return {{epoch}, candidate, {{last_epoch}, {last}}};
 }
 
 TEST(Vote, IsGrantedOncePerEpoch) {
-  EXPECT_TRUE(should_grant_vote({{3}, {}}, {{2}, {5}}, asks(a, 3, 2, 5)));
-  EXPECT_FALSE(should_grant_vote({{3}, b}, {{2}, {5}}, asks(a, 3, 2, 5)));
-  EXPECT_TRUE(should_grant_vote({{3}, b}, {{2}, {5}}, asks(b, 3, 2, 5)))
+  EXPECT_TRUE(should_grant_vote({{3}, {}}, {{2}, {5}}, make_ballot(a, 3, 2, 5)));
+  EXPECT_FALSE(should_grant_vote({{3}, b}, {{2}, {5}}, make_ballot(a, 3, 2, 5)));
+  EXPECT_TRUE(should_grant_vote({{3}, b}, {{2}, {5}}, make_ballot(b, 3, 2, 5)))
       << "the same candidate asks again";
-  EXPECT_TRUE(should_grant_vote({{3}, b}, {{2}, {5}}, asks(a, 4, 2, 5)))
+  EXPECT_TRUE(should_grant_vote({{3}, b}, {{2}, {5}}, make_ballot(a, 4, 2, 5)))
       << "a newer epoch has its own vote";
 }
 
-TEST(Vote, IsRefusedToAnOlderEpoch) {
-  EXPECT_FALSE(should_grant_vote({{3}, {}}, {{2}, {5}}, asks(a, 2, 2, 9)));
+TEST(Vote, IsRejectedForOlderEpoch) {
+  EXPECT_FALSE(should_grant_vote({{3}, {}}, {{2}, {5}}, make_ballot(a, 2, 2, 9)));
 }
 
-TEST(Vote, IsRefusedToALogThatIsBehind) {
-  EXPECT_FALSE(should_grant_vote({{3}, {}}, {{2}, {5}}, asks(a, 4, 2, 4))) << "shorter";
-  EXPECT_FALSE(should_grant_vote({{3}, {}}, {{2}, {5}}, asks(a, 4, 1, 99)))
+TEST(Vote, IsRejectedIfCandidatesLogIsBehind) {
+  EXPECT_FALSE(should_grant_vote({{3}, {}}, {{2}, {5}}, make_ballot(a, 4, 2, 4))) << "shorter";
+  EXPECT_FALSE(should_grant_vote({{3}, {}}, {{2}, {5}}, make_ballot(a, 4, 1, 99)))
       << "longer, but of an older epoch";
-  EXPECT_TRUE(should_grant_vote({{3}, {}}, {{2}, {5}}, asks(a, 4, 3, 1)))
+  EXPECT_TRUE(should_grant_vote({{3}, {}}, {{2}, {5}}, make_ballot(a, 4, 3, 1)))
       << "shorter, but of a newer epoch";
 }
 
-TEST(PreVote, IsRefusedWhileALeaderIsHeard) {
-  EXPECT_FALSE(should_grant_pre_vote({3}, {{2}, {5}}, true, asks(a, 4, 2, 5)));
-  EXPECT_TRUE(should_grant_pre_vote({3}, {{2}, {5}}, false, asks(a, 4, 2, 5)));
-  EXPECT_FALSE(should_grant_pre_vote({4}, {{2}, {5}}, false, asks(a, 4, 2, 5)))
+TEST(PreVote, IsRejectedWhileLeaderIsAlive) {
+  EXPECT_FALSE(should_grant_pre_vote({3}, {{2}, {5}}, true, make_ballot(a, 4, 2, 5)));
+  EXPECT_TRUE(should_grant_pre_vote({3}, {{2}, {5}}, false, make_ballot(a, 4, 2, 5)));
+  EXPECT_FALSE(should_grant_pre_vote({4}, {{2}, {5}}, false, make_ballot(a, 4, 2, 5)))
       << "that epoch is not new";
-  EXPECT_FALSE(should_grant_pre_vote({3}, {{2}, {5}}, false, asks(a, 4, 2, 4)))
-      << "its log is behind";
+  EXPECT_FALSE(should_grant_pre_vote({3}, {{2}, {5}}, false, make_ballot(a, 4, 2, 4)))
+      << "the candidate's log is behind";
 }
 
-TEST(ElectionPatience, DoublesWithEpochsThatNobodyLed) {
+TEST(ElectionBackoff, DoublesWithEachLeaderlessEpoch) {
   EXPECT_EQ(rules::election_backoff({5}, {5}), 1u);
   EXPECT_EQ(rules::election_backoff({6}, {5}), 1u) << "the first election after a leader";
   EXPECT_EQ(rules::election_backoff({7}, {5}), 2u);
@@ -56,9 +58,9 @@ TEST(ElectionPatience, DoublesWithEpochsThatNobodyLed) {
   EXPECT_EQ(rules::election_backoff({4}, {5}), 1u);
 }
 
-TEST(Tally, CountsEveryVoterOnce) {
+TEST(VoteTally, CountsEveryVoterOnce) {
   vote_tally votes{{a, b, c, node_id_of("d"), node_id_of("e")}};
-  EXPECT_FALSE(votes.grant(node_id_of("f"))) << "it is no voter";
+  EXPECT_FALSE(votes.grant(node_id_of("f"))) << "f is not a voter";
   EXPECT_FALSE(votes.grant(a));
   EXPECT_FALSE(votes.grant(b));
   EXPECT_FALSE(votes.grant(b));
@@ -66,13 +68,14 @@ TEST(Tally, CountsEveryVoterOnce) {
   EXPECT_TRUE(vote_tally{std::vector{a}}.grant(a));
 }
 
-// Of three, two may have held what the third lacks: two sure ones, or all.
-TEST(Tally, NeedsAMajorityOfSureVotersOrAll) {
+// A voter that may have lost entries is uncertain. A candidate needs a majority of certain voters,
+// or all voters.
+TEST(VoteTally, NeedsMajorityOfCertainVotersOrAllVoters) {
   vote_tally three{{a, b, c}};
   EXPECT_FALSE(three.grant(a));
-  EXPECT_FALSE(three.grant(b, false)) << "what a and c committed b may lack; and what b and c did";
+  EXPECT_FALSE(three.grant(b, false)) << "b may have lost entries that it committed with c";
   EXPECT_FALSE(three.has_certain_majority());
-  EXPECT_TRUE(three.grant(c, false)) << "nobody has more than one of these";
+  EXPECT_TRUE(three.grant(c, false)) << "all voters have granted their vote";
   EXPECT_FALSE(three.has_certain_majority());
   vote_tally sure{{a, b, c}};
   EXPECT_FALSE(sure.grant(b, false));
@@ -82,32 +85,32 @@ TEST(Tally, NeedsAMajorityOfSureVotersOrAll) {
   vote_tally four{{a, b, c, node_id_of("d")}};
   EXPECT_FALSE(four.grant(a));
   EXPECT_FALSE(four.grant(b));
-  EXPECT_FALSE(four.grant(c, false)) << "c and d may have been in a majority of three, without d";
+  EXPECT_FALSE(four.grant(c, false)) << "two certain voters of four are not a majority";
   EXPECT_TRUE(four.grant(node_id_of("d")));
   EXPECT_TRUE(four.has_certain_majority());
 }
 
-TEST(LogMatching, AcceptsWhatFollowsAnEntryOfTheSameEpoch) {
+TEST(LogMatching, AcceptsMatchingPreviousEntry) {
   test::fake_log log{{1, 1, 2}};
   EXPECT_TRUE(match_previous(log, {3}, {2}, {0}).accepted);
   EXPECT_TRUE(match_previous(log, {2}, {1}, {0}).accepted);
-  EXPECT_TRUE(match_previous(log, {0}, {0}, {0}).accepted) << "the beginning matches every log";
+  EXPECT_TRUE(match_previous(log, {0}, {0}, {0}).accepted) << "index 0 matches every log";
 }
 
-TEST(LogMatching, RefusesAGapAndNamesItsOwnEnd) {
+TEST(LogMatching, RejectsGapAndHintsAtEndOfLog) {
   test::fake_log log{{1, 1, 2}};
   const auto verdict = match_previous(log, {7}, {2}, {0});
   EXPECT_FALSE(verdict.accepted);
   EXPECT_EQ(verdict.hint, log_index{4});
 }
 
-TEST(LogMatching, SkipsAWholeConflictingEpochButNothingCommitted) {
+TEST(LogMatching, HintSkipsConflictingEpochButNotCommittedEntries) {
   test::fake_log log{{1, 1, 2, 2, 2}};
   EXPECT_EQ(match_previous(log, {5}, {3}, {0}).hint, log_index{3});
   EXPECT_EQ(match_previous(log, {5}, {3}, {3}).hint, log_index{4});
 }
 
-TEST(LogMatching, ARepeatedRequestFindsItsEntriesPresent) {
+TEST(LogMatching, CountsEntriesAlreadyPresent) {
   test::fake_log log{{1, 1, 2}};
   auto entry = [](std::uint64_t index, std::uint64_t epoch) {
     return log_entry{{index}, {epoch}, nullptr};
@@ -118,23 +121,23 @@ TEST(LogMatching, ARepeatedRequestFindsItsEntriesPresent) {
   EXPECT_EQ(count_already_present(log, {entry(4, 2)}), 0u);
 }
 
-TEST(Commit, NeedsAMajority) {
+TEST(Commit, NeedsMajority) {
   EXPECT_EQ(majority_match({{5}, {3}, {1}}), log_index{3});
   EXPECT_EQ(majority_match({{5}, {5}, {1}, {1}}), log_index{1}) << "half is no majority";
   EXPECT_EQ(majority_match({{9}}), log_index{9});
   EXPECT_EQ(majority_match({}), log_index{});
 }
 
-// Figure 3.7 of the thesis; logcabin #44: an entry of an earlier epoch is not committed by
-// counting.
-TEST(Commit, IsByCountingOnlyInTheOwnEpoch) {
+// Counting replicas never commits an entry from an earlier epoch (Raft thesis, figure 3.7; LogCabin
+// issue 44).
+TEST(Commit, CountsReplicasOnlyForCurrentEpoch) {
   EXPECT_FALSE(can_commit({4}, {2}, epoch{2}, {4}));
   EXPECT_TRUE(can_commit({4}, {2}, epoch{4}, {4}));
   EXPECT_FALSE(can_commit({2}, {2}, epoch{4}, {4})) << "nothing new";
   EXPECT_FALSE(can_commit({9}, {2}, std::nullopt, {4}));
 }
 
-TEST(Roles, ChangeOnlyAlongTheTable) {
+TEST(Roles, AllowOnlyValidTransitions) {
   const role all[] = {role::follower, role::candidate, role::leader};
   std::string table;
   for (auto from : all)
@@ -143,7 +146,7 @@ TEST(Roles, ChangeOnlyAlongTheTable) {
   EXPECT_EQ(table, "follower->candidate candidate->follower candidate->leader leader->follower ");
 }
 
-TEST(Progress, ProbesUntilTheFollowerAcceptsThenPipelinesWithinTheWindow) {
+TEST(Progress, ProbesUntilAcceptedThenPipelinesWithinWindow) {
   follower_progress p;
   p.next = {5};
   EXPECT_TRUE(p.can_send(100));
@@ -160,7 +163,7 @@ TEST(Progress, ProbesUntilTheFollowerAcceptsThenPipelinesWithinTheWindow) {
   EXPECT_TRUE(p.can_send(100));
 }
 
-TEST(Progress, GoesBackToTheHintButNeverBelowWhatIsDurableThere) {
+TEST(Progress, RewindsToHintButNotBelowMatchIndex) {
   follower_progress p;
   p.next = {1};
   p.on_acknowledged({4});
@@ -173,18 +176,18 @@ TEST(Progress, GoesBackToTheHintButNeverBelowWhatIsDurableThere) {
   EXPECT_TRUE(p.can_send(100));
 }
 
-// Found by the mutant acknowledged_before_durable: a leader and a follower whose disk had forgotten
-// entries kept each other busy without end.
-TEST(Progress, DoesNotInsistOnWhatTheFollowerHadAndLacksNow) {
+// If a follower has lost acknowledged entries, resending on every rejection causes a livelock.
+// Found by the mutant acknowledged_before_durable.
+TEST(Progress, PausesWhenFollowerRejectsAcknowledgedEntries) {
   follower_progress p;
   p.on_acknowledged({4});
   p.on_rejected({2}, false);
   EXPECT_FALSE(p.can_send(100));
   p.on_acknowledged({4});
-  EXPECT_TRUE(p.can_send(100)) << "the refusal was late";
+  EXPECT_TRUE(p.can_send(100)) << "the rejection was stale";
 }
 
-TEST(Progress, SendsNothingToASilentFollowerUntilItAnswers) {
+TEST(Progress, PausesForUnreachableFollowerUntilItReplies) {
   follower_progress p;
   p.on_acknowledged({4});
   p.on_sent({9}, 10);

@@ -24,11 +24,12 @@ using namespace std::chrono_literals;
 
 using monitor_ptr = std::shared_ptr<caf::actor>;
 
-child_spec replica_child(const node_ptr& node, const monitor_ptr& monitor, const group& of) {
-  const auto& partition = of.partition;
-  return {.name = partition.is_sole() ? "seat" : "seat " + std::to_string(partition.index),
-          .start = [node, monitor, of](caf::actor_system& system) {
-            auto watched = of;
+child_spec replica_child(const node_ptr& node, const monitor_ptr& monitor,
+                         const group& replica_group) {
+  const auto& partition = replica_group.partition;
+  return {.name = partition.is_sole() ? "replica" : "replica " + std::to_string(partition.index),
+          .start = [node, monitor, replica_group](caf::actor_system& system) {
+            auto watched = replica_group;
             watched.monitor = *monitor;
             return spawn_replica(system, node, std::move(watched));
           }};
@@ -37,20 +38,21 @@ child_spec replica_child(const node_ptr& node, const monitor_ptr& monitor, const
 child_spec replicas_child(const node_ptr& node, const monitor_ptr& monitor, const group& common,
                           std::uint32_t partitions) {
   if (partitions == 1) return replica_child(node, monitor, common);
-  return {.name = "seats", .start = [node, monitor, common, partitions](caf::actor_system& system) {
+  return {.name = "replicas",
+          .start = [node, monitor, common, partitions](caf::actor_system& system) {
             supervisor_spec spec;
-            spec.name = "seats";
+            spec.name = "replicas";
             for (std::uint32_t i = 0; i < partitions; ++i) {
-              auto of = common;
-              of.partition = {i, partitions};
-              spec.children.push_back(replica_child(node, monitor, of));
+              auto replica_group = common;
+              replica_group.partition = {i, partitions};
+              spec.children.push_back(replica_child(node, monitor, replica_group));
             }
             return spawn_supervisor(system, node, std::move(spec)).root;
           }};
 }
 
-/// As an app's program, with limits that no configuration file can set: snapshots of a few
-/// kilobytes, a log that keeps next to nothing in memory.
+/// Builds a node program like an application's, but with limits that no configuration file allows,
+/// such as kilobyte-sized snapshots and a tiny log cache.
 node_program program_with(const cluster_options& how, group_limits limits,
                           acknowledge_policy acknowledge) {
   group common{.service = append_service(), .limits = limits, .acknowledge = acknowledge};
@@ -71,8 +73,8 @@ node_program program_with(const cluster_options& how, group_limits limits,
   };
 }
 
-std::string replica_name(const std::string& node, const partition_id& of) {
-  return of.is_sole() ? node : node + " (" + group_name("lists", of) + ")";
+std::string replica_name(const std::string& node, const partition_id& replica_group) {
+  return replica_group.is_sole() ? node : node + " (" + group_name("lists", replica_group) + ")";
 }
 
 }  // namespace
@@ -85,7 +87,7 @@ sim_cluster::sim_cluster(cluster_options how, group_limits limits, acknowledge_p
   work_->service_mode = acknowledge.mode;
   work_->partitions = how.partitions;
   work_->now = [this] { return cluster_.now(); };
-  work_->chance = &sim().random();
+  work_->random = &sim().random();
 }
 
 void sim_cluster::start_clients() {
@@ -116,29 +118,29 @@ void sim_cluster::run() {
   while (sim().now() < until) {
     sim().run_for(100ms);
     start_clients();
-    if (members_work_->running) start_operators();
+    if (conf_change_work_->running) start_conf_change_drivers();
   }
-  if (members_work_->running) make_all_voters();
-  heal_and_expect_life();
+  if (conf_change_work_->running) make_all_voters();
+  heal_and_expect_progress();
 }
 
-void sim_cluster::begin_member_changes() {
+void sim_cluster::start_conf_changes() {
   if (!wait_for_leader(5s)) sim().fail("no leader before the first change of members");
   cluster_.start_spares();
-  members_work_->nodes = sim().nodes();
-  members_work_->witnesses = witnesses_;
-  members_work_->chance = &sim().random();
-  members_work_->running = true;
-  start_operators();
+  conf_change_work_->nodes = sim().nodes();
+  conf_change_work_->witnesses = witnesses_;
+  conf_change_work_->random = &sim().random();
+  conf_change_work_->running = true;
+  start_conf_change_drivers();
 }
 
-void sim_cluster::start_operators() {
+void sim_cluster::start_conf_change_drivers() {
   for (const auto& name : sim().nodes()) {
     auto& node = sim().node(name);
-    if (!node.running() || operators_at_[name] == node.start_count()) continue;
-    operators_at_[name] = node.start_count();
+    if (!node.running() || drivers_at_[name] == node.start_count()) continue;
+    drivers_at_[name] = node.start_count();
     node.spawn([this](caf::actor_system& system, const node_ptr& context) -> caf::actor {
-      return system.spawn<member_operator>(context, members_work_);
+      return system.spawn<conf_change_driver>(context, conf_change_work_);
     });
   }
 }
@@ -147,16 +149,16 @@ std::shared_ptr<disk> sim_cluster::disk_of(const std::string& node) {
   return sim::make_disk_port(std::make_shared<sim::disk_access>(sim().node(node).disk()));
 }
 
-std::string sim_cluster::what_replicas_are() {
+std::string sim_cluster::describe_replicas() {
   std::string text;
   for (const auto& name : sim().nodes())
     for (const auto* replica : sim().node(name).replicas()) {
       const auto now = replica->view();
-      auto standing = load_recovery_state(*disk_of(name), "lists/standing");
+      auto recovery = load_recovery_state(*disk_of(name), "lists/standing");
       text += "\n  " + name + ": " + std::string{now.role} + ", epoch " + to_string(now.epoch) +
               ", log up to " + to_string(now.last_index) + ", committed " +
               to_string(now.commit_index) +
-              (standing && standing->counts_for_quorum() ? "" : ", does not count") + ", voters";
+              (recovery && recovery->counts_for_quorum() ? "" : ", does not count") + ", voters";
       for (const auto voter : now.members.first(now.voters))
         for (const auto& other : sim().nodes())
           if (node_id_of(other) == voter) text += " " + other;
@@ -164,22 +166,22 @@ std::string sim_cluster::what_replicas_are() {
   return text;
 }
 
-/// Whatever the storm has left: every node can be made a voter.
+/// Heals the cluster and checks that every node can become a voter, whatever configuration the
+/// faults left behind.
 void sim_cluster::make_all_voters() {
   sim().heal_all();
-  members_work_->only_more = true;
-  // Whom an operator had asked to be removed before, is removed within the longest that it waits.
+  conf_change_work_->never_remove = true;
+  // Removals that are already in flight complete within the drivers' longest timeout.
   const auto settled = sim().now() + 2s;
   const auto until = sim().now() + 30s;
   while (sim().now() < settled || cluster_.voter_count() < sim().nodes().size()) {
     if (sim().now() > until)
-      sim().fail("healed, and yet not every node could be made a voter within 30 s: " +
-                 what_replicas_are());
+      sim().fail("not every node became a voter within 30 s after healing: " + describe_replicas());
     sim().run_for(50ms);
     start_clients();
-    start_operators();
+    start_conf_change_drivers();
   }
-  members_work_->running = false;
+  conf_change_work_->running = false;
 }
 
 change_outcome sim_cluster::change(const std::string& at, message::ConfChangeAction action,
@@ -189,15 +191,16 @@ change_outcome sim_cluster::change(const std::string& at, message::ConfChangeAct
   const bool exists = std::ranges::find(sim().nodes(), node) != sim().nodes().end();
   const auto address = exists ? node + ".example:7101" : "";
   sim().node(at).spawn([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
-    return system.spawn<member_request>(
+    return system.spawn<conf_change_submitter>(
         context, members_client::change_request{"lists", {}, action, node, address, witness},
         timeout, ended);
   });
   (void)sim().run_until([&] { return ended->has_value(); }, timeout + 1s);
-  return ended->value_or(change_outcome{change_outcome::kind::unknown, "its node is gone"});
+  return ended->value_or(
+      change_outcome{change_outcome::kind::unknown, "the submitting node is down"});
 }
 
-void sim_cluster::heal_and_expect_life() {
+void sim_cluster::heal_and_expect_progress() {
   sim().heal_all();
   for (int i = 0; i < 20; ++i) {
     sim().run_for(100ms);
@@ -206,20 +209,20 @@ void sim_cluster::heal_and_expect_life() {
   const auto answered = work_->history.count(outcome_kind::done);
   const bool lives =
       sim().run_until([&] { return work_->history.count(outcome_kind::done) > answered + 20; }, 5s);
-  if (!lives) sim().fail("healed, and yet no request is answered within 5 s");
+  if (!lives) sim().fail("requests do not complete within 5 s after healing");
 }
 
 void sim_cluster::finish() {
   work_->stopped = true;
-  // Clients on nodes that died took their requests along: those stay open, as unknown.
+  // Requests of clients on crashed nodes never complete, so their outcome stays unknown.
   sim().run_for(7s);
   if (nothing_may_be_lost()) {
     read_everything();
     if (auto wrong = work_->history.check()) sim().fail(*wrong);
   }
   if (!cluster_.advance_until([this] { return cluster_.replicas_agree(); }, 5s))
-    sim().fail("healed and quiet, and yet " + cluster_.describe_divergence());
-  check_ends();
+    sim().fail("the replicas do not converge after healing: " + cluster_.describe_divergence());
+  check_final_states();
 }
 
 bool sim_cluster::all_wait_for_commit() const {
@@ -230,13 +233,14 @@ bool sim_cluster::nothing_may_be_lost() {
   return all_wait_for_commit() && !majority_lost_power();
 }
 
-/// What a leader answered alone it loses alone.
-bool sim_cluster::more_power_lost_than_bearable() {
+/// Returns true if power losses may have destroyed acknowledged writes. In async mode, the leader's
+/// power loss alone suffices.
+bool sim_cluster::power_loss_exceeded_tolerance() {
   return majority_lost_power() ||
          (!all_wait_for_commit() && sim().coverage().count(coverage_point::power_lost) > 0);
 }
 
-/// Every list once more, so that what was lost or executed twice shows whenever it happened.
+/// Reads every list once more, so that the history exposes every lost or duplicated item.
 void sim_cluster::read_everything() {
   std::set<std::string> keys;
   for (const auto& o : work_->history.operations()) keys.insert(o.key);
@@ -249,29 +253,29 @@ void sim_cluster::read_everything() {
                work_->history.count(outcome_kind::done) == before + keys.size();
       },
       limit);
-  if (!all) sim().fail("healed and quiet, and yet some reads are not answered");
+  if (!all) sim().fail("the final reads do not complete after healing");
 }
 
-/// The end of the run: what each replica would start from, by its snapshot and log, is the same;
-/// and what its loss journals say is true.
-void sim_cluster::check_ends() {
-  node_ends ends;
-  std::map<std::string, std::vector<noted_loss>> journals;
+/// Checks that all replicas would recover the same records from their snapshot and log, and that
+/// the loss journals are accurate.
+void sim_cluster::check_final_states() {
+  final_states_by_node ends;
+  std::map<std::string, std::vector<journaled_loss>> journals;
   for (const auto& node : sim().nodes()) {
     if (std::ranges::find(witnesses_, node) != witnesses_.end()) continue;
-    ends.emplace(node, ends_of(node));
-    journals.emplace(node, noted_losses(node));
+    ends.emplace(node, final_states_of(node));
+    journals.emplace(node, journaled_losses(node));
   }
   for (std::uint32_t i = 0; i < work_->partitions; ++i) check_records(i, ends);
-  if (watches_cuts_)
-    for (const auto& [node, all] : ends) check_cuts(node);
+  if (observes_truncations_)
+    for (const auto& [node, all] : ends) check_truncations(node);
   if (nothing_may_be_lost()) return;
   if (auto wrong =
-          reconcile_losses(work_->history, final_, journals, more_power_lost_than_bearable()))
+          reconcile_losses(work_->history, final_, journals, power_loss_exceeded_tolerance()))
     sim().fail(*wrong);
 }
 
-void sim_cluster::check_records(std::uint32_t partition, const node_ends& ends) {
+void sim_cluster::check_records(std::uint32_t partition, const final_states_by_node& ends) {
   const auto& [first, all_of_first] = *ends.begin();
   const auto& expected = all_of_first[partition];
   for (const auto& [node, all] : ends)
@@ -285,22 +289,22 @@ void sim_cluster::check_records(std::uint32_t partition, const node_ends& ends) 
   }
 }
 
-std::vector<sim_cluster::replica_end> sim_cluster::ends_of(const std::string& node) {
+std::vector<sim_cluster::final_state> sim_cluster::final_states_of(const std::string& node) {
   auto ports = sim().node(node).context()->ports;
   sim().node(node).kill();
   ports.disk = disk_of(node);
-  std::vector<replica_end> ends;
+  std::vector<final_state> ends;
   for (std::uint32_t i = 0; i < work_->partitions; ++i) {
     auto opened = open_store(ports, log_directory_of("lists", {i, work_->partitions}));
     if (!opened) sim().fail("the store of " + node + " cannot be opened: " + opened.error().text);
-    ends.push_back(end_of(**opened));
+    ends.push_back(final_state_of(**opened));
   }
   return ends;
 }
 
-sim_cluster::replica_end sim_cluster::end_of(replica_store& store) {
+sim_cluster::final_state sim_cluster::final_state_of(replica_store& store) {
   store.commit_up_to(store.log->last_index());
-  replica_end end{store.applied, {}};
+  final_state end{store.applied, {}};
   scan_budget all{SIZE_MAX};
   store.state->scan(0, all, [&](auto key, auto value) {
     capnp::FlatArrayMessageReader reader{as_words(value)};
@@ -310,20 +314,20 @@ sim_cluster::replica_end sim_cluster::end_of(replica_store& store) {
   return end;
 }
 
-void sim_cluster::watch_cuts() {
-  if (std::exchange(watches_cuts_, true)) return;
+void sim_cluster::observe_truncations() {
+  if (std::exchange(observes_truncations_, true)) return;
   sim().add_replica_check([this](sim::node& at, const inspectable& replica) {
     if (const auto* role = dynamic_cast<const role_base*>(&replica))
-      cuts_.look(replica_name(at.name(), role->group().partition), role->store());
+      truncations_.observe(replica_name(at.name(), role->group().partition), role->store());
     return std::optional<std::string>{};
   });
 }
 
-void sim_cluster::check_cuts(const std::string& node) {
+void sim_cluster::check_truncations(const std::string& node) {
   const auto directories = loss_directories_of(node);
   for (std::uint32_t i = 0; i < work_->partitions; ++i)
-    if (auto wrong = cuts_.check(replica_name(node, {i, work_->partitions}), *disk_of(node),
-                                 directories.at(i)))
+    if (auto wrong = truncations_.check(replica_name(node, {i, work_->partitions}), *disk_of(node),
+                                        directories.at(i)))
       sim().fail(*wrong);
 }
 
@@ -333,10 +337,10 @@ std::vector<std::string> sim_cluster::loss_directories_of(const std::string& nod
   return std::move(*directories);
 }
 
-std::vector<noted_loss> sim_cluster::noted_losses(const std::string& node) {
-  std::vector<noted_loss> all;
+std::vector<journaled_loss> sim_cluster::journaled_losses(const std::string& node) {
+  std::vector<journaled_loss> all;
   for (const auto& directory : loss_directories_of(node)) {
-    auto losses = read_noted_losses(*disk_of(node), directory);
+    auto losses = read_journaled_losses(*disk_of(node), directory);
     if (!losses) sim().fail("the losses of " + node + " cannot be read: " + losses.error().text);
     all.insert(all.end(), losses->begin(), losses->end());
   }

@@ -1,10 +1,14 @@
 #pragma once
-/// A simulated_cluster of the lists service, which may have partitions, with clients, and what is
-/// checked at the end of a run beside what simulated_cluster checks after every event: a
-/// linearizable history, no acknowledged item lost or twice, replicas that agree. Where requests
-/// may be answered before a majority has them, instead: what was acknowledged and is lost is in the
-/// loss journals, each group's in its own, and nothing else. Where entries are synced at intervals,
-/// some may be lost, but only when a leader said so.
+/// A simulated cluster that runs the list-append service, optionally partitioned, with random
+/// clients.
+///
+/// simulated_cluster checks invariants after every event. finish() adds these end-of-run checks:
+/// - The history is linearizable, no acknowledged item is lost or duplicated, and the replicas
+///   agree.
+/// - With async acknowledgement, the first two checks are replaced by loss reconciliation: each
+///   group's loss journal must list exactly the group's lost acknowledged writes.
+/// - With interval syncing, writes may be lost only if a leader reported that a majority lost
+///   power.
 
 #include <understudy/simulated_cluster.hpp>
 
@@ -21,14 +25,16 @@
 
 namespace understudy::test {
 
-/// Nodes start often here, and read all of the log's last segment then.
+/// Returns limits with small log segments. Simulated nodes restart often and read the whole last
+/// segment on each start.
 inline group_limits small_segments() {
   group_limits limits;
   limits.log.segment_bytes = limits.snapshot_bytes = limits.retention.bytes = 256u << 10;
   return limits;
 }
 
-/// A snapshot every few entries, and logs that keep almost nothing behind it.
+/// Returns limits that trigger a snapshot every few entries and retain almost no log behind the
+/// snapshot.
 inline group_limits tiny_snapshots() {
   group_limits limits;
   limits.snapshot_bytes = 3000;
@@ -39,7 +45,7 @@ inline group_limits tiny_snapshots() {
   return limits;
 }
 
-/// Entries are synced every 50 ms.
+/// Returns `limits` with a log sync interval of 50 ms.
 inline group_limits synced_at_intervals(group_limits limits) {
   limits.log.sync_interval = std::chrono::milliseconds{50};
   return limits;
@@ -53,75 +59,80 @@ class sim_cluster {
   simulated_cluster& cluster() { return cluster_; }
   simulation& sim() { return cluster_.world(); }
   workload& work() { return *work_; }
-  members_workload& members_work() { return *members_work_; }
+  conf_change_workload& conf_change_work() { return *conf_change_work_; }
 
   /// Starts a client on every running node that has none.
   void start_clients();
   std::string leader() const { return cluster_.leader(); }
   std::uint64_t leader_epoch() const;
-  /// Until a leader of a newer epoch than now.
+  /// Runs until a leader of a newer epoch is elected. Returns false if `limit` passes first.
   bool wait_for_leader(duration limit);
-  /// Starts the spare nodes, and on every running node an operator that changes members.
-  void begin_member_changes();
-  /// Asks for one change at that node; waits for its outcome.
+  /// Starts the spare nodes, and starts a driver of random membership changes on every running
+  /// node.
+  void start_conf_changes();
+  /// Submits one membership change at node `at` and waits for the outcome.
   change_outcome change(const std::string& at, message::ConfChangeAction action,
                         const std::string& node, bool witness = false,
                         std::chrono::milliseconds timeout = std::chrono::seconds{3});
-  /// The cluster's safety phase with clients, then heals and expects it to live.
+  /// Plays the fault plan while clients run, then calls heal_and_expect_progress().
   void run();
-  /// Starts what is down, mends everything, and expects requests to be answered.
-  void heal_and_expect_life();
-  /// Ends the workload, lets every request end and checks the history and the replicas.
+  /// Restarts all failed nodes and ends all faults. Fails the run unless requests complete again.
+  void heal_and_expect_progress();
+  /// Stops the workload, waits for pending requests, and checks the history and the replicas.
   void finish();
-  /// What the replicas hold at the end; after finish().
+  /// Returns the final records of the replicas. Valid only after finish().
   const final_lists& final_records() const { return final_; }
-  /// Whether a leader was elected that may lack what a majority had acknowledged.
+  /// Returns true if an elected leader may lack entries that a majority had acknowledged.
   bool majority_lost_power() {
     return sim().coverage().count(coverage_point::majority_lost_power) > 0;
   }
-  /// Another way to that node's disk.
+  /// Returns a separate disk port for the node's simulated disk.
   std::shared_ptr<disk> disk_of(const std::string& node);
-  /// From now on sees what replicas cut, and finish() holds every loss journal against it. Of runs
-  /// in which no disk is lost.
-  void watch_cuts();
-  const cut_observer& cuts() const { return cuts_; }
-  /// What is on the disk of that node's loss journals.
-  std::vector<noted_loss> noted_losses(const std::string& node);
+  /// Starts recording log truncations, which finish() compares with the loss journals. Use only in
+  /// runs that lose no disk.
+  void observe_truncations();
+  const truncation_observer& truncations() const { return truncations_; }
+  /// Reads all loss journals from the node's disk.
+  std::vector<journaled_loss> journaled_losses(const std::string& node);
 
  private:
-  struct replica_end {
+  struct final_state {
     log_index applied;
     final_lists lists;
   };
-  /// Of each node, by partition.
-  using node_ends = std::map<std::string, std::vector<replica_end>>;
+  /// Maps each node to the final states of its replicas, indexed by partition.
+  using final_states_by_node = std::map<std::string, std::vector<final_state>>;
 
   bool all_wait_for_commit() const;
-  void start_operators();
+  void start_conf_change_drivers();
   void make_all_voters();
-  /// Of each replica that runs, for people.
-  std::string what_replicas_are();
+  /// Returns one line per running replica, for failure messages.
+  std::string describe_replicas();
   bool nothing_may_be_lost();
-  bool more_power_lost_than_bearable();
+  bool power_loss_exceeded_tolerance();
   void read_everything();
-  void check_ends();
-  /// Those of all replicas are the same, and where they belong.
-  void check_records(std::uint32_t partition, const node_ends& ends);
-  void check_cuts(const std::string& node);
-  /// The node is down from then on.
-  std::vector<replica_end> ends_of(const std::string& node);
-  static replica_end end_of(replica_store& store);
+  void check_final_states();
+  /// Checks that all replicas of the partition have equal records and that each key belongs to the
+  /// partition.
+  void check_records(std::uint32_t partition, const final_states_by_node& ends);
+  void check_truncations(const std::string& node);
+  /// Kills the node and reads the state of its replicas from disk.
+  std::vector<final_state> final_states_of(const std::string& node);
+  static final_state final_state_of(replica_store& store);
   std::vector<std::string> loss_directories_of(const std::string& node);
 
   std::shared_ptr<workload> work_;
-  std::shared_ptr<members_workload> members_work_ = std::make_shared<members_workload>();
-  std::map<std::string, std::uint64_t> operators_at_;  ///< node -> start that has one
+  std::shared_ptr<conf_change_workload> conf_change_work_ =
+      std::make_shared<conf_change_workload>();
+  /// Maps each node to the start count at which its driver was spawned.
+  std::map<std::string, std::uint64_t> drivers_at_;
   std::vector<std::string> witnesses_;
   simulated_cluster cluster_;
   final_lists final_;
-  cut_observer cuts_;
-  bool watches_cuts_ = false;
-  std::map<std::string, std::uint64_t> clients_at_;  ///< node -> start that has a client
+  truncation_observer truncations_;
+  bool observes_truncations_ = false;
+  /// Maps each node to the start count at which its client was spawned.
+  std::map<std::string, std::uint64_t> clients_at_;
 };
 
 }  // namespace understudy::test

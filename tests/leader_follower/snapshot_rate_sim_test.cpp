@@ -1,4 +1,5 @@
-// How fast snapshots are taken and sent, and how many at once, in simulation.
+// Tests in a simulated cluster the rate limit for taking and sending snapshots, and the limit on
+// concurrent snapshot transfers.
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
@@ -15,7 +16,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::uint64_t rate = 20'000;  // bytes a second
+constexpr std::uint64_t rate = 20'000;  // Bytes per second.
 
 group_limits slow_snapshots() {
   auto limits = tiny_snapshots();
@@ -23,7 +24,7 @@ group_limits slow_snapshots() {
   return limits;
 }
 
-/// What so many bytes take at that rate.
+/// Returns the time needed to transfer `bytes` at `rate`.
 duration at_rate(std::uint64_t bytes) {
   return std::chrono::duration_cast<duration>(
       std::chrono::duration<double>{static_cast<double>(bytes) / static_cast<double>(rate)});
@@ -42,10 +43,10 @@ class SnapshotRate : public testing::Test {
     std::erase(names, cluster->leader());
     return names;
   }
-  std::uint64_t reached(coverage_point what) { return sim().coverage().count(what); }
-  void until(coverage_point what, std::uint64_t times, duration limit) {
-    ASSERT_TRUE(sim().run_until([&] { return reached(what) >= times; }, limit))
-        << to_string(what) << " was reached " << reached(what) << " times";
+  std::uint64_t reached(coverage_point point) { return sim().coverage().count(point); }
+  void run_until_reached(coverage_point point, std::uint64_t times, duration limit) {
+    ASSERT_TRUE(sim().run_until([&] { return reached(point) >= times; }, limit))
+        << to_string(point) << " was reached " << reached(point) << " times";
   }
   simulated_call<Register> append(unsigned list) {
     return cluster->cluster().client_at(cluster->leader()).call<AppendOnce, Register>([&](auto to) {
@@ -57,7 +58,7 @@ class SnapshotRate : public testing::Test {
     ASSERT_TRUE(sim().run_until([&] { return call.completed(); }, 5s));
     ASSERT_TRUE(call.done()) << call.error_message();
   }
-  /// Lists of about a kilobyte each; in the end no snapshot of them is being taken any more.
+  /// Creates `lists` lists of about one kilobyte each, then waits until no snapshot is in progress.
   void fill(unsigned lists) {
     for (unsigned i = 0; i < lists; ++i) expect_appended(i);
     sim().run_for(at_rate(lists * 4000));
@@ -79,9 +80,9 @@ class SnapshotRate : public testing::Test {
   std::optional<sim_cluster> cluster;
 };
 
-// A follower is away while the log is cut. What it is sent leaves time for everything else: it
-// takes its time at the rate that is allowed, and meanwhile the leader stays and writes go on.
-TEST_F(SnapshotRate, ASnapshotIsSentNoFasterAndNobodyWaitsForIt) {
+// The log is compacted while a follower is down. The snapshot transfer respects the rate limit, and
+// neither blocks writes nor causes an election.
+TEST_F(SnapshotRate, TransferIsRateLimitedAndDoesNotBlockWrites) {
   start(3, slow_snapshots());
   const auto away = followers().front();
   const auto leads = cluster->leader();
@@ -89,17 +90,17 @@ TEST_F(SnapshotRate, ASnapshotIsSentNoFasterAndNobodyWaitsForIt) {
   sim().node(away).crash();
   fill(60);
   const auto bytes = bytes_of_newest(leads);
-  ASSERT_GT(bytes, rate) << "too few for a second";
+  ASSERT_GT(bytes, rate) << "the snapshot must take more than a second";
   sim().node(away).start();
-  until(coverage_point::snapshot_transfer_started, 1, 5s);
+  run_until_reached(coverage_point::snapshot_transfer_started, 1, 5s);
   const auto began = sim().now();
   for (unsigned list = 0; list < 10; ++list) {
     auto write = append(list % 2);
     sim().run_for(50ms);
-    EXPECT_TRUE(write.done()) << "it waits for the snapshot: " << write.error_message();
+    EXPECT_TRUE(write.done()) << "the write waits for the snapshot: " << write.error_message();
   }
   EXPECT_EQ(reached(coverage_point::snapshot_installed), 0u);
-  until(coverage_point::snapshot_installed, 1, 60s);
+  run_until_reached(coverage_point::snapshot_installed, 1, 60s);
   const auto took = sim().now() - began;
   EXPECT_GE(took, at_rate(bytes) * 9 / 10) << bytes << " bytes";
   EXPECT_LE(took, at_rate(bytes) * 12 / 10 + 200ms) << bytes << " bytes";
@@ -110,8 +111,8 @@ TEST_F(SnapshotRate, ASnapshotIsSentNoFasterAndNobodyWaitsForIt) {
       << cluster->cluster().describe_divergence();
 }
 
-// The same of what a replica writes to its own disk.
-TEST_F(SnapshotRate, ASnapshotIsTakenNoFaster) {
+// The rate limit also applies to snapshots that a replica writes to its own disk.
+TEST_F(SnapshotRate, LocalSnapshotIsRateLimited) {
   start(3, slow_snapshots());
   const auto leads = cluster->leader();
   const auto epoch = cluster->leader_epoch();
@@ -124,15 +125,15 @@ TEST_F(SnapshotRate, ASnapshotIsTakenNoFaster) {
   ASSERT_TRUE(sim().run_until([&] { return !being_taken(); }, 60s));
   const auto took = sim().now() - began;
   const auto bytes = bytes_of_newest(leads);
-  ASSERT_GT(bytes, rate) << "too few for a second";
+  ASSERT_GT(bytes, rate) << "the snapshot must take more than a second";
   EXPECT_GE(took, at_rate(bytes) * 9 / 10) << bytes << " bytes";
   EXPECT_LE(took, at_rate(bytes) * 12 / 10 + 200ms) << bytes << " bytes";
   EXPECT_EQ(cluster->leader_epoch(), epoch);
 }
 
-// Three of seven lose their disks at once, and the leader sends to two: the third waits for its
-// turn.
-TEST_F(SnapshotRate, NoMoreAreSentAtOnceThanAllowed) {
+// Three of seven nodes lose their disks at once. The leader sends two snapshots and queues the
+// third.
+TEST_F(SnapshotRate, LimitsConcurrentTransfers) {
   auto limits = slow_snapshots();
   limits.snapshot_transfers_max = 2;
   start(7, limits);
@@ -141,8 +142,7 @@ TEST_F(SnapshotRate, NoMoreAreSentAtOnceThanAllowed) {
   empty.resize(3);
   for (const auto& name : empty) sim().node(name).restart_empty();
   std::ptrdiff_t most = 0;
-  // A follower has such a file from the beginning of its transfer until it has told that it is
-  // whole.
+  // The incoming file exists from the start of a transfer until the follower reports completion.
   const auto receives = [&](const std::string& name) {
     return !snapshots_at(name, snapshot_kind::incoming).empty();
   };

@@ -1,3 +1,5 @@
+// Unit tests for staleness_bound, which tracks how recent a replica's state is, and for parsing
+// read policies.
 #include "actors/leader_follower/reads/staleness_bound.hpp"
 
 #include <gtest/gtest.h>
@@ -15,7 +17,7 @@ constexpr read_policy within(duration staleness) {
   return {.mode = kind::bounded, .staleness = staleness};
 }
 
-TEST(Freshness, CountsAPointOnceItsIndexIsApplied) {
+TEST(StalenessBound, CountsSampleOnceItsIndexIsApplied) {
   staleness_bound fresh;
   EXPECT_FALSE(fresh.as_of());
   fresh.add({at(1s), {10}}, {9});
@@ -27,7 +29,7 @@ TEST(Freshness, CountsAPointOnceItsIndexIsApplied) {
   EXPECT_EQ(fresh.as_of(), at(2s));
 }
 
-TEST(Freshness, IgnoresWhatIsOlderThanItKnows) {
+TEST(StalenessBound, IgnoresOlderSamples) {
   staleness_bound fresh;
   fresh.add({at(2s), {5}}, {5});
   fresh.add({at(1s), {9}}, {5});
@@ -36,8 +38,9 @@ TEST(Freshness, IgnoresWhatIsOlderThanItKnows) {
   EXPECT_EQ(fresh.as_of(), at(2s));
 }
 
-// Entries come steadily, and each question names more than there is: it still gets newer.
-TEST(Freshness, ComesForwardWhileItLagsBehind) {
+// Under steady writes, every read index is ahead of the applied index. The bound must still
+// advance.
+TEST(StalenessBound, AdvancesWhileReplicaLags) {
   staleness_bound fresh;
   for (std::uint64_t i = 1; i <= 1000; ++i) {
     fresh.add({at(i * 1ms), {i * 10}}, {i * 10 - 100});
@@ -47,9 +50,9 @@ TEST(Freshness, ComesForwardWhileItLagsBehind) {
   }
 }
 
-TEST(Freshness, AReadIsAnsweredByItsPolicy) {
+TEST(StalenessBound, ServesReadAccordingToPolicy) {
   EXPECT_TRUE(can_serve_read({.mode = kind::local}, at(5s), {}, {}));
-  EXPECT_FALSE(can_serve_read(within(1s), at(5s), {7}, {})) << "nothing is known";
+  EXPECT_FALSE(can_serve_read(within(1s), at(5s), {7}, {})) << "the replica has no sample";
   EXPECT_FALSE(can_serve_read(within(1s), at(5s), {7}, at(3999ms)));
   EXPECT_TRUE(can_serve_read(within(1s), at(5s), {7}, at(4s)));
   EXPECT_FALSE(can_serve_read(within(0s), at(5s), {7}, at(4999ms)));
@@ -58,7 +61,7 @@ TEST(Freshness, AReadIsAnsweredByItsPolicy) {
   EXPECT_TRUE(can_serve_read({.mode = kind::local, .min_index = {8}}, at(5s), {8}, {}));
 }
 
-TEST(ReadPolicy, IsReadAsPeopleWriteIt) {
+TEST(ReadPolicy, ParsesAndFormatsText) {
   EXPECT_EQ(parse_read_policy("linearizable"), read_policy{});
   EXPECT_EQ(parse_read_policy("quorum"), read_policy{});
   EXPECT_EQ(parse_read_policy("all"), (read_policy{.mode = kind::all}));

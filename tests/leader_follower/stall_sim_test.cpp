@@ -1,4 +1,5 @@
-// Work that keeps a node's loop busy costs nobody its place: runtime/ports/busy_heartbeat.hpp.
+// Tests in a simulated cluster that a stalled event loop causes no election until the stall timeout
+// expires. See runtime/ports/busy_heartbeat.hpp.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 
@@ -11,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct Work : testing::Test {
+struct LoopStall : testing::Test {
   void start(cluster_options how = {}) {
     how.seed = test_seed();
     cluster.emplace(how);
@@ -21,12 +22,12 @@ struct Work : testing::Test {
     leader = cluster->leader();
     epoch = cluster->leader_epoch();
   }
-  void work(const std::string& node, duration length) {
+  void stall_for(const std::string& node, duration length) {
     cluster->sim().node(node).stall();
     cluster->sim().run_for(length);
     cluster->sim().node(node).resume();
   }
-  /// Of those that do not lead.
+  /// Returns the name of the follower at position `which`.
   std::string follower(std::size_t which) {
     auto others = cluster->cluster().nodes();
     std::erase(others, leader);
@@ -38,25 +39,26 @@ struct Work : testing::Test {
   std::uint64_t epoch = 0;
 };
 
-// {a, b, c}, a handler of the leader takes 100 ms, 2 s, 10 s.
-TEST_F(Work, OfTheLeaderChangesNoLeader) {
+// A handler on the leader runs for 100 ms, 2 s and 10 s.
+TEST_F(LoopStall, StalledLeaderKeepsLeadership) {
   start();
   for (const duration length : {duration{100ms}, duration{2s}, duration{10s}}) {
     const auto before = cluster->work().history.count(outcome_kind::done);
-    work(leader, length);
+    stall_for(leader, length);
     cluster->sim().run_for(1s);
     EXPECT_EQ(cluster->leader(), leader);
     EXPECT_EQ(cluster->leader_epoch(), epoch);
-    EXPECT_GT(cluster->work().history.count(outcome_kind::done), before) << "it goes on";
+    EXPECT_GT(cluster->work().history.count(outcome_kind::done), before)
+        << "requests must complete after the stall";
   }
   cluster->finish();
 }
 
-// Both followers answer slow reads: the leader hears nobody, and stays.
-TEST_F(Work, OfTheFollowersChangesNoLeader) {
+// Both followers stall, as in a slow read. The leader receives no replies but must not step down.
+TEST_F(LoopStall, StalledFollowersCauseNoElection) {
   start();
   cluster->sim().node(follower(0)).stall();
-  work(follower(1), 2s);
+  stall_for(follower(1), 2s);
   cluster->sim().run_for(500ms);
   cluster->sim().node(follower(0)).resume();
   cluster->sim().run_for(1s);
@@ -64,7 +66,7 @@ TEST_F(Work, OfTheFollowersChangesNoLeader) {
   cluster->finish();
 }
 
-TEST_F(Work, WhereverItIsChangesNoLeader) {
+TEST_F(LoopStall, RandomStallsCauseNoElection) {
   cluster_options how;
   how.plan = fault_plan{{}, 20s, generator_options{.level = intensity::brutal, .length = 20s}};
   auto& recipe = *how.plan->generate;
@@ -73,14 +75,14 @@ TEST_F(Work, WhereverItIsChangesNoLeader) {
   recipe.lasts_max = 3s;
   start(how);
   cluster->cluster().run_safety_phase();
-  cluster->heal_and_expect_life();
+  cluster->heal_and_expect_progress();
   EXPECT_EQ(cluster->leader_epoch(), epoch);
   EXPECT_GT(cluster->sim().coverage().count(coverage_point::leader_busy), 0u);
   cluster->finish();
 }
 
-// A handler that does not return must not hold the service for ever.
-TEST_F(Work, ThatDoesNotEndIsAFailure) {
+// A handler that never returns must not block the service forever.
+TEST_F(LoopStall, StallBeyondTimeoutCausesFailover) {
   cluster_options how;
   how.timing.stall_timeout = 3s;
   start(how);
@@ -95,10 +97,10 @@ TEST_F(Work, ThatDoesNotEndIsAFailure) {
   cluster->finish();
 }
 
-// A leader that dies at work is replaced as soon as any other.
-TEST_F(Work, HidesNoDeath) {
+// A leader that crashes during a stall is replaced as quickly as any other crashed leader.
+TEST_F(LoopStall, StallDoesNotDelayCrashDetection) {
   start();
-  work(leader, 1s);
+  stall_for(leader, 1s);
   cluster->sim().node(leader).stall();
   cluster->sim().run_for(1s);
   cluster->sim().node(leader).crash();

@@ -1,5 +1,6 @@
 #pragma once
-/// Asks the seat of the tests' service on its node for its status, once, as the HTTP side does.
+/// An actor that requests the status of the local replica of the list-append service once, as the
+/// HTTP frontend does.
 
 #include <understudy/actor.hpp>
 
@@ -12,24 +13,25 @@
 
 namespace understudy::test {
 
-/// The answer is left in `into`: a ServiceStatus.
+/// Stores the ServiceStatus frame in `result` and quits.
 class status_request final : public node_actor {
  public:
-  status_request(caf::actor_config& config, node_ptr node, std::shared_ptr<std::optional<frame>> to)
-      : node_actor(config, std::move(node)), into_(std::move(to)) {}
+  status_request(caf::actor_config& config, node_ptr node,
+                 std::shared_ptr<std::optional<frame>> result)
+      : node_actor(config, std::move(node)), result_(std::move(result)) {}
 
  protected:
   caf::behavior make_behavior() override {
     register_as(actor_key_of("status-request"));
     (void)send_frame<message::StatusRequest>({node().id, replica_key("lists")}, {}, [](auto) {});
     return serve(dispatch_table{{on_frame<message::ServiceStatus>([this](const frame& f, auto&) {
-      *into_ = f;
+      *result_ = f;
       quit();
     })}});
   }
 
  private:
-  std::shared_ptr<std::optional<frame>> into_;
+  std::shared_ptr<std::optional<frame>> result_;
 };
 
 }  // namespace understudy::test

@@ -1,5 +1,6 @@
-// Sweeps over seeds: safe under faults, alive once healed. UNDERSTUDY_SEED is the first seed,
-// UNDERSTUDY_SEEDS how many of each sweep.
+// Seed sweeps over a simulated leader-follower cluster, which check safety under random faults and
+// liveness after healing. UNDERSTUDY_SEED sets the first seed, and UNDERSTUDY_SEEDS the number of
+// seeds per sweep.
 #include <understudy/testing.hpp>
 
 #include "tests/leader_follower/sim_cluster.hpp"
@@ -13,7 +14,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// One small entry fills a request, and few requests a window.
+/// Returns limits under which one small entry fills an AppendRequest and a few requests fill the
+/// in-flight window.
 group_limits tight() {
   auto limits = small_segments();
   limits.window_bytes = 2048;
@@ -29,15 +31,16 @@ struct sweep_kind {
   cluster_options how;
   group_limits limits;
   acknowledge_policy acknowledge = {};
-  std::vector<acknowledgement> modes = {};  ///< of requests, in turn by chance
-  bool transfers = false;  ///< now and then the leader is asked to hand over to some node
-  bool busy = false;       ///< everybody reads and writes one list, all the time
+  std::vector<acknowledgement> modes = {};  ///< Per-request modes, chosen at random.
+  bool transfers = false;  ///< Requests periodic leadership transfers to random nodes.
+  bool busy = false;       ///< All clients read and write one list at a high rate.
   bool changes_members = false;
-  bool stale_reads = false;        ///< by replicas, of bounded and of any age
-  std::string leads_at_last = {};  ///< soon after all is healed, while clients go on
+  bool stale_reads = false;  ///< Adds local and bounded follower reads.
+  /// The node that must lead soon after healing, under load; empty means any node.
+  std::string final_leader = {};
 };
 
-/// Faults from the first moment on, none long: what leads hardly begins.
+/// Returns options with frequent short faults from the start, so that leaders rarely last long.
 cluster_options stormy(std::size_t nodes) {
   cluster_options how;
   how.nodes = nodes;
@@ -52,7 +55,7 @@ cluster_options stormy(std::size_t nodes) {
   return how;
 }
 
-/// Every fifth fault takes a disk away.
+/// Returns stormy options that also replace disks and restore backups.
 cluster_options lossy(std::size_t nodes) {
   auto how = stormy(nodes);
   how.plan->generate->weights[fault_kind::replace] = 4;
@@ -60,13 +63,13 @@ cluster_options lossy(std::size_t nodes) {
   return how;
 }
 
-/// Members come and go meanwhile, some of them new machines.
+/// Adds spare nodes that membership changes can bring into the group.
 cluster_options with_spares(cluster_options how, std::size_t spares) {
   how.spares = spares;
   return how;
 }
 
-/// Only faults of some kinds, for a short time.
+/// Returns options for a four-second run that injects only the given kinds of faults.
 cluster_options only(std::size_t nodes, const std::vector<fault_kind>& kinds, duration shortest,
                      duration longest) {
   auto how = stormy(nodes);
@@ -79,8 +82,8 @@ cluster_options only(std::size_t nodes, const std::vector<fault_kind>& kinds, du
   return how;
 }
 
-/// Leaders are cut off or stopped for as long as it takes to elect another and a bit longer, while
-/// frames get lost: who answers then, and what?
+/// Returns options that isolate or pause leaders slightly longer than an election takes, with frame
+/// loss. These faults expose stale replies from deposed leaders.
 cluster_options deposing(std::size_t nodes) {
   return only(nodes,
               {fault_kind::partition, fault_kind::cut_one_way, fault_kind::partition_one_way,
@@ -88,41 +91,42 @@ cluster_options deposing(std::size_t nodes) {
               200ms, 600ms);
 }
 
-/// Power is lost while much waits for slow disks.
+/// Returns options that cut power while writes are queued on slow disks.
 cluster_options blacking_out(std::size_t nodes) {
   return only(nodes, {fault_kind::slow_disk, fault_kind::crash}, 20ms, 300ms);
 }
 
-/// No disk is lost: with it, what only it had is lost beyond any report.
-cluster_options disks_stay(cluster_options how) {
+/// Disables faults that lose a disk, because no journal can report entries that existed only on a
+/// lost disk.
+cluster_options without_disk_loss(cluster_options how) {
   for (const auto kind : {fault_kind::replace, fault_kind::restore_backup, fault_kind::clone})
     how.plan->generate->weights[kind] = 0;
   return how;
 }
 
-/// Power goes often, and what was not synced with it.
-cluster_options powerless(std::size_t nodes) {
-  auto how = disks_stay(stormy(nodes));
+/// Returns options with frequent power losses, which discard unsynced writes.
+cluster_options with_power_losses(std::size_t nodes) {
+  auto how = without_disk_loss(stormy(nodes));
   how.plan->generate->weights[fault_kind::crash] = 12;
   return how;
 }
 
-/// Large messages are kept back again and again, while beats, votes and requests pass them.
+/// Adds faults that delay large messages, so that heartbeats, votes and requests overtake them.
 cluster_options holding_large(cluster_options how) {
   how.plan->generate->weights[fault_kind::hold_large] = 8;
   return how;
 }
 
-/// Some of the nodes have no records.
+/// Makes `witnesses` of the nodes witnesses, which store no records.
 cluster_options with_witnesses(cluster_options how, std::size_t witnesses) {
   how.witnesses = witnesses;
   return how;
 }
 
-/// One node never leads, and one does if it can. Disks stay: a group in which only the first still
-/// has an entry waits for ever.
+/// Gives node a priority 0 and node b the highest priority. Disk loss is disabled, because a group
+/// blocks forever if only node a still has an entry.
 cluster_options with_priorities(const cluster_options& how) {
-  auto with = disks_stay(how);
+  auto with = without_disk_loss(how);
   with.priorities = {{"a", 0}, {"b", 100}};
   return with;
 }
@@ -131,16 +135,17 @@ std::vector<sweep_kind> kinds_of_priorities() {
   const acknowledge_policy async{.mode = acknowledgement::async};
   sweep_kind three{"ThreeStormPriorities", 20, with_priorities(stormy(3)), tiny_snapshots()};
   sweep_kind five{"FiveStormPriorities", 15, with_priorities(stormy(5)), small_segments(), async};
-  three.leads_at_last = five.leads_at_last = "b";
-  // A leader that was asked to lead stays.
+  three.final_leader = five.final_leader = "b";
+  // The target of a leadership transfer keeps the leadership, so this sweep expects no particular
+  // final leader.
   sweep_kind moved{"ThreeStormPrioritiesTransfers", 20, with_priorities(stormy(3)),
                    small_segments()};
   moved.transfers = true;
   return {three, five, moved};
 }
 
-/// Several groups a node, most of them with nothing to do for most of the time.
-cluster_options divided_by(cluster_options how, std::uint32_t partitions) {
+/// Runs several groups per node, most of which are idle most of the time.
+cluster_options with_partitions(cluster_options how, std::uint32_t partitions) {
   how.partitions = partitions;
   return how;
 }
@@ -148,18 +153,19 @@ cluster_options divided_by(cluster_options how, std::uint32_t partitions) {
 std::vector<sweep_kind> kinds_of_partitions() {
   const acknowledge_policy async{.mode = acknowledgement::async};
   const acknowledge_policy lease{.read_lease = true};
-  return {{"ThreeStormPartitions", 15, divided_by(lossy(3), 4), tiny_snapshots()},
-          {"ThreeStormAsyncPartitions", 20, divided_by(disks_stay(stormy(3)), 4), tiny_snapshots(),
-           async},
-          {"ThreeDeposedLeasePartitions", 15, divided_by(deposing(3), 8), small_segments(), lease}};
+  return {{"ThreeStormPartitions", 15, with_partitions(lossy(3), 4), tiny_snapshots()},
+          {"ThreeStormAsyncPartitions", 20, with_partitions(without_disk_loss(stormy(3)), 4),
+           tiny_snapshots(), async},
+          {"ThreeDeposedLeasePartitions", 15, with_partitions(deposing(3), 8), small_segments(),
+           lease}};
 }
 
 std::vector<sweep_kind> kinds_of_witnesses() {
   const acknowledge_policy async{.mode = acknowledgement::async};
   const acknowledge_policy lease{.read_lease = true};
   return {{"ThreeStormWitness", 30, with_witnesses(stormy(3), 1), tiny_snapshots(), {}, {}, true},
-          {"ThreeStormWitnessAsync", 20, with_witnesses(disks_stay(stormy(3)), 1), small_segments(),
-           async},
+          {"ThreeStormWitnessAsync", 20, with_witnesses(without_disk_loss(stormy(3)), 1),
+           small_segments(), async},
           {"FiveStormWitnessReads",
            20,
            with_witnesses(lossy(5), 2),
@@ -172,7 +178,7 @@ std::vector<sweep_kind> kinds_of_witnesses() {
            true}};
 }
 
-/// Reads that replicas answer, and reads by the leader's lease.
+/// Returns the sweeps for follower reads and lease reads.
 std::vector<sweep_kind> kinds_of_reads() {
   const acknowledge_policy lease{.read_lease = true};
   const acknowledge_policy lease_of_bad_clocks{.read_lease = true, .clock_drift_ppm = 50'000};
@@ -209,57 +215,60 @@ std::vector<sweep_kind> kinds_of_faults() {
   const acknowledge_policy async{.mode = acknowledgement::async};
   const acknowledge_policy all{.mode = acknowledgement::all, .in_sync_lag = 300ms};
   const std::vector<mode> mixed{mode::async, mode::async, mode::quorum, mode::all};
-  return {{"ThreeCalm", 10, {.nodes = 3, .fault_intensity = intensity::calm}, small_segments()},
-          {"ThreeRough", 20, {.nodes = 3, .fault_intensity = intensity::rough}, small_segments()},
-          {"FiveBrutal", 20, {.nodes = 5, .fault_intensity = intensity::brutal}, small_segments()},
-          {"ThreeStorm", 20, stormy(3), small_segments()},
-          {"ThreeStormTight", 20, stormy(3), tight()},
-          {"FiveStorm", 15, stormy(5), tight()},
-          {"ThreeStormTransfers", 20, stormy(3), small_segments(), {}, {}, true},
-          {"ThreeDeposed", 20, deposing(3), small_segments(), {}, {}, false, true},
-          {"ThreeBlackouts", 20, blacking_out(3), small_segments(), {}, {}, false, true},
-          {"ThreeStormSnapshots", 30, stormy(3), tiny_snapshots()},
-          {"ThreeLoseDisks", 30, lossy(3), tiny_snapshots()},
-          {"FiveLoseDisks", 20, lossy(5), tiny_snapshots()},
-          {"ThreeLoseDisksLarge", 20, holding_large(lossy(3)), tight()},
-          {"ThreeStormAsync", 30, disks_stay(stormy(3)), small_segments(), async},
-          {"FiveStormAsync", 20, disks_stay(stormy(5)), small_segments(), async},
-          {"ThreeStormAsyncSnapshots", 60, disks_stay(stormy(3)), tiny_snapshots(), async},
-          {"ThreeStormMixed", 20, disks_stay(stormy(3)), small_segments(), async, mixed},
-          {"ThreeStormAll", 20, stormy(3), small_segments(), all},
-          {"ThreeStormInterval", 30, disks_stay(stormy(3)), synced_at_intervals(small_segments())},
-          {"FiveStormInterval", 20, disks_stay(stormy(5)), synced_at_intervals(small_segments())},
-          {"ThreeStormAsyncInterval", 20, disks_stay(stormy(3)),
-           synced_at_intervals(small_segments()), async},
-          {"ThreePowerlessInterval", 30, powerless(3), synced_at_intervals(tiny_snapshots())},
-          {"FivePowerlessInterval", 20, powerless(5), synced_at_intervals(tiny_snapshots())},
-          {"ThreeStormMembers",
-           30,
-           with_spares(lossy(3), 2),
-           tiny_snapshots(),
-           {},
-           {},
-           false,
-           false,
-           true},
-          {"FiveStormMembers",
-           20,
-           with_spares(stormy(5), 1),
-           small_segments(),
-           {},
-           {},
-           false,
-           false,
-           true}};
+  return {
+      {"ThreeCalm", 10, {.nodes = 3, .fault_intensity = intensity::calm}, small_segments()},
+      {"ThreeRough", 20, {.nodes = 3, .fault_intensity = intensity::rough}, small_segments()},
+      {"FiveBrutal", 20, {.nodes = 5, .fault_intensity = intensity::brutal}, small_segments()},
+      {"ThreeStorm", 20, stormy(3), small_segments()},
+      {"ThreeStormTight", 20, stormy(3), tight()},
+      {"FiveStorm", 15, stormy(5), tight()},
+      {"ThreeStormTransfers", 20, stormy(3), small_segments(), {}, {}, true},
+      {"ThreeDeposed", 20, deposing(3), small_segments(), {}, {}, false, true},
+      {"ThreeBlackouts", 20, blacking_out(3), small_segments(), {}, {}, false, true},
+      {"ThreeStormSnapshots", 30, stormy(3), tiny_snapshots()},
+      {"ThreeLoseDisks", 30, lossy(3), tiny_snapshots()},
+      {"FiveLoseDisks", 20, lossy(5), tiny_snapshots()},
+      {"ThreeLoseDisksLarge", 20, holding_large(lossy(3)), tight()},
+      {"ThreeStormAsync", 30, without_disk_loss(stormy(3)), small_segments(), async},
+      {"FiveStormAsync", 20, without_disk_loss(stormy(5)), small_segments(), async},
+      {"ThreeStormAsyncSnapshots", 60, without_disk_loss(stormy(3)), tiny_snapshots(), async},
+      {"ThreeStormMixed", 20, without_disk_loss(stormy(3)), small_segments(), async, mixed},
+      {"ThreeStormAll", 20, stormy(3), small_segments(), all},
+      {"ThreeStormInterval", 30, without_disk_loss(stormy(3)),
+       synced_at_intervals(small_segments())},
+      {"FiveStormInterval", 20, without_disk_loss(stormy(5)),
+       synced_at_intervals(small_segments())},
+      {"ThreeStormAsyncInterval", 20, without_disk_loss(stormy(3)),
+       synced_at_intervals(small_segments()), async},
+      {"ThreePowerlessInterval", 30, with_power_losses(3), synced_at_intervals(tiny_snapshots())},
+      {"FivePowerlessInterval", 20, with_power_losses(5), synced_at_intervals(tiny_snapshots())},
+      {"ThreeStormMembers",
+       30,
+       with_spares(lossy(3), 2),
+       tiny_snapshots(),
+       {},
+       {},
+       false,
+       false,
+       true},
+      {"FiveStormMembers",
+       20,
+       with_spares(stormy(5), 1),
+       small_segments(),
+       {},
+       {},
+       false,
+       false,
+       true}};
 }
 
-/// Everything at once: modes by request, reads of any age, members that change, snapshots,
-/// transfers, priorities.
+/// Returns the sweeps that combine per-request modes, stale reads, membership changes, snapshots,
+/// leadership transfers and priorities.
 std::vector<sweep_kind> kinds_of_everything() {
   using mode = acknowledgement;
   const acknowledge_policy async{.mode = mode::async, .in_sync_lag = 300ms};
   const std::vector<mode> mixed{mode::async, mode::async, mode::quorum, mode::all};
-  sweep_kind three{"ThreeStormEverything", 20, with_spares(disks_stay(stormy(3)), 2),
+  sweep_kind three{"ThreeStormEverything", 20, with_spares(without_disk_loss(stormy(3)), 2),
                    tiny_snapshots(), async};
   sweep_kind five{"FiveStormEverything", 20,
                   with_witnesses(with_spares(with_priorities(stormy(5)), 1), 1), tiny_snapshots(),
@@ -292,8 +301,9 @@ std::vector<read_policy> stale_reads() {
 
 class Sweep : public ::testing::TestWithParam<sweep_kind> {
  protected:
-  /// What sweeps need not reach, since tests of their own do: damaged files, and moments that are
-  /// made there (catch_up_sim_test.cpp, follower_test.cpp, conf_change_sim_test.cpp).
+  /// Returns true for coverage points that sweeps need not reach. Scripted tests cover these
+  /// corrupted files and rare interleavings (catch_up_sim_test.cpp, follower_test.cpp,
+  /// conf_change_sim_test.cpp).
   static bool need_not_be_reached(coverage_point branch) {
     return branch == coverage_point::snapshot_corrupted ||
            branch == coverage_point::data_corrupted ||
@@ -313,13 +323,13 @@ class Sweep : public ::testing::TestWithParam<sweep_kind> {
     });
   }
 
-  static void expect_at_last(sim_cluster& cluster, const std::string& leader) {
+  static void expect_final_leader(sim_cluster& cluster, const std::string& leader) {
     const auto leads = [&] { return cluster.leader() == leader; };
     if (!cluster.cluster().advance_until(leads, 40s))
-      cluster.sim().fail("healed for long, and yet " + leader + " does not lead");
+      cluster.sim().fail(leader + " is not the leader 40 s after healing");
   }
 
-  /// All sweeps together take every rare branch; one alone need not.
+  /// Checks that the sweeps together reached every coverage point. Skipped unless all sweeps ran.
   static void TearDownTestSuite() {
     if (swept_ != kinds().size()) return;
     for (std::size_t i = 0; i < coverage_point_count; ++i) {
@@ -327,19 +337,22 @@ class Sweep : public ::testing::TestWithParam<sweep_kind> {
       if (need_not_be_reached(branch)) continue;
       EXPECT_GT(reached_.count(branch), 0u) << "no sweep took the branch " << to_string(branch);
     }
-    EXPECT_GT(cut_, 0u) << "no loss journal was held against what was cut";
-    EXPECT_GT(cut_from_partitions_, 0u) << "no loss journal of a partition was";
-    EXPECT_GT(kept_all_, 0u) << "power was lost, and all was kept";
+    EXPECT_GT(truncated_, 0u) << "no run compared a loss journal with truncated entries";
+    EXPECT_GT(truncated_in_partitions_, 0u)
+        << "no partitioned run compared a loss journal with truncated entries";
+    EXPECT_GT(kept_all_, 0u) << "no run survived a power loss with all acknowledged writes";
   }
 
   static inline coverage_counts reached_;
-  static inline std::uint64_t kept_all_ = 0;  ///< runs that lost power and nothing acknowledged
-  static inline std::uint64_t cut_ = 0;       ///< entries that loss journals were held against
-  static inline std::uint64_t cut_from_partitions_ = 0;
-  static inline std::size_t swept_ = 0;  ///< how many of the sweeps ran with all their seeds
+  /// Runs in which power was lost but no acknowledged write could be lost.
+  static inline std::uint64_t kept_all_ = 0;
+  /// Truncated entries that were compared with loss journals.
+  static inline std::uint64_t truncated_ = 0;
+  static inline std::uint64_t truncated_in_partitions_ = 0;
+  static inline std::size_t swept_ = 0;  ///< Sweeps that ran all their seeds.
 };
 
-TEST_P(Sweep, StaysSafeUnderFaultsAndLivesOnceHealed) {
+TEST_P(Sweep, IsSafeUnderFaultsAndLiveAfterHealing) {
   const auto& kind = GetParam();
   std::uint64_t runs = 0;
   sweep(kind.how, kind.seeds, [&](const cluster_options& how) {
@@ -347,7 +360,7 @@ TEST_P(Sweep, StaysSafeUnderFaultsAndLivesOnceHealed) {
     cluster.work().modes = kind.modes;
     if (kind.busy) cluster.work().keys = 1;
     if (kind.busy) cluster.work().interval = 10ms;
-    if (keeps_disks(cluster.cluster().plan())) cluster.watch_cuts();
+    if (keeps_disks(cluster.cluster().plan())) cluster.observe_truncations();
     cluster.start_clients();
     if (kind.transfers)
       cluster.cluster().run_every(300ms, [&] {
@@ -357,11 +370,12 @@ TEST_P(Sweep, StaysSafeUnderFaultsAndLivesOnceHealed) {
         return true;
       });
     if (kind.stale_reads) cluster.work().reads = stale_reads();
-    if (kind.changes_members) cluster.begin_member_changes();
+    if (kind.changes_members) cluster.start_conf_changes();
     cluster.run();
-    if (!kind.leads_at_last.empty()) expect_at_last(cluster, kind.leads_at_last);
+    if (!kind.final_leader.empty()) expect_final_leader(cluster, kind.final_leader);
     cluster.finish();
-    (kind.how.partitions > 1 ? cut_from_partitions_ : cut_) += cluster.cuts().cut();
+    (kind.how.partitions > 1 ? truncated_in_partitions_ : truncated_) +=
+        cluster.truncations().truncated_count();
     const auto& seen = cluster.sim().coverage();
     reached_ += seen;
     if (seen.count(coverage_point::power_lost) > 0 && !cluster.majority_lost_power()) ++kept_all_;
@@ -370,10 +384,10 @@ TEST_P(Sweep, StaysSafeUnderFaultsAndLivesOnceHealed) {
   if (runs >= kind.seeds) ++swept_;
 }
 
-// Followers are cut off and come back, again and again: the leader hears a majority all the time,
-// so it stays, whoever stood meanwhile. In half of the runs nobody writes, so that all logs are
-// alike. Thesis 4.2.3, 9.6.
-TEST(StableSweep, KeepsItsLeaderWhileFollowersComeAndGo) {
+// Followers are repeatedly isolated and reconnected. The leader always reaches a majority, so
+// pre-vote must prevent any election. Half of the runs have no writes, so that all logs are equally
+// up to date (Raft thesis, 4.2.3 and 9.6).
+TEST(StableSweep, KeepsLeaderWhileFollowersDisconnectAndReconnect) {
   sweep({.nodes = 5, .plan = fault_plan{{}, 10s, {}}}, 10, [](const cluster_options& how) {
     sim_cluster cluster{how};
     if (!cluster.wait_for_leader(2s)) cluster.sim().fail("no leader");
@@ -391,7 +405,7 @@ TEST(StableSweep, KeepsItsLeaderWhileFollowersComeAndGo) {
       if (cluster.leader() != leads || cluster.leader_epoch() != epoch)
         cluster.sim().fail(leads + " was deposed by a follower that came back");
     }
-    cluster.heal_and_expect_life();
+    cluster.heal_and_expect_progress();
     cluster.finish();
   });
 }

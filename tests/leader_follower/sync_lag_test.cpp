@@ -1,4 +1,5 @@
-// Which followers a write acknowledged by all waits for.
+// Unit tests for lag_tracker, which decides whether a follower belongs to the in-sync set of
+// acknowledgement mode `all`.
 
 #include "actors/leader_follower/replication/in_sync.hpp"
 
@@ -15,11 +16,11 @@ time_point lag_at(duration since_start) {
   return time_point{} + 1h + since_start;
 }
 
-TEST(SyncLag, OneThatIsAlwaysALittleBehindIsInSync) {
+TEST(SyncLag, SlightlyLaggingFollowerStaysInSync) {
   lag_tracker follower{lag_at(0s)};
   for (int i = 1; i <= 100; ++i) {
     const auto now = lag_at(i * 100ms);
-    // Every 100 ms ten entries; it always lacks the last twenty.
+    // Ten entries arrive every 100 ms, and the follower always lacks the last twenty.
     const auto last = static_cast<std::uint64_t>(10 * i);
     follower.update({last > 20 ? last - 20 : 0}, {last}, now);
     ASSERT_EQ(follower.evaluate(now, now, bound, true), sync_change::none) << i;
@@ -27,7 +28,7 @@ TEST(SyncLag, OneThatIsAlwaysALittleBehindIsInSync) {
   EXPECT_TRUE(follower.in_sync);
 }
 
-TEST(SyncLag, OneThatLacksAnOldEntryLeavesOnce) {
+TEST(SyncLag, FollowerLackingOldEntryLeavesOnce) {
   lag_tracker follower{lag_at(0s)};
   follower.update({5}, {5}, lag_at(1s));
   follower.update({5}, {6}, lag_at(1900ms));
@@ -37,23 +38,23 @@ TEST(SyncLag, OneThatLacksAnOldEntryLeavesOnce) {
   EXPECT_EQ(follower.evaluate(lag_at(2200ms), lag_at(2200ms), bound, true), sync_change::none);
 }
 
-TEST(SyncLag, ComesBackWhenItHasCaughtUp) {
+TEST(SyncLag, FollowerRejoinsAfterCatchingUp) {
   lag_tracker follower{lag_at(0s)};
   follower.update({5}, {6}, lag_at(2s));
   ASSERT_EQ(follower.evaluate(lag_at(2s), lag_at(2s), bound, true), sync_change::left);
-  follower.update({8}, {9}, lag_at(3s));  // it has what there was at 2 s
+  follower.update({8}, {9}, lag_at(3s));  // The follower has all entries that existed at 2 s.
   EXPECT_EQ(follower.evaluate(lag_at(3s), lag_at(3s), bound, true), sync_change::none);
   follower.update({9}, {9}, lag_at(3100ms));
   EXPECT_EQ(follower.evaluate(lag_at(3100ms), lag_at(3100ms), bound, true), sync_change::rejoined);
 }
 
-TEST(SyncLag, OneThatIsNotHeardLagsThoughNothingIsWritten) {
+TEST(SyncLag, UnreachableFollowerLeavesWithoutWrites) {
   lag_tracker follower{lag_at(0s)};
   follower.update({5}, {5}, lag_at(3s));
   EXPECT_EQ(follower.evaluate(lag_at(1s), lag_at(3s), bound, true), sync_change::left);
 }
 
-TEST(SyncLag, OneThatLostItsDiskDoesNotCount) {
+TEST(SyncLag, RecoveringFollowerIsNotInSync) {
   lag_tracker follower{lag_at(0s)};
   follower.update({5}, {5}, lag_at(1s));
   EXPECT_EQ(follower.evaluate(lag_at(1s), lag_at(1s), bound, false), sync_change::left);

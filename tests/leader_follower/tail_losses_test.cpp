@@ -1,4 +1,5 @@
-// What of a tail is noted before it is given up, and what a snapshot tells of it.
+// Unit tests for the loss records derived from a truncated log tail, and for classifying those
+// losses after a snapshot replaces the tail.
 #include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/replication/entry.hpp"
 #include "tests/support/manual_node.hpp"
@@ -8,8 +9,8 @@
 namespace understudy {
 namespace {
 
-void set_early(entry_content& content,
-               const std::vector<std::pair<async_request, std::string>>& requests) {
+void set_async_requests(entry_content& content,
+                        const std::vector<std::pair<async_request, std::string>>& requests) {
   content.async_requests.clear();
   content.async_bodies.clear();
   for (auto [request, body] : requests) {
@@ -20,22 +21,22 @@ void set_early(entry_content& content,
   }
 }
 
-entry_content two_early_and_one_not() {
+entry_content two_async_and_one_quorum() {
   entry_content content;
   content.changes = {{change_kind::put, "x", "1"},
                      {change_kind::put, "y", "2"},
                      {change_kind::erased, "x", {}},
                      {change_kind::put, "z", "3"}};
   content.outcomes = {{{7}, {1}, "first"}, {{7}, {2}, "second"}, {{8}, {1}, "third"}};
-  set_early(content, {{{0, 0, 1, 11}, "one"}, {{1, 1, 3, 12}, "two"}});
+  set_async_requests(content, {{{0, 0, 1, 11}, "one"}, {{1, 1, 3, 12}, "two"}});
   content.created_ms = 1234;
   content.leader = node_id_of("a");
   return content;
 }
 
-TEST(TailLosses, NameRequestsThatMayHaveBeenAnsweredAndTheRestOfTheEntry) {
+TEST(TailLosses, ListAsyncRequestsAndRestOfEntry) {
   test::manual_node b{"b"};
-  const auto entry = encode_entry({9}, {3}, two_early_and_one_not());
+  const auto entry = encode_entry({9}, {3}, two_async_and_one_quorum());
   const auto losses = losses_of(entry, "lists", {3, 8}, *b.node(), "why not");
   ASSERT_EQ(losses.size(), 3u);
   EXPECT_EQ(losses[0].key, (loss_key{{3}, {9}, 0}));
@@ -58,7 +59,7 @@ TEST(TailLosses, NameRequestsThatMayHaveBeenAnsweredAndTheRestOfTheEntry) {
   EXPECT_EQ(losses[2].type, 0u) << "the request is not kept";
 }
 
-TEST(TailLosses, UpkeepAndEmptyEntriesAreNone) {
+TEST(TailLosses, IgnorePeriodicTasksAndEmptyEntries) {
   test::manual_node b{"b"};
   entry_content periodic_task;
   periodic_task.changes = {{change_kind::erased, "expired", {}}};
@@ -67,38 +68,40 @@ TEST(TailLosses, UpkeepAndEmptyEntriesAreNone) {
   EXPECT_TRUE(losses_of(encode_entry({9}, {3}, {}), "lists", {3, 8}, *b.node(), "").empty());
 }
 
-TEST(TailLosses, PlacesThatNoEntryOfOursHasAreNotFollowed) {
+TEST(TailLosses, IgnoreOutOfRangeIndexes) {
   test::manual_node b{"b"};
   entry_content content;
   content.changes = {{change_kind::put, "x", "1"}};
   content.outcomes = {{{7}, {1}, "first"}};
-  set_early(content, {{{5, 0, 1, 11}, "one"}, {{0, 0, 99, 11}, "one"}, {{0, 1, 0, 11}, "one"}});
+  set_async_requests(content,
+                     {{{5, 0, 1, 11}, "one"}, {{0, 0, 99, 11}, "one"}, {{0, 1, 0, 11}, "one"}});
   const auto losses = losses_of(encode_entry({9}, {3}, content), "lists", {3, 8}, *b.node(), "");
   ASSERT_EQ(losses.size(), 1u);
   EXPECT_EQ(losses[0].kind, loss_kind::UNACKNOWLEDGED);
 }
 
-/// Words of 8 bytes, each of one letter: `first`, and as many later ones as `step` says.
+/// Returns `count` 8-byte words. Each word repeats one letter, starting at `first` and advancing by
+/// `step`.
 std::string words(std::size_t count, char first, std::size_t step = 1) {
   std::string text;
   for (std::size_t i = 0; i < count; ++i) text.append(8, static_cast<char>(first + i * step));
   return text;
 }
 
-TEST(TailLosses, TheRequestComesBackWholeWhateverOfItItsChangeRepeats) {
+TEST(TailLosses, RestoreRequestBodySharedWithChange) {
   test::manual_node b{"b"};
   const auto payload = words(20, 'a');
   const struct {
     std::string request, record;
     std::size_t shared;
   } cases[] = {
-      {"12345678" + payload, "abcdefghABCDEFGH" + payload, 160},       // at both ends
-      {"12345678" + payload + "87654321", "abcdefgh" + payload, 160},  // in the middle
-      {payload, payload, 160},                                         // all of it
-      {words(20, 'x', 0) + "end.....", words(12, 'x', 0), 64},         // one of many places
-      {words(3, 'a'), words(3, 'a'), 0},                               // too little
-      {payload + "odd", payload + "odd", 0},                           // no words
-      {words(20, 'A'), payload, 0},                                    // nothing
+      {"12345678" + payload, "abcdefghABCDEFGH" + payload, 160},       // Shared suffix.
+      {"12345678" + payload + "87654321", "abcdefgh" + payload, 160},  // Shared middle.
+      {payload, payload, 160},                                         // Identical.
+      {words(20, 'x', 0) + "end.....", words(12, 'x', 0), 64},         // Several possible matches.
+      {words(3, 'a'), words(3, 'a'), 0},                               // Too short to share.
+      {payload + "odd", payload + "odd", 0},                           // Not word-aligned.
+      {words(20, 'A'), payload, 0},                                    // No common bytes.
       {"", payload, 0},
   };
   for (const auto& each : cases) {
@@ -110,7 +113,7 @@ TEST(TailLosses, TheRequestComesBackWholeWhateverOfItItsChangeRepeats) {
     entry_content content;
     content.changes = {{change_kind::erased, "x", {}}, {change_kind::put, "y", each.record}};
     content.outcomes = {{{7}, {1}, "first"}};
-    set_early(content, {{{0, 1, 2, 11}, each.request}});
+    set_async_requests(content, {{{0, 1, 2, 11}, each.request}});
     const auto entry = encode_entry({9}, {3}, content);
     if (same.size > 0) {
       EXPECT_LT(entry.bytes->size(), 272 + each.request.size() + each.record.size() - same.size);
@@ -122,7 +125,7 @@ TEST(TailLosses, TheRequestComesBackWholeWhateverOfItItsChangeRepeats) {
   }
 }
 
-TEST(TailLosses, WhatIsSaidToBeRepeatedIsCheckedBeforeItIsRead) {
+TEST(TailLosses, ValidateSharedRangeBeforeReading) {
   capnp::MallocMessageBuilder message;
   auto entry = message.initRoot<message::LogEntry>();
   auto changes = entry.initChanges(2);
@@ -141,14 +144,14 @@ TEST(TailLosses, WhatIsSaidToBeRepeatedIsCheckedBeforeItIsRead) {
   EXPECT_EQ(body(0, 16, 1, 0), std::string(16, '\0'));
   EXPECT_FALSE(body(1, 16, 1, 0)) << "beyond the body";
   EXPECT_FALSE(body(0, 16, 2, 0)) << "no such change";
-  EXPECT_FALSE(body(0, 16, 0, 0)) << "one without a value";
-  EXPECT_FALSE(body(0, 16, 1, 1)) << "beyond its value";
+  EXPECT_FALSE(body(0, 16, 0, 0)) << "the change has no value";
+  EXPECT_FALSE(body(0, 16, 1, 1)) << "beyond the value";
   EXPECT_FALSE(body(0, UINT32_MAX, 1, UINT32_MAX));
 }
 
-class BySnapshot : public testing::Test {
+class LossStateFromSnapshot : public testing::Test {
  protected:
-  BySnapshot() {
+  LossStateFromSnapshot() {
     for (std::uint64_t i = 1; i <= 4; ++i) history.record({1}, {i});
     for (std::uint64_t i = 5; i <= 8; ++i) history.record({3}, {i});
     sessions.open_or_advance({7}, {1}, {2});
@@ -156,8 +159,8 @@ class BySnapshot : public testing::Test {
     sessions.open_or_advance({8}, {1}, {3});
     sessions.open_or_advance({8}, {5}, {7});
   }
-  loss_state judge(std::uint64_t epoch, std::uint64_t index, std::uint64_t session,
-                   std::uint64_t sequence) {
+  loss_state classify(std::uint64_t epoch, std::uint64_t index, std::uint64_t session,
+                      std::uint64_t sequence) {
     return rules::loss_state_from_snapshot({{epoch}, {index}, 0}, {session}, {sequence}, {8},
                                            history, sessions);
   }
@@ -165,29 +168,30 @@ class BySnapshot : public testing::Test {
   client_sessions sessions;
 };
 
-TEST_F(BySnapshot, TellsWhatSurvivedByEpochs) {
-  EXPECT_EQ(judge(1, 4, 7, 1), loss_state::SURVIVED);
-  EXPECT_EQ(judge(2, 5, 7, 1), loss_state::LOST);
-  EXPECT_EQ(judge(2, 9, 7, 1), loss_state::LOST) << "behind its end, and not executed since";
+TEST_F(LossStateFromSnapshot, UsesEpochHistoryToFindSurvivors) {
+  EXPECT_EQ(classify(1, 4, 7, 1), loss_state::SURVIVED);
+  EXPECT_EQ(classify(2, 5, 7, 1), loss_state::LOST);
+  EXPECT_EQ(classify(2, 9, 7, 1), loss_state::LOST)
+      << "beyond the snapshot, and not executed again";
 }
 
-TEST_F(BySnapshot, DoesNotTellWhetherARetryHadAnEffect) {
-  EXPECT_EQ(judge(2, 5, 7, 2), loss_state::UNCERTAIN);
+TEST_F(LossStateFromSnapshot, IsUncertainIfRequestWasRetried) {
+  EXPECT_EQ(classify(2, 5, 7, 2), loss_state::UNCERTAIN);
 }
 
-TEST_F(BySnapshot, DoesNotGuessWhereRepliesAreForgotten) {
-  EXPECT_EQ(judge(2, 5, 8, 4), loss_state::UNCERTAIN);
-  EXPECT_EQ(judge(2, 5, 8, 5), loss_state::LOST);
-  EXPECT_EQ(judge(2, 5, 9, 1), loss_state::UNCERTAIN) << "the session is gone";
+TEST_F(LossStateFromSnapshot, IsUncertainIfReplyWasEvicted) {
+  EXPECT_EQ(classify(2, 5, 8, 4), loss_state::UNCERTAIN);
+  EXPECT_EQ(classify(2, 5, 8, 5), loss_state::LOST);
+  EXPECT_EQ(classify(2, 5, 9, 1), loss_state::UNCERTAIN) << "the session is gone";
 }
 
-TEST_F(BySnapshot, WithoutEpochsIsUncertain) {
+TEST_F(LossStateFromSnapshot, IsUncertainWithoutEpochHistory) {
   history = epoch_history{};
-  EXPECT_EQ(judge(2, 5, 7, 1), loss_state::UNCERTAIN);
-  EXPECT_EQ(judge(2, 5, 0, 0), loss_state::UNCERTAIN);
+  EXPECT_EQ(classify(2, 5, 7, 1), loss_state::UNCERTAIN);
+  EXPECT_EQ(classify(2, 5, 0, 0), loss_state::UNCERTAIN);
 }
 
-TEST(EpochHistory, IsTheSameOnceSavedAndForgetsTheOldest) {
+TEST(EpochHistory, SurvivesRoundTripAndEvictsOldestEpoch) {
   epoch_history history{2};
   for (std::uint64_t i = 1; i <= 9; ++i) history.record({1 + i / 4}, {i});
   EXPECT_EQ(history.epoch_at({3}), std::nullopt);

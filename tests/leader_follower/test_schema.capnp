@@ -1,5 +1,5 @@
 @0xf1d2c3b4a5968778;
-# Requests of the tests' service: a register per name, with an idempotence probe.
+# Requests and records of the test services, which store one register or list per key.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::test");
@@ -11,10 +11,10 @@ struct Write {
 struct Read {
   key @0 :Text;
 }
-struct AppendOnce {          # appends to a list: executing it twice shows
+struct AppendOnce {          # Appends to a list, which makes duplicate execution visible.
   key @0 :Text;
   item @1 :UInt64;
-  ifEven @2 :Bool;           # only to a list of even length; else nothing is changed
+  ifEven @2 :Bool;           # If true, appends only to a list of even length.
 }
 struct Register {
   value @0 :UInt64;

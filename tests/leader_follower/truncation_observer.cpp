@@ -13,30 +13,31 @@ std::string name_of(const std::pair<epoch, log_index>& id) {
   return "entry " + to_string(id.second) + " of epoch " + to_string(id.first);
 }
 
-/// The records of one entry.
-struct noted {
+/// The journal records of one entry, merged.
+struct journal_entry {
   std::set<std::uint32_t> positions;
   std::set<std::string> keys;
-  loss_state state = loss_state::LOST;  ///< of the last record that was marked
+  loss_state state = loss_state::LOST;  ///< State from the last update.
 };
 
 }  // namespace
 
-cut_observer::content cut_observer::content_of(const log_entry& entry) {
+truncation_observer::content truncation_observer::content_of(const log_entry& entry) {
   entry_reader opened{entry};
   auto from = opened.get();
-  content of;
-  if (from.getOutcomes().size() == 0) return of;  // upkeep
+  content writes;
+  if (from.getOutcomes().size() == 0) return writes;  // The entry comes from a periodic task.
   for (auto change : from.getChanges()) {
     const auto key = change.getKey().asChars();
-    of.keys.emplace(key.begin(), key.size());
+    writes.keys.emplace(key.begin(), key.size());
   }
-  for (auto early : from.getAsyncRequests()) of.acknowledged.insert(early.getOutcomeIndex());
-  return of;
+  for (auto early : from.getAsyncRequests()) writes.acknowledged.insert(early.getOutcomeIndex());
+  return writes;
 }
 
-/// The same last entry: the same entries before it (Raft's log matching).
-bool cut_observer::is_same(const replica& before, const replica_store& store) {
+/// Returns true if the tail is unchanged. By Raft's log matching property, comparing the last entry
+/// suffices.
+bool truncation_observer::is_tail_unchanged(const replica& before, const replica_store& store) {
   if (before.tail.empty() || store.unapplied.empty())
     return before.tail.empty() && store.unapplied.empty();
   const auto& last = store.unapplied.back();
@@ -45,9 +46,9 @@ bool cut_observer::is_same(const replica& before, const replica_store& store) {
          before.tail.rbegin()->second.epoch == last.epoch;
 }
 
-void cut_observer::look(const std::string& name, const replica_store& store) {
+void truncation_observer::observe(const std::string& name, const replica_store& store) {
   auto& seen = replicas_[name];
-  if (is_same(seen, store)) {
+  if (is_tail_unchanged(seen, store)) {
     seen.opened = store.opened_at;
     return;
   }
@@ -61,22 +62,22 @@ void cut_observer::look(const std::string& name, const replica_store& store) {
     if (seen.opened != store.opened_at)
       seen.not_on_disk.insert(id);
     else
-      seen.cut.emplace(id, content_of(entry));
+      seen.truncated.emplace(id, content_of(entry));
   }
   seen.tail = std::move(now);
   seen.opened = store.opened_at;
 }
 
-std::size_t cut_observer::cut() const {
+std::size_t truncation_observer::truncated_count() const {
   std::size_t count = 0;
   for (const auto& [name, replica] : replicas_)
-    for (const auto& [id, what] : replica.cut) count += what.keys.empty() ? 0 : 1;
+    for (const auto& [id, what] : replica.truncated) count += what.keys.empty() ? 0 : 1;
   return count;
 }
 
-std::optional<std::string> cut_observer::check(const std::string& name, disk& where,
-                                               const std::string& directory) const {
-  std::map<entry_id, noted> journal;
+std::optional<std::string> truncation_observer::check(const std::string& name, disk& where,
+                                                      const std::string& directory) const {
+  std::map<entry_id, journal_entry> journal;
   std::string twice;
   auto read = read_loss_files(
       where, directory,
@@ -88,30 +89,32 @@ std::optional<std::string> cut_observer::check(const std::string& name, disk& wh
            twice = name_of(id) + ", which is said to be acknowledged,";
          record.keys.insert(what.keys.begin(), what.keys.end());
        },
-       [&](const loss_update& mark) {
-         journal[{mark.key.epoch, mark.key.index}].state = mark.state;
+       [&](const loss_update& update) {
+         journal[{update.key.epoch, update.key.index}].state = update.state;
        }});
   const auto by = "the loss journal of " + name + ": ";
   if (!read) return by + read.error().text;
-  if (!twice.empty()) return by + twice + " is noted twice";
+  if (!twice.empty()) return by + twice + " is journaled twice";
   const auto at = replicas_.find(name);
   const auto& seen = at == replicas_.end() ? replica{} : at->second;
-  for (const auto& [id, what] : seen.cut) {
+  for (const auto& [id, what] : seen.truncated) {
     const auto record = journal.find(id);
     if (record == journal.end()) {
       if (what.keys.empty()) continue;
-      return by + name_of(id) + " was cut and is not noted";
+      return by + name_of(id) + " was truncated but is not journaled";
     }
     if (record->second.keys != what.keys)
-      return by + "the records of " + name_of(id) + " are not of what was cut with it";
+      return by + "the records of " + name_of(id) + " do not match the truncated keys";
     for (auto position : what.acknowledged)
       if (!record->second.positions.contains(position))
-        return by + "request " + std::to_string(position) + " of " + name_of(id) + " is not noted";
+        return by + "request " + std::to_string(position) + " of " + name_of(id) +
+               " is not journaled";
   }
   for (const auto& [id, record] : journal)
-    if (!seen.cut.contains(id) && !seen.not_on_disk.contains(id) &&
+    if (!seen.truncated.contains(id) && !seen.not_on_disk.contains(id) &&
         record.state != loss_state::SURVIVED)
-      return by + name_of(id) + " is noted as " + to_string(record.state) + " and was never cut";
+      return by + name_of(id) + " is journaled as " + to_string(record.state) +
+             " but was never truncated";
   return std::nullopt;
 }
 

@@ -1,11 +1,12 @@
 #pragma once
-/// Sees what replicas cut from their logs, and holds their loss journals against it, entry for
-/// entry: every request that was cut is in exactly one record, and no record is of an entry that
-/// was neither cut nor found again in the log of another leader.
+/// Records the entries that replicas truncate and compares the loss journals with those entries.
+/// Every truncated request must appear in exactly one journal record. Every record must belong to
+/// an entry that was truncated or that survived in another leader's log.
 ///
-/// Sees a replica's uncommitted tail after every event. An entry that is neither there nor
-/// committed any more was cut; if the store was opened meanwhile, it may be that the disk had not
-/// got it: then it may be noted, and need not be. Only for runs in which no disk is lost.
+/// The observer inspects each replica's uncommitted tail after every event. An entry that left the
+/// tail without being committed was truncated. If the store was reopened in between, the entry may
+/// never have reached the disk, so a journal record is optional. Use only in runs that lose no
+/// disk.
 
 #include "actors/leader_follower/store.hpp"
 
@@ -17,33 +18,34 @@
 
 namespace understudy::test {
 
-class cut_observer {
+class truncation_observer {
  public:
-  /// To be called after every event of the replica. `name`: of its node, and of its group if there
-  /// is more than one.
-  void look(const std::string& name, const replica_store& store);
-  /// How many entries with requests of clients were cut, by all.
-  std::size_t cut() const;
-  /// What the journal in `directory` does wrong; nullopt: nothing.
+  /// Inspects the replica's tail. Call after every event of the replica. `name` identifies the node
+  /// and, with several partitions, the group.
+  void observe(const std::string& name, const replica_store& store);
+  /// Returns the number of truncated entries with client writes, over all replicas.
+  std::size_t truncated_count() const;
+  /// Returns a description of the first error in the journal in `directory`, or nullopt if the
+  /// journal is correct.
   std::optional<std::string> check(const std::string& name, disk& where,
                                    const std::string& directory) const;
 
  private:
   using entry_id = std::pair<epoch, log_index>;
-  /// What an entry did for clients.
+  /// The client writes in one entry.
   struct content {
-    std::set<std::string> keys;            ///< that it changed; none: nothing for a client
-    std::set<std::uint32_t> acknowledged;  ///< requests that may have been answered early
+    std::set<std::string> keys;            ///< Changed keys; empty without client writes.
+    std::set<std::uint32_t> acknowledged;  ///< Outcome indexes of the async requests.
   };
   struct replica {
     time_point opened{};
     std::map<log_index, log_entry> tail;
-    std::map<entry_id, content> cut;
+    std::map<entry_id, content> truncated;
     std::set<entry_id> not_on_disk;
   };
 
   static content content_of(const log_entry& entry);
-  static bool is_same(const replica& before, const replica_store& store);
+  static bool is_tail_unchanged(const replica& before, const replica_store& store);
 
   std::map<std::string, replica> replicas_;
 };

@@ -1,5 +1,5 @@
-// Witnesses, in simulation: they vote, count, and have no records. What happens to them at random
-// is in sweep_test.cpp.
+// Tests witnesses in a simulated cluster. A witness votes and counts towards the quorum but stores
+// no records. sweep_test.cpp covers random faults.
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
@@ -20,7 +20,7 @@ cluster_options with_a_witness() {
   return {.spares = 1, .seed = test_seed(), .witnesses = 1};
 }
 
-// Of a, b and c, c is the witness.
+// Nodes a and b are full replicas, and node c is the witness.
 class Witness : public testing::Test {
  protected:
   explicit Witness(const group_limits& limits = small_segments(),
@@ -44,7 +44,7 @@ class Witness : public testing::Test {
     cluster.sim().run_for(1s);
     ASSERT_TRUE(call.done()) << call.error_message();
   }
-  bool answers(duration limit = 3s) {
+  bool makes_progress(duration limit = 3s) {
     const auto before = cluster.work().history.count(outcome_kind::done);
     return cluster.sim().run_until(
         [&] { return cluster.work().history.count(outcome_kind::done) > before + 20; }, limit);
@@ -60,8 +60,9 @@ class Witness : public testing::Test {
     return sum;
   }
   std::uint64_t records_of(const std::string& node) { return open(node).state->size(); }
-  /// It is started again, without them.
-  void crash_before_its_disk_has_what_comes(const std::string& leader) {
+  /// Hangs the leader's disk, then crashes and restarts the leader, which loses the entries that
+  /// were not yet written.
+  void crash_with_unwritten_entries(const std::string& leader) {
     auto& node = cluster.sim().node(leader);
     node.disk().hang();
     cluster.sim().run_for(200ms);
@@ -69,17 +70,17 @@ class Witness : public testing::Test {
     node.disk().unhang();
     node.start();
   }
-  bool is_marked(const std::string& node) {
+  bool is_marked_as_witness(const std::string& node) {
     auto found = load_recovery_state(*cluster.disk_of(node), "lists/standing");
     return found && found->witness;
   }
   std::uint64_t reached(coverage_point what) { return cluster.sim().coverage().count(what); }
 
   sim_cluster cluster;
-  std::string other;  ///< the follower that is none
+  std::string other;  ///< The follower that is a full replica.
 
  private:
-  /// What is on its disk; the node is down from then on.
+  /// Kills the node and opens its store from disk.
   const replica_store& open(const std::string& node) {
     auto& kept = opened_[node];
     if (kept) return *kept;
@@ -96,11 +97,11 @@ class Witness : public testing::Test {
   std::map<std::string, std::unique_ptr<replica_store>> opened_;
 };
 
-TEST_F(Witness, HasEveryEntryAndNoRecord) {
+TEST_F(Witness, StoresEveryEntryButNoRecords) {
   cluster.work().stopped = true;
   cluster.sim().run_for(1s);
-  EXPECT_TRUE(is_marked("c"));
-  EXPECT_FALSE(is_marked(other));
+  EXPECT_TRUE(is_marked_as_witness("c"));
+  EXPECT_FALSE(is_marked_as_witness(other));
   EXPECT_EQ(replica_of("c").view().commit_index, replica_of(other).view().commit_index);
   EXPECT_GT(replica_of("c").view().commit_index.value, 20u);
   EXPECT_EQ(records_of("c"), 0u);
@@ -108,24 +109,24 @@ TEST_F(Witness, HasEveryEntryAndNoRecord) {
   EXPECT_LT(log_bytes("c"), log_bytes(other) / 2);
 }
 
-// {leader} | {other, witness}, and then the other alone.
-TEST_F(Witness, LetsTheOtherReplicaLead) {
+// The leader fails, and the witness elects the other replica. Then that replica fails too.
+TEST_F(Witness, HelpsElectRemainingFullReplica) {
   cluster.sim().node(cluster.leader()).kill();
   ASSERT_TRUE(cluster.wait_for_leader(3s));
   EXPECT_EQ(cluster.leader(), other);
-  EXPECT_TRUE(answers());
+  EXPECT_TRUE(makes_progress());
   cluster.sim().node(other).kill();
   cluster.sim().run_for(10s);
-  EXPECT_EQ(cluster.leader(), "") << "there is nothing to lead with";
-  cluster.heal_and_expect_life();
+  EXPECT_EQ(cluster.leader(), "") << "a witness must never lead";
+  cluster.heal_and_expect_progress();
   cluster.finish();
 }
 
-// Other is down, and lacks what the leader has acknowledged with the witness's word.
-TEST_F(Witness, DoesNotVoteForWhoLacksWhatItCounted) {
+// The other replica is down and misses entries that the leader commits with the witness.
+TEST_F(Witness, DoesNotVoteForReplicaLackingCommittedEntries) {
   const auto leader = cluster.leader();
   cluster.sim().node(other).kill();
-  ASSERT_TRUE(answers());
+  ASSERT_TRUE(makes_progress());
   cluster.sim().node(leader).kill();
   cluster.sim().node(other).start();
   cluster.sim().run_for(10s);
@@ -133,25 +134,25 @@ TEST_F(Witness, DoesNotVoteForWhoLacksWhatItCounted) {
   cluster.sim().node(leader).start();
   ASSERT_TRUE(cluster.wait_for_leader(3s));
   EXPECT_EQ(cluster.leader(), leader);
-  cluster.heal_and_expect_life();
+  cluster.heal_and_expect_progress();
   cluster.finish();
 }
 
-// Other is down. An entry that the witness had been told of before the leader's disk had it would
-// be nowhere, and nobody could be elected any more. Found by seed 11 of FiveStormEverything.
-TEST_F(Witness, IsToldOfAnEntryOnceAReplicasDiskHasIt) {
+// The other replica is down. If the witness received an entry before the entry was durable on the
+// leader, a crash would leave no electable replica. Found by seed 11 of FiveStormEverything.
+TEST_F(Witness, ReceivesEntryOnlyOnceDurableOnFullReplica) {
   const auto leader = cluster.leader();
   cluster.sim().node(other).kill();
-  ASSERT_TRUE(answers());
-  crash_before_its_disk_has_what_comes(leader);
+  ASSERT_TRUE(makes_progress());
+  crash_with_unwritten_entries(leader);
   EXPECT_TRUE(cluster.wait_for_leader(3s));
-  cluster.heal_and_expect_life();
+  cluster.heal_and_expect_progress();
   cluster.finish();
 }
 
-class WitnessBesidePriorityZero : public Witness {
+class WitnessWithPriorityZeroPeer : public Witness {
  protected:
-  WitnessBesidePriorityZero() : Witness(small_segments(), without_lead_for("b")) {}
+  WitnessWithPriorityZeroPeer() : Witness(small_segments(), without_lead_for("b")) {}
   static cluster_options without_lead_for(const std::string& node) {
     auto how = with_a_witness();
     how.priorities = {{node, 0}};
@@ -159,18 +160,18 @@ class WitnessBesidePriorityZero : public Witness {
   }
 };
 
-// The disk of b, which never leads, is no such one: a would be elected by nobody, and nobody else
-// stands.
-TEST_F(WitnessBesidePriorityZero, IsToldOfAnEntryOnceADiskHasItThatMayLead) {
+// A copy on node b does not suffice, because b has priority 0 and never campaigns. Node a would
+// lose every election.
+TEST_F(WitnessWithPriorityZeroPeer, ReceivesEntryOnlyOnceDurableOnElectableReplica) {
   ASSERT_EQ(cluster.leader(), "a");
-  crash_before_its_disk_has_what_comes("a");
+  crash_with_unwritten_entries("a");
   EXPECT_TRUE(cluster.wait_for_leader(3s));
-  cluster.heal_and_expect_life();
+  cluster.heal_and_expect_progress();
   cluster.finish();
 }
 
-// It has no records to look into, however old they might be.
-TEST_F(Witness, PassesReadsOn) {
+// A witness has no records, so it cannot serve even stale reads.
+TEST_F(Witness, ForwardsReads) {
   append_one();
   for (const auto& how : {read_policy{.mode = read_policy::kind::local},
                           read_policy{.mode = read_policy::kind::bounded, .staleness = 10s}}) {
@@ -183,11 +184,12 @@ TEST_F(Witness, PassesReadsOn) {
   cluster.sim().node(other).kill();
   auto alone = read("c", {.mode = read_policy::kind::local});
   cluster.sim().run_for(6s);
-  EXPECT_EQ(alone.outcome(), outcome_kind::rejected) << "nobody has it";
+  EXPECT_EQ(alone.outcome(), outcome_kind::rejected) << "no full replica is up";
 }
 
-// On a new disk it does not know yet that it is one. Found by seed 1 of FiveStormWitnessReads.
-TEST_F(Witness, DoesNotAnswerAReadThatCameBeforeItKnew) {
+// A node with an empty disk does not yet know that it is a witness. Found by seed 1 of
+// FiveStormWitnessReads.
+TEST_F(Witness, DoesNotServeReadReceivedBeforeLearningItsRole) {
   append_one();
   cluster.sim().node("c").restart_empty();
   std::vector<simulated_call<Register>> all;
@@ -195,7 +197,7 @@ TEST_F(Witness, DoesNotAnswerAReadThatCameBeforeItKnew) {
     all.push_back(read("c", {.mode = read_policy::kind::bounded, .staleness = 15ms}));
     cluster.sim().run_for(1ms);
   }
-  ASSERT_TRUE(is_marked("c"));
+  ASSERT_TRUE(is_marked_as_witness("c"));
   cluster.sim().run_for(6s);
   std::size_t answered = 0;
   for (auto& each : all) {
@@ -206,8 +208,9 @@ TEST_F(Witness, DoesNotAnswerAReadThatCameBeforeItKnew) {
   EXPECT_GT(answered, 100u);
 }
 
-// What is in it would pass for a replica's log: the same entries, epochs and places.
-TEST_F(Witness, ItsDirectoryIsNeverTakenForAReplicas) {
+// A witness's log has the same indexes and epochs as a full replica's log, so log matching alone
+// cannot detect the missing data.
+TEST_F(Witness, DirectoryCannotBeReusedForFullReplica) {
   EXPECT_EQ(cluster.change(cluster.leader(), action::REMOVE, "c").status,
             change_outcome::kind::done);
   EXPECT_EQ(cluster.change(cluster.leader(), action::ADD, "c").status, change_outcome::kind::done);
@@ -219,13 +222,13 @@ TEST_F(Witness, ItsDirectoryIsNeverTakenForAReplicas) {
   cluster.sim().run_for(3s);
   EXPECT_EQ(cluster.change(cluster.leader(), action::PROMOTE, "c").status,
             change_outcome::kind::done);
-  EXPECT_FALSE(is_marked("c"));
+  EXPECT_FALSE(is_marked_as_witness("c"));
   cluster.work().stopped = true;
   cluster.sim().run_for(1s);
   EXPECT_GT(records_of("c"), 0u);
 }
 
-TEST_F(Witness, IsAddedAndPromotedLikeAnyOther) {
+TEST_F(Witness, IsAddedAndPromotedLikeFullReplica) {
   cluster.cluster().start_spares();
   const auto added = cluster.change(cluster.leader(), action::ADD, "d", true);
   ASSERT_EQ(added.status, change_outcome::kind::done) << added.text;
@@ -233,19 +236,20 @@ TEST_F(Witness, IsAddedAndPromotedLikeAnyOther) {
   const auto promoted = cluster.change(cluster.leader(), action::PROMOTE, "d");
   ASSERT_EQ(promoted.status, change_outcome::kind::done) << promoted.text;
   EXPECT_EQ(cluster.cluster().voter_count(), 4u);
-  EXPECT_TRUE(is_marked("d"));
+  EXPECT_TRUE(is_marked_as_witness("d"));
   cluster.work().stopped = true;
   cluster.sim().run_for(1s);
   EXPECT_EQ(records_of("d"), 0u);
 }
 
-class WitnessOfTinyLogs : public Witness {
+class WitnessWithCompactedLog : public Witness {
  protected:
-  WitnessOfTinyLogs() : Witness(tiny_snapshots()) {}
+  WitnessWithCompactedLog() : Witness(tiny_snapshots()) {}
 };
 
-// The log no longer has what it lacks, and the snapshot has the records that it is not to have.
-TEST_F(WitnessOfTinyLogs, CatchesUpByASnapshotWithoutRecords) {
+// The leader has compacted the entries that the witness lacks. The witness must receive a snapshot
+// without the records.
+TEST_F(WitnessWithCompactedLog, CatchesUpFromSnapshotWithoutRecords) {
   cluster.sim().node("c").kill();
   cluster.sim().run_for(5s);
   cluster.sim().node("c").start();

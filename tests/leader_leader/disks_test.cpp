@@ -115,7 +115,7 @@ TEST(LeaderLeaderDisks, ANodeWithoutSpaceForTheRecordsWaitsForIt) {
 
 // d joins while everybody writes: it is in the others' configuration once they have been restarted,
 // one after another.
-TEST(LeaderLeaderDisks, ANewLeaderGetsEverythingAndLeads) {
+TEST(LeaderLeaderDisks, AddedLeaderGetsEverythingAndLeads) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
     auto options = leaders(3, seed);
     options.spares = 1;
@@ -139,7 +139,7 @@ TEST(LeaderLeaderDisks, ANewLeaderGetsEverythingAndLeads) {
   });
 }
 
-// {a} | {b, c}: a writes, starts anew, and the cut heals. Nobody makes entries of its former start
+// {a} | {b, c}: a writes, restarts, and the cut heals. Nobody makes entries of its former start
 // any more: the others ask for them as soon as they hear of them.
 TEST(LeaderLeaderDisks, WhatAFormerStartWroteIsFetchedAtOnce) {
   for_each_seed(1, 10, [](std::uint64_t seed) {

@@ -52,7 +52,7 @@ void expect_one_of(simulated_cluster& cluster, const std::string& node, std::siz
 }
 
 // {a} | {b, c}, both sides add to x: the older side's additions are noted at the node that took
-// them, each once, also when that node starts anew.
+// them, each once, also when that node restarts.
 TEST(LeaderLeaderLosses, EachRequestThatIsLostIsNotedOnce) {
   simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
   ASSERT_TRUE(all_lead(cluster));

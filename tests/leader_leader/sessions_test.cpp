@@ -59,7 +59,8 @@ TEST(LeaderLeaderSessions, WhatDoesNotComeIsRefusedInTheEnd) {
                   {.mode = read_policy::kind::local, .min_vector = wrote.session_token()});
   ASSERT_TRUE(cluster.advance_until([&] { return read.completed(); }, 20s));
   EXPECT_EQ(read.outcome(), outcome_kind::rejected);
-  EXPECT_EQ(read.error_message(), "this node has not got what its client has seen at another one");
+  EXPECT_EQ(read.error_message(),
+            "this replica has not yet received the writes that the client saw at another replica");
 }
 
 // Leaders that have nothing new tell each other so rarely that what one knows is too old for a read

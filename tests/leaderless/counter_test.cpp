@@ -1,4 +1,5 @@
 // The tutorial's service, and kv, where nobody is elected.
+#include "actors/node/program.hpp"
 #include "tests/leaderless/cluster_fixture.hpp"
 #include "tests/testkit/simulated_kv.hpp"
 
@@ -50,7 +51,7 @@ TEST(Leaderless, AnOwnerThatIsCutOffRefusesWhatNeedsAMajority) {
   auto refused = add(cluster, "a", "x");
   ASSERT_TRUE(cluster.advance_until([&] { return refused.completed(); }, 5s));
   EXPECT_EQ(refused.outcome(), outcome_kind::rejected);
-  EXPECT_EQ(refused.error_message(), "2 of 3 owners needed, 1 reachable");
+  EXPECT_EQ(refused.error_message(), "2 of 3 replicas needed, 1 reachable");
   add_now(cluster, "b", "x");
   cluster.network().heal();
   ASSERT_TRUE(agree(cluster));
@@ -142,7 +143,7 @@ void replace(simulated_cluster& cluster, const std::string& node, const cluster_
   cluster.advance(2s);
 }
 
-// b was set up anew with a configuration that says two owners instead of three. It takes part in
+// b was set up again with a configuration that says two owners instead of three. It takes part in
 // nothing: one that counts to another majority than the others would break every promise.
 TEST(Leaderless, OwnersThatGoByAnotherTableDoNotCount) {
   simulated_cluster cluster{owners(4, test_seed()), counter_service};
@@ -155,7 +156,7 @@ TEST(Leaderless, OwnersThatGoByAnotherTableDoNotCount) {
   cluster.advance(1s);
   auto refused = add(cluster, "a", "x");
   ASSERT_TRUE(cluster.advance_until([&] { return refused.completed(); }, 5s));
-  EXPECT_EQ(refused.error_message(), "2 of 3 owners needed, 1 reachable");
+  EXPECT_EQ(refused.error_message(), "2 of 3 replicas needed, 1 reachable");
 }
 
 // By its own file a is the only owner. It must not answer from a second, empty store.
@@ -167,7 +168,7 @@ TEST(Leaderless, ANodeWhoseFileMakesItTheOnlyOwnerFoundsNothing) {
   auto refused = add(cluster, "a", "x");
   ASSERT_TRUE(cluster.advance_until([&] { return refused.completed(); }, 10s));
   EXPECT_FALSE(refused.done());
-  EXPECT_TRUE(told(cluster, "name other nodes, replicas or partitions"));
+  EXPECT_TRUE(told(cluster, "differ in nodes, replicas or partitions"));
   EXPECT_EQ(value_at(cluster, "b", "x"), 1);
 }
 

@@ -75,7 +75,7 @@ TEST(LeaderlessFailover, EveryRequestIsDoneOnceWhoeverGoes) {
       EXPECT_EQ(value_at(cluster, "e", "x"), clients.done());
       EXPECT_TRUE(agree(cluster));
       // Taking back what nobody else had is no reason to doubt the disk.
-      EXPECT_FALSE(told(cluster, "may lack what its disk once had"));
+      EXPECT_FALSE(told(cluster, "may have lost durable entries"));
     });
 }
 
@@ -107,8 +107,9 @@ TEST(LeaderlessFailover, AskedAgainAfterAPowerLossOfAllItIsDoneOnce) {
       if (calls[i].done())
         EXPECT_EQ(value, 1) << i;
       else  // no third owner gets what two had when they died
-        EXPECT_TRUE(value <= 1 && calls[i].error_message().find("2 nodes that had it failed") !=
-                                      std::string::npos)
+        EXPECT_TRUE(value <= 1 &&
+                    calls[i].error_message().find("2 nodes failed while holding the request") !=
+                        std::string::npos)
             << i << ": " << value << ", " << calls[i].error_message();
     }
   });
@@ -303,7 +304,7 @@ TEST(LeaderlessDisks, AnOwnerWithAnOlderDiskCountsOnceItHasCaughtUp) {
     ASSERT_TRUE(agree(cluster));
     cluster.node("a").crash();
     EXPECT_EQ(value_at(cluster, "b", "x"), 1);
-    noticed += told(cluster, "b may lack what its disk once had") ? 1 : 0;
+    noticed += told(cluster, "b may have lost durable entries") ? 1 : 0;
   });
   EXPECT_GT(noticed, 10) << "it may have caught up before it hears so, but seldom";
 }

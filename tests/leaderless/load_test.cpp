@@ -1,5 +1,5 @@
 // Owners under load: a gives one of b and c its entries at once, and the other one many together.
-// What clients ask at once is executed in portions.
+// What clients ask at once is executed in chunks.
 #include "tests/leaderless/cluster_fixture.hpp"
 
 #include "messages/leader_leader.capnp.h"
@@ -47,7 +47,7 @@ TEST(LeaderlessLoad, AnOwnerThatHangsAmidWritesDelaysThemByMilliseconds) {
     });
 }
 
-// 300 KB of requests come at once, and a dies at some moment among their portions.
+// 300 KB of requests come at once, and a dies at some moment among their chunks.
 TEST(LeaderlessLoad, EachRequestOfABurstIsDoneOnce) {
   for_each_seed(1, 20, [](std::uint64_t seed) {
     simulated_cluster cluster{owners(4, seed), counter_service};
@@ -65,8 +65,8 @@ TEST(LeaderlessLoad, EachRequestOfABurstIsDoneOnce) {
   });
 }
 
-// After reads no disk and no peer says anything that would begin the next portion.
-TEST(LeaderlessLoad, PortionsOfReadsFollowEachOtherAtOnce) {
+// After reads no disk and no peer says anything that would begin the next chunk.
+TEST(LeaderlessLoad, ChunksOfReadsFollowEachOtherAtOnce) {
   simulated_cluster cluster{owners(3, test_seed()), counter_service};
   ASSERT_TRUE(owners_begin(cluster));
   write_for(cluster, 200ms);

@@ -60,11 +60,12 @@ TEST_F(OwnerTable, IsRefusedWhenNodesOrReplicasHaveChanged) {
   EXPECT_EQ(refused(first), "");
   image_.lose_unsynced();
   EXPECT_EQ(refused(make_placement({"a", "b", "c"}, 3, 4)), "") << "the same in other words";
-  EXPECT_EQ(
-      refused(make_placement({"a", "b", "c", "d"}, 3, 4)),
-      "the records of kv are on 3 of the nodes a, b, c, and now 3 of the nodes a, b, c, d are "
-      "to have them: copies do not move. Set nodes and replicas as they were. If a wrong file "
-      "made only this directory, empty only this one");
+  EXPECT_EQ(refused(make_placement({"a", "b", "c", "d"}, 3, 4)),
+            "the records of kv are on 3 of the nodes a, b, c, but the configuration places them on "
+            "3 of the nodes a, b, c, d"
+            ": rebalancing is not supported. Restore the previous nodes and replicas settings. If "
+            "a wrong configuration file "
+            "created only this directory, empty only this directory");
   EXPECT_NE(refused(make_placement({"a", "b", "c"}, 2, 4)), "");
   EXPECT_NE(placement_hash(first), placement_hash(make_placement({"a", "b", "c"}, 2, 4)));
 }

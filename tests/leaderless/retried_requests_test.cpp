@@ -96,7 +96,7 @@ TEST(LeaderlessRepeated, AnOwnerThatTookAllRecordsLeavesNoRequestUnknown) {
     });
     cluster.node("a").start();
     ASSERT_TRUE(cluster.advance_until([&] { return leads(cluster, "a"); }, 1500ms));
-    EXPECT_TRUE(told(cluster, "a has taken all records"));
+    EXPECT_TRUE(told(cluster, "a installed a snapshot"));
     cluster.advance(3s);
     for (const auto& each : calls) ASSERT_TRUE(each.done()) << each.error_message();
     EXPECT_EQ(value_at(cluster, "d", "x"), 1 + std::ssize(calls));

@@ -57,7 +57,7 @@ TEST(LeaderlessSessions, ReadsOfAllOwnersSeeWhatOnlyOneHas) {
   EXPECT_EQ(at_b.reply().getValue(), 1);
   const auto at_c = get(cluster, "c", "x", all);
   EXPECT_EQ(at_c.outcome(), outcome_kind::rejected);
-  EXPECT_EQ(at_c.error_message(), "3 of 3 owners needed, 2 reachable");
+  EXPECT_EQ(at_c.error_message(), "3 of 3 replicas needed, 2 reachable");
 }
 
 // As when its owner is gone that had told its client at once (async): nobody shows less instead.
@@ -72,7 +72,8 @@ TEST(LeaderlessSessions, WhatNobodyHasIsRefused) {
   for (const auto who : {read_policy::kind::local, read_policy::kind::linearizable}) {
     const auto read = get(cluster, "c", "x", {.mode = who, .min_vector = wrote.session_token()});
     EXPECT_EQ(read.outcome(), outcome_kind::rejected);
-    EXPECT_EQ(read.error_message(), "no node that was reached has all that this client has seen");
+    EXPECT_EQ(read.error_message(),
+              "no reachable replica has all writes that this client has seen");
   }
 }
 

@@ -82,7 +82,7 @@ TEST(LeaderlessSlowOwners, WhatNotAllHaveIsUnknownToWhoWantsAll) {
   auto write = add(cluster, "a", "x", 1, {.acknowledge = acknowledgement::all});
   ASSERT_TRUE(cluster.advance_until([&] { return write.completed(); }, 10s));
   EXPECT_EQ(write.outcome(), outcome_kind::unknown);
-  EXPECT_NE(write.error_message().find("2 of 3 owners have it on their disks"), std::string::npos)
+  EXPECT_NE(write.error_message().find("2 of 3 replicas have stored the write"), std::string::npos)
       << write.error_message();
   EXPECT_EQ(value_at(cluster, "b", "x"), 1);
 }
@@ -111,9 +111,9 @@ TEST(LeaderlessSlowOwners, OnDisksWithoutAnySpaceDeletesAreRefused) {
   for (const auto* node : {"b", "c"}) cluster.node(node).disk().capacity(1);
   const std::string padding(1000, '.');
   std::string answer;  // the first that finds no space may end unknown
-  for (int i = 0; i < 1000 && answer.find("reads and deletes go on") == std::string::npos; ++i)
+  for (int i = 0; i < 1000 && answer.find("reads and deletes still work") == std::string::npos; ++i)
     answer = run_command(cluster, "a", {"SET", "k", padding});
-  EXPECT_NE(answer.find("reads and deletes go on"), std::string::npos) << answer;
+  EXPECT_NE(answer.find("reads and deletes still work"), std::string::npos) << answer;
   answer = "1";
   for (int i = 0; i < 999 && answer == "1"; ++i)
     answer = run_command(cluster, "a", {"DEL", "k" + std::to_string(i), padding});

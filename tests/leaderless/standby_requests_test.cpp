@@ -68,7 +68,7 @@ TEST_F(Copies, AreFoundByTheirFirstRequest) {
   for (int i = 0; i < 2; ++i) EXPECT_FALSE(copies_.find(session, {1}).batch.empty());
 }
 
-TEST_F(Copies, EndWithTheirClientsPatience) {
+TEST_F(Copies, EndWithTheirClientsTimeout) {
   keep(batch(1, 1));
   keep(batch(2, 3));
   keep(batch(4, 4, 2));

@@ -41,7 +41,7 @@ class single_additions {
 };
 
 bool took_back(simulated_cluster& cluster) {
-  return told(cluster, "the other owners have gone on without its last entries");
+  return told(cluster, "truncated the last log entries, which no other replica has");
 }
 
 // The disks of b and c are stuck, so a has more on its disk than it may send them, and says so.
@@ -60,7 +60,7 @@ TEST(LeaderlessTakenBack, MoreThanAWindowIsNoReasonToDoubtTheDisk) {
   ASSERT_TRUE(owners_begin(cluster));
   cluster.advance(1s);
   EXPECT_TRUE(took_back(cluster));
-  EXPECT_FALSE(told(cluster, "may lack what its disk once had"));
+  EXPECT_FALSE(told(cluster, "may have lost durable entries"));
   clients.expect_done_once();
 }
 

@@ -1,4 +1,5 @@
-// A node's pulse, over real sockets: each node here has a loop of its own.
+// Tests busy heartbeats, which a node sends while a long handler blocks its event loop. The nodes
+// use real sockets, and each node has its own event loop.
 #include "actors/node/health/heartbeat_monitor.hpp"
 #include "tests/live/live_cluster.hpp"
 
@@ -18,20 +19,20 @@ class worker final : public node_actor {
 };
 
 struct BusyHeartbeat : testing::Test {
-  struct own_loop : test::running_node {
+  struct node_with_loop : test::running_node {
     std::unique_ptr<live_system> system;
     caf::actor monitor;
-    caf::actor works;
+    caf::actor worker_actor;
   };
-  own_loop start(const std::string& name) {
+  node_with_loop start(const std::string& name) {
     auto system = std::make_unique<live_system>();
-    own_loop made{test::start_node(*system, cluster, name), std::move(system), {}, {}};
-    made.monitor = spawn_heartbeat_monitor(made.system->actors(), made.node(), nullptr);
-    made.works = made.system->actors().spawn<worker>(made.node());
-    return made;
+    node_with_loop created{test::start_node(*system, cluster, name), std::move(system), {}, {}};
+    created.monitor = spawn_heartbeat_monitor(created.system->actors(), created.node(), nullptr);
+    created.worker_actor = created.system->actors().spawn<worker>(created.node());
+    return created;
   }
-  static void end(own_loop& n) {
-    test::end_actors(*n.system, {n.monitor, n.works});
+  static void stop_node(node_with_loop& n) {
+    test::stop_actors(*n.system, {n.monitor, n.worker_actor});
     n.live->stop();
     n.live.reset();
   }
@@ -41,29 +42,29 @@ struct BusyHeartbeat : testing::Test {
   cluster_config cluster = test::make_cluster({"a", "b"}, home.path());
 };
 
-// Whichever of the two has made the link.
-TEST_F(BusyHeartbeat, TellsTheOthersThatANodeIsAtWork) {
+// Each node is busy once, so the test covers both the dialing and the accepting side of the link.
+TEST_F(BusyHeartbeat, NotifiesPeersThatANodeIsBusy) {
   auto a = start("a");
   auto b = start("b");
-  ASSERT_TRUE(a.log->wait_for("b is heard (seen from a)"));
-  ASSERT_TRUE(b.log->wait_for("a is heard (seen from b)"));
-  for (auto* at_work : {&a, &b}) {
-    auto& other = at_work == &a ? b : a;
-    const auto heard_of = [&] {
-      return other.node()->ports.busy_heartbeat->last_busy_at(at_work->node()->id);
+  ASSERT_TRUE(a.log->wait_for("b is reachable (seen from a)"));
+  ASSERT_TRUE(b.log->wait_for("a is reachable (seen from b)"));
+  for (auto* busy : {&a, &b}) {
+    auto& other = busy == &a ? b : a;
+    const auto last_busy = [&] {
+      return other.node()->ports.busy_heartbeat->last_busy_at(busy->node()->id);
     };
-    EXPECT_EQ(heard_of(), time_point{});
+    EXPECT_EQ(last_busy(), time_point{});
     std::promise<void> over;
-    caf::anon_send(at_work->works, task{[done = over.get_future().share()] { done.wait(); }});
+    caf::anon_send(busy->worker_actor, task{[done = over.get_future().share()] { done.wait(); }});
     const auto until = now() + 3 * cluster.timing.heartbeat_timeout;
     const auto limit = now() + 30s;
-    while (heard_of() < until && now() < limit) std::this_thread::yield();
-    EXPECT_GE(heard_of(), until);
+    while (last_busy() < until && now() < limit) std::this_thread::yield();
+    EXPECT_GE(last_busy(), until);
     over.set_value();
   }
-  EXPECT_EQ(a.log->count("b was not heard") + b.log->count("a was not heard"), 0u);
-  end(a);
-  end(b);
+  EXPECT_EQ(a.log->count("b sent no heartbeat") + b.log->count("a sent no heartbeat"), 0u);
+  stop_node(a);
+  stop_node(b);
 }
 
 }  // namespace

@@ -1,3 +1,5 @@
+// Tests the ownership rules of a node's data directory on real files: the identity file, the lock,
+// and the detection of deleted directories.
 #include "runtime/live/live_disk.hpp"
 #include "tests/live/temporary_directory.hpp"
 
@@ -28,22 +30,22 @@ TEST_F(DataDirectory, BelongsToTheNodeThatClaimedIt) {
   EXPECT_TRUE(claim_directory(*opened(), "demo", "a"));
 }
 
-TEST_F(DataDirectory, IsRefusedToAnotherNode) {
+TEST_F(DataDirectory, RejectsAnotherNode) {
   ASSERT_TRUE(claim_directory(*opened(), "demo", "a"));
-  auto answer = claim_directory(*opened(), "demo", "b");
-  ASSERT_FALSE(answer);
-  EXPECT_EQ(answer.error().code, errc::wrong_owner);
-  EXPECT_THAT(answer.error().text,
+  auto outcome = claim_directory(*opened(), "demo", "b");
+  ASSERT_FALSE(outcome);
+  EXPECT_EQ(outcome.error().code, errc::wrong_owner);
+  EXPECT_THAT(outcome.error().text,
               AllOf(HasSubstr(path), HasSubstr("belongs to node a of cluster demo"),
                     HasSubstr("node b of cluster demo"), HasSubstr("'data'")));
 }
 
-TEST_F(DataDirectory, IsRefusedToAnotherCluster) {
+TEST_F(DataDirectory, RejectsAnotherCluster) {
   ASSERT_TRUE(claim_directory(*opened(), "demo", "a"));
   EXPECT_EQ(claim_directory(*opened(), "other", "a").error().code, errc::wrong_owner);
 }
 
-TEST_F(DataDirectory, IsRefusedWhenItHoldsSomebodyElsesFiles) {
+TEST_F(DataDirectory, IsRejectedIfItContainsUnrelatedFiles) {
   put("notes.txt", "mine");
   EXPECT_EQ(claim_directory(*opened(), "demo", "a").error().code, errc::wrong_owner);
 }
@@ -54,17 +56,17 @@ TEST_F(DataDirectory, IsClaimedAgainAfterACrashWhileClaiming) {
   EXPECT_TRUE(claim_directory(*opened(), "demo", "a"));
 }
 
-TEST_F(DataDirectory, OfANewerVersionIsRefused) {
+TEST_F(DataDirectory, IsRejectedIfItsFormatIsNewer) {
   put("identity", "understudy data directory, format 2\ncluster demo\nnode a\n");
   EXPECT_EQ(claim_directory(*opened(), "demo", "a").error().code, errc::newer_format);
 }
 
-TEST_F(DataDirectory, WithAnUnreadableIdentityIsRefused) {
+TEST_F(DataDirectory, IsRejectedIfItsIdentityFileIsUnreadable) {
   put("identity", "x");
   EXPECT_EQ(claim_directory(*opened(), "demo", "a").error().code, errc::wrong_owner);
 }
 
-TEST_F(DataDirectory, InUseIsRefusedUntilItsUserIsGone) {
+TEST_F(DataDirectory, CannotBeOpenedWhileLocked) {
   auto user = opened();
   auto second = live_disk::open_directory(path);
   ASSERT_FALSE(second);
@@ -74,13 +76,13 @@ TEST_F(DataDirectory, InUseIsRefusedUntilItsUserIsGone) {
   EXPECT_TRUE(live_disk::open_directory(path));
 }
 
-TEST_F(DataDirectory, IsMissedWithEachFolderThatWasMadeInIt) {
+TEST_F(DataDirectory, DetectsExternalDeletionOfItselfOrASubdirectory) {
   auto user = opened();
   ASSERT_TRUE(user->make_directory("kv"));
   ASSERT_TRUE(user->make_directory("kv/log"));
   ASSERT_TRUE(user->make_directory("kv/old"));
   ASSERT_TRUE(user->remove("kv/old"));
-  EXPECT_TRUE(user->is_in_place()) << "what its user removes is not missed";
+  EXPECT_TRUE(user->is_in_place()) << "a removal through the disk port is not an external deletion";
   std::filesystem::remove_all(path + "/kv/log");
   EXPECT_FALSE(user->is_in_place());
   ASSERT_TRUE(user->claim("demo", "a"));
@@ -91,18 +93,18 @@ TEST_F(DataDirectory, IsMissedWithEachFolderThatWasMadeInIt) {
   EXPECT_TRUE(user->is_in_place());
 }
 
-TEST_F(DataDirectory, IsFreeOnceItsUserReleasesIt) {
+TEST_F(DataDirectory, CanBeOpenedAgainAfterRelease) {
   auto user = opened();
   user->release();
   EXPECT_TRUE(live_disk::open_directory(path));
 }
 
-TEST_F(DataDirectory, ThatCannotBeMadeIsOneClearError) {
+TEST_F(DataDirectory, ReportsAClearErrorIfItCannotBeCreated) {
   std::ofstream{path} << "a file, no directory";
-  auto answer = live_disk::open_directory(path);
-  ASSERT_FALSE(answer);
-  EXPECT_EQ(answer.error().code, errc::io_failed);
-  EXPECT_THAT(answer.error().text, AllOf(HasSubstr(path), HasSubstr("'data'")));
+  auto outcome = live_disk::open_directory(path);
+  ASSERT_FALSE(outcome);
+  EXPECT_EQ(outcome.error().code, errc::io_failed);
+  EXPECT_THAT(outcome.error().text, AllOf(HasSubstr(path), HasSubstr("'data'")));
 }
 
 }  // namespace

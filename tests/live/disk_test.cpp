@@ -1,4 +1,5 @@
-// What only a disk of POSIX files has to show; tests/disk has the contract of all.
+// Tests behavior that is specific to the POSIX disk. tests/disk has the contract tests for all
+// disks.
 #include "runtime/live/live_disk.hpp"
 #include "tests/live/temporary_directory.hpp"
 
@@ -20,7 +21,7 @@ struct LiveDisk : testing::Test {
   std::shared_ptr<live_disk> disk = *live_disk::open_directory(home / "data");
 };
 
-TEST_F(LiveDisk, ReportsAFullDiskAsDiskFull) {
+TEST_F(LiveDisk, MapsEnospcToDiskFull) {
   std::ofstream{home / "data/full"}.flush();
   std::filesystem::remove(home / "data/full");
   std::filesystem::create_symlink("/dev/full", home / "data/full");

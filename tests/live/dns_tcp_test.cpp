@@ -1,4 +1,5 @@
-// DNS over TCP between real sockets: its bounds, and that it goes on answering beyond them.
+// Tests the DNS-over-TCP server with real sockets. The server must enforce its limits and keep
+// answering queries when clients exceed the limits.
 #include "runtime/metrics.hpp"
 #include "runtime/net/dns/dns_tcp.hpp"
 #include "tests/dns/sample_zone.hpp"
@@ -27,30 +28,31 @@ class client {
     connected_ = ::connect(socket_.get(), reinterpret_cast<sockaddr*>(&where), sizeof where) == 0;
   }
   bool connected() const { return connected_; }
-  bool send(const bytes& what) {
-    return ::send(socket_.get(), what.data(), what.size(), MSG_NOSIGNAL) ==
-           static_cast<ssize_t>(what.size());
+  bool send(const bytes& data) {
+    return ::send(socket_.get(), data.data(), data.size(), MSG_NOSIGNAL) ==
+           static_cast<ssize_t>(data.size());
   }
-  /// So many bytes; fewer when the other side closes, or after a minute.
-  bytes take(std::size_t count) {
+  /// Reads `count` bytes. Returns fewer bytes if the server closes the connection or sends nothing
+  /// for a minute.
+  bytes read_bytes(std::size_t count) {
     bytes got;
     while (got.size() < count && readable()) {
-      bytes piece(count - got.size());
-      const auto size = ::recv(socket_.get(), piece.data(), piece.size(), 0);
+      bytes chunk(count - got.size());
+      const auto size = ::recv(socket_.get(), chunk.data(), chunk.size(), 0);
       if (size <= 0) break;
-      got.insert(got.end(), piece.begin(), piece.begin() + size);
+      got.insert(got.end(), chunk.begin(), chunk.begin() + size);
     }
     return got;
   }
-  /// The answer's code; -1: closed without one.
-  int answer() {
-    const auto length = take(2);
+  /// Reads one DNS response and returns its RCODE, or -1 if no complete response arrives.
+  int read_rcode() {
+    const auto length = read_bytes(2);
     if (length.size() < 2) return -1;
     const auto size = static_cast<std::size_t>(length[0] << 8 | length[1]);
-    const auto whole = take(size);
+    const auto whole = read_bytes(size);
     return whole.size() < size || size < 12 ? -1 : whole[3] & 15;
   }
-  bool closed_by_server() { return take(1).empty(); }
+  bool closed_by_server() { return read_bytes(1).empty(); }
 
  private:
   bool readable() {
@@ -70,9 +72,9 @@ bytes framed(const bytes& query) {
 
 class DnsTcp : public testing::Test {
  protected:
-  void open(const dns_tcp_options& how) {
+  void open(const dns_tcp_options& options) {
     answers_->set(dns::test::table_of(dns::test::sample_zone()));
-    auto opened = dns_tcp::open({"127.0.0.1", 0}, how, answers_, std::make_shared<metrics>());
+    auto opened = dns_tcp::open({"127.0.0.1", 0}, options, answers_, std::make_shared<metrics>());
     ASSERT_TRUE(opened) << opened.error().text;
     server_ = std::move(*opened);
   }
@@ -83,52 +85,52 @@ class DnsTcp : public testing::Test {
   std::unique_ptr<dns_tcp> server_;
 };
 
-TEST_F(DnsTcp, AnswersSeveralQueriesInTheirOrderHoweverTheyArrive) {
+TEST_F(DnsTcp, AnswersPipelinedQueriesInOrderWhenSentByteByByte) {
   open({});
   client one{port()};
   bytes all = query_;
   const auto other = framed(dns::test::make_query("nobody.example.test", LDNS_RR_TYPE_A));
   all.insert(all.end(), other.begin(), other.end());
   for (const auto byte : all) ASSERT_TRUE(one.send({byte}));
-  EXPECT_EQ(one.answer(), 0);
-  EXPECT_EQ(one.answer(), 3) << "no such name";
+  EXPECT_EQ(one.read_rcode(), 0);
+  EXPECT_EQ(one.read_rcode(), 3) << "no such name";
 }
 
-TEST_F(DnsTcp, BeyondTheBoundTheOneThatIsSilentLongestGivesWay) {
+TEST_F(DnsTcp, ClosesTheLongestIdleConnectionAtTheLimit) {
   open({.connections_max = 3, .idle_timeout = 60s});
   client first{port()};
   client second{port()};
   client third{port()};
   for (auto* each : {&first, &second, &third}) {
     ASSERT_TRUE(each->send(query_));
-    ASSERT_EQ(each->answer(), 0);
+    ASSERT_EQ(each->read_rcode(), 0);
   }
-  ASSERT_TRUE(first.send(query_));  // now the second is silent longest
-  ASSERT_EQ(first.answer(), 0);
+  ASSERT_TRUE(first.send(query_));  // `second` has now been idle the longest
+  ASSERT_EQ(first.read_rcode(), 0);
   client fourth{port()};
   ASSERT_TRUE(fourth.send(query_));
-  EXPECT_EQ(fourth.answer(), 0);
+  EXPECT_EQ(fourth.read_rcode(), 0);
   EXPECT_TRUE(second.closed_by_server());
   for (auto* each : {&first, &third, &fourth}) {
     ASSERT_TRUE(each->send(query_));
-    EXPECT_EQ(each->answer(), 0);
+    EXPECT_EQ(each->read_rcode(), 0);
   }
 }
 
-TEST_F(DnsTcp, HundredsThatSayNothingKeepNobodyOut) {
+TEST_F(DnsTcp, IdleConnectionsDoNotLockOutNewClients) {
   open({.connections_max = 16, .idle_timeout = 60s});
   std::vector<std::unique_ptr<client>> silent;
   for (int i = 0; i < 200; ++i) {
     silent.push_back(std::make_unique<client>(port()));
     ASSERT_TRUE(silent.back()->connected());
   }
-  client asks{port()};
-  ASSERT_TRUE(asks.send(query_));
-  EXPECT_EQ(asks.answer(), 0);
+  client active{port()};
+  ASSERT_TRUE(active.send(query_));
+  EXPECT_EQ(active.read_rcode(), 0);
   EXPECT_TRUE(silent.front()->closed_by_server());
 }
 
-TEST_F(DnsTcp, ClosesWhoeverSendsNoWholeQueryForTooLong) {
+TEST_F(DnsTcp, ClosesAConnectionWithoutACompleteQueryAfterTheTimeout) {
   open({.idle_timeout = 200ms});
   client silent{port()};
   client half{port()};
@@ -137,25 +139,26 @@ TEST_F(DnsTcp, ClosesWhoeverSendsNoWholeQueryForTooLong) {
   EXPECT_TRUE(half.closed_by_server());
 }
 
-TEST_F(DnsTcp, ClosesWhoeverAnnouncesMoreThanAQueryHas) {
+TEST_F(DnsTcp, ClosesAConnectionThatAnnouncesAnOversizedQuery) {
   open({});
   client large{port()};
   ASSERT_TRUE(large.send({0xff, 0xff, 0, 0}));
   EXPECT_TRUE(large.closed_by_server());
   client after{port()};
   ASSERT_TRUE(after.send(query_));
-  EXPECT_EQ(after.answer(), 0);
+  EXPECT_EQ(after.read_rcode(), 0);
 }
 
-// It asks and asks and reads nothing: it is not read from any more, then it is closed.
-TEST_F(DnsTcp, WhoReadsNoAnswersIsNotReadFrom) {
+// The client keeps sending queries and never reads. The server first stops reading (backpressure)
+// and then closes the connection.
+TEST_F(DnsTcp, StopsReadingFromAClientThatReadsNoAnswers) {
   open({.idle_timeout = 300ms});
   client greedy{port()};
   bytes many;
   for (int i = 0; i < 2000; ++i) many.insert(many.end(), query_.begin(), query_.end());
-  bool taken = true;
-  for (int i = 0; i < 1000 && taken; ++i) taken = greedy.send(many);
-  EXPECT_FALSE(taken) << "70 MB of queries were taken, and no answer was read";
+  bool accepted = true;
+  for (int i = 0; i < 1000 && accepted; ++i) accepted = greedy.send(many);
+  EXPECT_FALSE(accepted) << "70 MB of queries were accepted, and no answer was read";
 }
 
 }  // namespace

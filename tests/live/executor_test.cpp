@@ -1,3 +1,5 @@
+// Tests the live executor on real threads: job order within a lane, inline execution, and
+// scheduling on the idle lane.
 #include "runtime/live/live_executor.hpp"
 
 #include <gtest/gtest.h>
@@ -12,17 +14,17 @@
 namespace understudy {
 namespace {
 
-/// A job of that lane runs, until what this returns is set.
+/// Blocks the lane with a running job until the caller sets the returned promise.
 std::promise<void> keep_busy(live_executor& jobs, lane where) {
-  auto begun = std::make_shared<std::promise<void>>();
+  auto started = std::make_shared<std::promise<void>>();
   std::promise<void> release;
   jobs.run(where,
-           [begun, until = release.get_future().share()] {
-             begun->set_value();
+           [started, until = release.get_future().share()] {
+             started->set_value();
              until.wait();
            },
            {}, {});
-  begun->get_future().wait();
+  started->get_future().wait();
   return release;
 }
 
@@ -36,7 +38,7 @@ TEST(LiveExecutor, RunsTheJobsOfALaneInOrder) {
   EXPECT_TRUE(std::is_sorted(ran.begin(), ran.end()));
 }
 
-TEST(LiveExecutor, LetsOneLaneWorkWhileAnotherIsBusy) {
+TEST(LiveExecutor, RunsOneLaneWhileAnotherIsBlocked) {
   live_executor jobs;
   std::promise<void> release;
   std::promise<void> ran;
@@ -46,7 +48,7 @@ TEST(LiveExecutor, LetsOneLaneWorkWhileAnotherIsBusy) {
   release.set_value();
 }
 
-TEST(LiveExecutor, FinishesWhatIsQueuedAndTakesNoMore) {
+TEST(LiveExecutor, FinishRunsQueuedJobsAndRejectsNewJobs) {
   int ran = 0;
   live_executor jobs;
   for (int i = 0; i < 100; ++i) jobs.run(lane::bulk, [&ran] { ++ran; }, {}, {});
@@ -56,14 +58,14 @@ TEST(LiveExecutor, FinishesWhatIsQueuedAndTakesNoMore) {
   EXPECT_EQ(ran, 100);
 }
 
-TEST(LiveExecutor, RunsABriefJobAtOnceWhenTheLaneIsIdle) {
+TEST(LiveExecutor, RunsAJobInlineWhenAllLanesAreEmpty) {
   live_executor jobs;
   std::thread::id ran_on;
   jobs.try_run_inline(lane::log, [&ran_on] { ran_on = std::this_thread::get_id(); }, {}, {});
   EXPECT_EQ(ran_on, std::this_thread::get_id());
 }
 
-TEST(LiveExecutor, RunsNoBriefJobAtOnceAfterOneThatTookLong) {
+TEST(LiveExecutor, DisablesInlineExecutionAfterASlowJob) {
   live_executor jobs{std::chrono::hours{1}};
   std::promise<void> never;
   jobs.try_run_inline(
@@ -74,7 +76,7 @@ TEST(LiveExecutor, RunsNoBriefJobAtOnceAfterOneThatTookLong) {
   EXPECT_NE(ran_on, std::this_thread::get_id());
 }
 
-TEST(LiveExecutor, RunsNoBriefJobAtOnceWhileAnotherLaneIsBusy) {
+TEST(LiveExecutor, DoesNotRunAJobInlineWhileAnotherLaneIsBusy) {
   live_executor jobs;
   auto release = keep_busy(jobs, lane::bulk);
   std::promise<std::thread::id> ran_on;
@@ -84,8 +86,8 @@ TEST(LiveExecutor, RunsNoBriefJobAtOnceWhileAnotherLaneIsBusy) {
   release.set_value();
 }
 
-// Loading what was received takes seconds, and waits for whatever else there is to do.
-TEST(LiveExecutor, TheIdleLaneGetsTheTimeThatIsLeftAndHoldsUpNobody) {
+// Loading a received snapshot takes seconds, so such a job must yield to all other work.
+TEST(LiveExecutor, IdleLaneUsesSchedIdleAndDoesNotPreventInlineJobs) {
   live_executor jobs;
   std::promise<int> policy;
   jobs.run(lane::idle, [&policy] { policy.set_value(::sched_getscheduler(0)); }, {}, {});
@@ -97,16 +99,16 @@ TEST(LiveExecutor, TheIdleLaneGetsTheTimeThatIsLeftAndHoldsUpNobody) {
   release.set_value();
 }
 
-// A process that is killed ends with its last thread. One that waits for idle time would keep its
-// ports, and others from taking over, for seconds while the machine is busy.
-TEST(LiveExecutor, NoThreadWaitsForWorkInIdleTime) {
+// A killed process exits only when its last thread has exited. On a busy machine, a SCHED_IDLE
+// thread would keep the process's ports open for seconds and delay the failover.
+TEST(LiveExecutor, NoThreadWaitsForWorkUnderSchedIdle) {
   const live_executor jobs;
   for (const auto& each : std::filesystem::directory_iterator{"/proc/self/task"})
     EXPECT_NE(::sched_getscheduler(std::stoi(each.path().filename())), SCHED_IDLE);
 }
 
-// The machine has no idle time: what is left of a long job gets time like any work.
-TEST(LiveExecutor, AJobInStepsThatStarvesGoesOnElsewhere) {
+// If the machine has no idle CPU time, the remaining steps of a job run with normal priority.
+TEST(LiveExecutor, StarvedStepJobMovesToTheFallbackThread) {
   const std::chrono::nanoseconds none{0};
   live_executor jobs{none, none};
   std::vector<int> policies;
@@ -122,8 +124,8 @@ TEST(LiveExecutor, AJobInStepsThatStarvesGoesOnElsewhere) {
   EXPECT_EQ(policies, (std::vector<int>{SCHED_IDLE, SCHED_OTHER, SCHED_OTHER}));
 }
 
-// What the idle lane is at may take minutes, like freeing ten million records.
-TEST(LiveExecutor, AJobInStepsDoesNotWaitForTheIdleLane) {
+// A job on the idle lane can take minutes, for example to free ten million records.
+TEST(LiveExecutor, StepJobDoesNotWaitForABusyIdleLane) {
   live_executor jobs;
   auto release = keep_busy(jobs, lane::idle);
   std::promise<int> policy;
@@ -137,7 +139,7 @@ TEST(LiveExecutor, AJobInStepsDoesNotWaitForTheIdleLane) {
   release.set_value();
 }
 
-TEST(LiveExecutor, AJobInStepsThatGetsTimeStaysWhereItIs) {
+TEST(LiveExecutor, StepJobStaysOnTheIdleLaneUnlessStarved) {
   live_executor jobs{std::chrono::hours{1}, std::chrono::hours{1}};
   std::vector<int> policies;
   jobs.run_steps(
@@ -150,7 +152,7 @@ TEST(LiveExecutor, AJobInStepsThatGetsTimeStaysWhereItIs) {
   EXPECT_EQ(policies, (std::vector<int>{SCHED_IDLE, SCHED_IDLE, SCHED_IDLE}));
 }
 
-TEST(LiveExecutor, QueuesABriefJobBehindOneThatRuns) {
+TEST(LiveExecutor, QueuesAnInlineJobBehindARunningJob) {
   live_executor jobs;
   auto release = keep_busy(jobs, lane::log);
   std::vector<int> ran;
@@ -160,7 +162,7 @@ TEST(LiveExecutor, QueuesABriefJobBehindOneThatRuns) {
   jobs.finish();
   EXPECT_EQ(ran, (std::vector<int>{1, 2}));
   jobs.try_run_inline(lane::log, [&ran] { ran.push_back(3); }, {}, {});
-  EXPECT_EQ(ran.size(), 2u) << "it takes no more";
+  EXPECT_EQ(ran.size(), 2u) << "a finished executor accepts no jobs";
 }
 
 TEST(LiveExecutor, MayBeDestroyedByItsOwnThread) {

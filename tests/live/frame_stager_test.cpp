@@ -1,4 +1,4 @@
-// In which order frames go out to a peer, and in what pieces.
+// Unit tests for frame_stager, which orders and fragments the frames that a link sends to a peer.
 #include "runtime/net/links/frame_stager.hpp"
 #include "tests/messages/frame_samples.hpp"
 
@@ -11,8 +11,8 @@ namespace {
 
 constexpr std::size_t write_bytes = 100'000;
 
-/// Everything that is staged, as it goes out.
-std::vector<char> rest_of(frame_stager& stage) {
+/// Drains the stager and returns the bytes in send order.
+std::vector<char> drain_stager(frame_stager& stage) {
   std::vector<char> all;
   while (!stage.empty()) {
     std::vector<char> written;
@@ -23,9 +23,10 @@ std::vector<char> rest_of(frame_stager& stage) {
   return all;
 }
 
-/// What a peer reads of it: the previous index of append requests.
+/// Drains the stager and returns the previousIndex of each AppendRequest, in the order in which a
+/// peer would receive the frames.
 std::vector<std::uint64_t> order_of(frame_stager& stage) {
-  const auto written = rest_of(stage);
+  const auto written = drain_stager(stage);
   const auto result = read_all(std::as_bytes(std::span{written}));
   EXPECT_EQ(result.ended, frame_error::none);
   std::vector<std::uint64_t> order;
@@ -36,7 +37,8 @@ std::vector<std::uint64_t> order_of(frame_stager& stage) {
   return order;
 }
 
-/// `number`: its previous index.
+/// Creates an AppendRequest for the actor `to`. `number` is stored as previousIndex and identifies
+/// the frame.
 frame append(std::uint64_t number, std::size_t bytes, const std::string& to,
              bool overtakes = false) {
   return make_frame<message::AppendRequest>(
@@ -48,7 +50,7 @@ frame append(std::uint64_t number, std::size_t bytes, const std::string& to,
 
 using numbers = std::vector<std::uint64_t>;
 
-TEST(FrameStager, LetsSmallFramesPassALargeOne) {
+TEST(FrameStager, SmallFramesOvertakeALargeFrame) {
   frame_stager stage;
   stage.add(append(1, 1'000'000, "x"));
   stage.add(append(2, 10, "y"));
@@ -56,23 +58,24 @@ TEST(FrameStager, LetsSmallFramesPassALargeOne) {
   EXPECT_EQ(order_of(stage), (numbers{3, 2, 1}));
 }
 
-TEST(FrameStager, LetsASmallFramePassALargeOneThatHasBegun) {
+TEST(FrameStager, SmallFrameOvertakesAPartiallySentLargeFrame) {
   frame_stager stage;
   stage.add(append(1, 1'000'000, "x"));
-  std::vector<char> begun;
-  stage.fill(begun, write_bytes);
+  std::vector<char> started;
+  stage.fill(started, write_bytes);
   stage.add(append(2, 10, "y"));
-  const auto rest = rest_of(stage);
+  const auto rest = drain_stager(stage);
   wire_reader reader;
-  reading result;
-  feed(reader, std::as_bytes(std::span{begun}), result);
+  wire_read_result result;
+  feed(reader, std::as_bytes(std::span{started}), result);
   EXPECT_TRUE(result.frames.empty());
   feed(reader, std::as_bytes(std::span{rest}).first(1000), result);
-  EXPECT_EQ(result.frames.size(), 1u) << "the small one";
+  EXPECT_EQ(result.frames.size(), 1u) << "only the small frame is complete";
 }
 
-// The second would be refused before the first, and both sent once more.
-TEST(FrameStager, KeepsTheOrderOfWhatGoesToOneActor) {
+// A follower would reject the second append if it arrived before the first, and the leader would
+// have to resend both.
+TEST(FrameStager, PreservesTheOrderOfFramesToOneActor) {
   frame_stager stage;
   stage.add(append(1, 1'000'000, "x"));
   stage.add(append(2, 10, "x"));
@@ -80,9 +83,9 @@ TEST(FrameStager, KeepsTheOrderOfWhatGoesToOneActor) {
   EXPECT_EQ(order_of(stage), (numbers{3, 1, 2}));
 }
 
-// On a slow link hundreds of KB of small ones wait. A large one that arrived between them would be
-// refused, and all sent once more.
-TEST(FrameStager, KeepsALargeFrameBehindWhatWasThereBeforeIt) {
+// On a slow link, hundreds of KB of small appends can be queued. If a large append overtook them,
+// the follower would reject the large append and the leader would have to resend all appends.
+TEST(FrameStager, LargeFrameDoesNotOvertakeEarlierSmallFrames) {
   frame_stager stage;
   numbers expected;
   for (std::uint64_t each = 1; each <= 10; ++each) {
@@ -94,13 +97,13 @@ TEST(FrameStager, KeepsALargeFrameBehindWhatWasThereBeforeIt) {
   EXPECT_EQ(order_of(stage), expected);
 }
 
-TEST(FrameStager, GoesOnWithALargeFrameHoweverMuchIsSmall) {
+TEST(FrameStager, SmallFramesDoNotStarveALargeFrame) {
   frame_stager stage;
   stage.add(append(0, 200'000, "x"));
   std::uint64_t number = 0;
   std::vector<char> written;
   wire_reader reader;
-  reading result;
+  wire_read_result result;
   for (int i = 0; i < 4; ++i) {
     for (int each = 0; each < 10; ++each) stage.add(append(++number, 20'000, "y"));
     written.clear();

@@ -1,4 +1,4 @@
-// The server before clients of every speed.
+// Tests the admin HTTP server over real sockets, with fast, slow and hostile clients.
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/net/socket.hpp"
@@ -22,9 +22,9 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr milliseconds enough{30'000};
+constexpr milliseconds long_timeout{30'000};
 
-/// A client that sends what it is told, when it is told.
+/// An HTTP client that sends raw bytes, so that a test controls the content and the timing.
 class raw_http {
  public:
   explicit raw_http(std::uint16_t port) : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
@@ -43,16 +43,17 @@ class raw_http {
     }
   }
 
-  /// Until the server closes.
-  std::string rest() const {
+  /// Reads until the server closes the connection. Appends a marker after a timeout or a reset.
+  std::string read_until_closed() const {
     std::string all;
-    char piece[4096];
+    char chunk[4096];
     for (;;) {
       pollfd watched{socket_.get(), POLLIN, 0};
-      if (::poll(&watched, 1, static_cast<int>(enough.count())) <= 0) return all + "(silence)";
-      const auto count = ::recv(socket_.get(), piece, sizeof piece, 0);
+      if (::poll(&watched, 1, static_cast<int>(long_timeout.count())) <= 0)
+        return all + "(silence)";
+      const auto count = ::recv(socket_.get(), chunk, sizeof chunk, 0);
       if (count <= 0) return count == 0 ? all : all + "(reset)";
-      all.append(piece, static_cast<std::size_t>(count));
+      all.append(chunk, static_cast<std::size_t>(count));
     }
   }
 
@@ -62,7 +63,8 @@ class raw_http {
 
 struct HttpServer : testing::Test {
   std::mutex mutex;
-  std::vector<http_reply> kept;  ///< of requests for /later
+  std::vector<http_reply>
+      pending_replies;  ///< The pending replies to requests for /later and /late.
   std::unique_ptr<http_server> server;
   endpoint where{"127.0.0.1", 0};
 
@@ -77,15 +79,15 @@ struct HttpServer : testing::Test {
       if (request.path == "/throws") throw std::runtime_error{"x"};
       if (request.path == "/work")
         return reply.run_on_worker([] { throw std::runtime_error{"x"}; });
-      if (request.path == "/drops") return reply.set_fallback(enough, {504, "gone"});
+      if (request.path == "/drops") return reply.set_fallback(long_timeout, {504, "gone"});
       if (request.path == "/late") {
         const std::lock_guard lock{mutex};
-        kept.push_back(reply);
+        pending_replies.push_back(reply);
         return reply.set_fallback(milliseconds{1}, {504, "late"});
       }
       if (request.path == "/later") {
         const std::lock_guard lock{mutex};
-        return kept.push_back(reply);
+        return pending_replies.push_back(reply);
       }
       reply.send({request.path == "/missing" ? 404 : 200,
                   request.method + " " + request.path + " " + request.body, "text/plain"});
@@ -93,21 +95,21 @@ struct HttpServer : testing::Test {
   }
   std::size_t waiting() {
     const std::lock_guard lock{mutex};
-    return kept.size();
+    return pending_replies.size();
   }
-  std::vector<http_reply> take_kept() {
+  std::vector<http_reply> take_pending_replies() {
     const std::lock_guard lock{mutex};
-    return std::exchange(kept, {});
+    return std::exchange(pending_replies, {});
   }
 
   result<http_response> call(std::string method, std::string path, std::string body = "",
                              http_headers headers = {}) const {
     return http_call(where,
                      {std::move(method), std::move(path), std::move(body), {}, std::move(headers)},
-                     enough);
+                     long_timeout);
   }
   int status(const std::string& path) const {
-    const auto answer = http_call(where, {"GET", path, ""}, enough);
+    const auto answer = http_call(where, {"GET", path, ""}, long_timeout);
     return answer ? (*answer).status : 0;
   }
 };
@@ -123,10 +125,11 @@ TEST_F(HttpServer, AnswersGetPostAndHead) {
   EXPECT_EQ(status("/missing"), 404);
   const raw_http head{where.port};
   head.send("HEAD /healthz HTTP/1.0\r\n\r\n");
-  EXPECT_TRUE(head.rest().ends_with("Content-Length: 13\r\nConnection: close\r\n\r\n"));
+  EXPECT_TRUE(
+      head.read_until_closed().ends_with("Content-Length: 13\r\nConnection: close\r\n\r\n"));
 }
 
-TEST_F(HttpServer, AnswersWhateverBecomesOfTheHandler) {
+TEST_F(HttpServer, RepliesWhenAHandlerThrowsDropsOrDelaysTheReply) {
   serve();
   EXPECT_EQ(status("/throws"), 500);
   EXPECT_EQ(status("/work"), 500);
@@ -134,8 +137,8 @@ TEST_F(HttpServer, AnswersWhateverBecomesOfTheHandler) {
   EXPECT_EQ(status("/late"), 504);
 }
 
-// Neither slow clients nor requests that wait may keep a probe from its answer.
-TEST_F(HttpServer, AnswersWhileOthersAreSlowOrWait) {
+// Neither slow clients nor pending requests may delay the response to a health check.
+TEST_F(HttpServer, RepliesDespiteSlowClientsAndPendingRequests) {
   serve();
   std::vector<std::unique_ptr<raw_http>> others;
   for (int i = 0; i < 100; ++i) {
@@ -144,11 +147,11 @@ TEST_F(HttpServer, AnswersWhileOthersAreSlowOrWait) {
   }
   while (waiting() < 50) std::this_thread::yield();
   EXPECT_EQ(status("/healthz"), 200);
-  for (const auto& reply : take_kept()) reply.send({200, "at last"});
-  EXPECT_TRUE(others.front()->rest().ends_with("at last"));
+  for (const auto& reply : take_pending_replies()) reply.send({200, "at last"});
+  EXPECT_TRUE(others.front()->read_until_closed().ends_with("at last"));
 }
 
-TEST_F(HttpServer, ClosesTheOldestForTheNewest) {
+TEST_F(HttpServer, ClosesTheOldestConnectionAtTheLimit) {
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
@@ -158,10 +161,10 @@ TEST_F(HttpServer, ClosesTheOldestForTheNewest) {
   std::vector<std::unique_ptr<raw_http>> idle;
   for (int i = 0; i < 1100; ++i) idle.push_back(std::make_unique<raw_http>(where.port));
   EXPECT_EQ(status("/healthz"), 200);
-  EXPECT_NE(idle.front()->rest(), "(silence)");
+  EXPECT_NE(idle.front()->read_until_closed(), "(silence)");
 }
 
-TEST_F(HttpServer, RefusesMoreThanCanWaitButAnswersWhoAsksWhy) {
+TEST_F(HttpServer, RejectsRequestsWhenOverloadedButStillServesStatus) {
   serve();
   std::vector<std::unique_ptr<raw_http>> others;
   for (int i = 0; i < 512; ++i) {
@@ -174,26 +177,28 @@ TEST_F(HttpServer, RefusesMoreThanCanWaitButAnswersWhoAsksWhy) {
   EXPECT_EQ(status("/api/v1/status"), 200);
 }
 
-// The client is still sending when it is refused: it must get the answer, not a reset.
-TEST_F(HttpServer, RefusesBodiesBeyondTheLimitWithAnAnswer) {
+// The client is still sending when the server rejects the request. The client must receive the
+// response instead of a connection reset.
+TEST_F(HttpServer, RejectsOversizedBodiesWith413) {
   serve();
   EXPECT_EQ(call("POST", "/x", std::string(http_body_max, 'x'))->status, 200);
   EXPECT_EQ(call("POST", "/x", std::string(http_body_max + 1, 'x'))->status, 413);
   const raw_http chunked{where.port};
   chunked.send("POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n");
-  const auto piece = "10000\r\n" + std::string(65536, 'x') + "\r\n";
-  for (int i = 0; i < 64; ++i) chunked.send(piece);
-  EXPECT_TRUE(chunked.rest().starts_with("HTTP/1.1 413 "));
+  const auto chunk = "10000\r\n" + std::string(65536, 'x') + "\r\n";
+  for (int i = 0; i < 64; ++i) chunked.send(chunk);
+  EXPECT_TRUE(chunked.read_until_closed().starts_with("HTTP/1.1 413 "));
 }
 
-// As a browser sends it for a page of evil.example, whose name leads here by now.
-TEST_F(HttpServer, RefusesWhatAPageOfAnotherSiteMaySend) {
+// DNS rebinding and cross-site requests: a browser sends these requests for a page of evil.example,
+// whose name may now resolve to this server.
+TEST_F(HttpServer, RejectsForeignHostAndOriginHeaders) {
   serve();
   const auto as = [&](const std::string& host, const std::string& origin = "") {
     const raw_http client{where.port};
     client.send("POST /x HTTP/1.1\r\nHost: " + host +
                 (origin.empty() ? "" : "\r\nOrigin: " + origin) + "\r\n\r\n");
-    return client.rest().substr(9, 3);
+    return client.read_until_closed().substr(9, 3);
   };
   EXPECT_EQ(as("evil.example:8101", "http://evil.example:8101"), "403");
   EXPECT_EQ(as("evil.example"), "403");
@@ -206,27 +211,27 @@ TEST_F(HttpServer, RefusesWhatAPageOfAnotherSiteMaySend) {
     EXPECT_EQ(as(own), "200") << own;
   const raw_http probe{where.port};
   probe.send("GET /healthz HTTP/1.1\r\nHost: balancer.example\r\n\r\n");
-  EXPECT_TRUE(probe.rest().starts_with("HTTP/1.1 200 "));
+  EXPECT_TRUE(probe.read_until_closed().starts_with("HTTP/1.1 200 "));
 }
 
-TEST_F(HttpServer, InvitesABody) {
+TEST_F(HttpServer, AcceptsABodyAfterExpect100Continue) {
   serve();
   const raw_http client{where.port};
   client.send("POST /x HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
   client.send("{}");
-  const auto answer = client.rest();
+  const auto answer = client.read_until_closed();
   EXPECT_TRUE(answer.ends_with("POST /x {}")) << answer;
 }
 
-TEST_F(HttpServer, SaysThatAPortIsTaken) {
+TEST_F(HttpServer, ReportsThatThePortIsInUse) {
   const auto second = http_server::bind(where);
   ASSERT_FALSE(second);
   EXPECT_EQ(second.error().text, "admin " + to_string(where) +
-                                     " is in use by another program; stop that one or choose "
+                                     " is in use by another program; stop that program or choose "
                                      "another port");
 }
 
-TEST_F(HttpServer, TellsNoListenerFromNoAnswer) {
+TEST_F(HttpServer, ClientDistinguishesConnectionRefusedFromTimeout) {
   const auto silent = http_call(where, {"GET", "/", ""}, milliseconds{50});  // bound, not serving
   ASSERT_FALSE(silent);
   EXPECT_EQ(silent.error().code, errc::io_failed);
@@ -236,22 +241,22 @@ TEST_F(HttpServer, TellsNoListenerFromNoAnswer) {
   EXPECT_EQ(nobody.error().code, errc::unreachable);
 }
 
-TEST_F(HttpServer, EndsWhileNobodyAsks) {
+TEST_F(HttpServer, ShutsDownWhileIdle) {
   serve();
   server.reset();
   EXPECT_FALSE(call("GET", "/"));
 }
 
-// Who is answered while the node ends gets that answer.
-TEST_F(HttpServer, AnswersWhoWaitsWhenItEnds) {
+// A reply that a handler sends during shutdown must still reach the client.
+TEST_F(HttpServer, SendsPendingRepliesDuringShutdown) {
   serve();
   const raw_http client{where.port};
   client.send("GET /later HTTP/1.1\r\n\r\n");
   while (waiting() < 1) std::this_thread::yield();
   std::thread ending{[this] { server.reset(); }};
-  take_kept().front().send({200, "done"});
+  take_pending_replies().front().send({200, "done"});
   ending.join();
-  EXPECT_TRUE(client.rest().ends_with("done"));
+  EXPECT_TRUE(client.read_until_closed().ends_with("done"));
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
-// Links between nodes of this process, over TCP on loopback. "a" dials: its name is smaller.
+// Tests links between two nodes in this process, over loopback TCP. Node "a" dials because its name
+// is smaller.
 #include "runtime/net/links/link_network.hpp"
 #include "tests/live/live_cluster.hpp"
 
@@ -10,20 +11,21 @@
 namespace understudy {
 namespace {
 
-using test::happenings;
+using test::event_recorder;
 
 struct Links : testing::Test {
   test::temporary_directory home;
   live_system system;
   cluster_config cluster = test::make_cluster({"a", "b"}, home.path());
-  std::shared_ptr<happenings> heard = std::make_shared<happenings>();
+  std::shared_ptr<event_recorder> events = std::make_shared<event_recorder>();
 
   test::running_node start(const std::string& name) {
     return test::start_node(system, cluster, name);
   }
 };
 
-// Asks again while the queue is full: what a protocol with flow control would do.
+// Sends `count` numbered frames. Retries while the send queue is full, like a protocol with flow
+// control.
 void send_all(const node_ptr& from, node_id to, std::uint64_t count) {
   for (std::uint64_t i = 1; i <= count;) {
     auto answer = from->send(to, test::make_heartbeat(from, "sender", "listener", i));
@@ -34,41 +36,41 @@ void send_all(const node_ptr& from, node_id to, std::uint64_t count) {
   }
 }
 
-TEST_F(Links, CarryFramesThereAndBack) {
+TEST_F(Links, CarryFramesInBothDirections) {
   auto a = start("a");
   auto b = start("b");
-  auto listener = test::spawn_listener(system, a.node(), "listener", heard);
+  auto listener = test::spawn_listener(system, a.node(), "listener", events);
   auto echo = test::spawn_echo(system, b.node(), "echo");
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
   EXPECT_EQ(a.node()->send(b.node()->id, test::make_heartbeat(a.node(), "listener", "echo", 1)),
             errc::none);
-  EXPECT_TRUE(heard->wait_for("heard 1."));
-  test::end_actors(system, {listener, echo});
+  EXPECT_TRUE(events->wait_for("received 1."));
+  test::stop_actors(system, {listener, echo});
 }
 
 TEST_F(Links, KeepTheOrderOfAHundredThousandFramesInEachDirection) {
   constexpr std::uint64_t count = 100'000;
   auto a = start("a");
   auto b = start("b");
-  auto heard_by_a = std::make_shared<happenings>();
-  auto at_a = test::spawn_listener(system, a.node(), "listener", heard_by_a, count);
-  auto at_b = test::spawn_listener(system, b.node(), "listener", heard, count);
+  auto events_at_a = std::make_shared<event_recorder>();
+  auto at_a = test::spawn_listener(system, a.node(), "listener", events_at_a, count);
+  auto at_b = test::spawn_listener(system, b.node(), "listener", events, count);
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
   ASSERT_TRUE(b.log->wait_for("link_up peer=a"));
   {
     std::jthread one{[&] { send_all(a.node(), b.node()->id, count); }};
     std::jthread two{[&] { send_all(b.node(), a.node()->id, count); }};
   }
-  auto last = "heard " + std::to_string(count) + ".";
-  EXPECT_TRUE(heard->wait_for(last));
-  EXPECT_TRUE(heard_by_a->wait_for(last));
-  test::end_actors(system, {at_a, at_b});
+  auto last = "received " + std::to_string(count) + ".";
+  EXPECT_TRUE(events->wait_for(last));
+  EXPECT_TRUE(events_at_a->wait_for(last));
+  test::stop_actors(system, {at_a, at_b});
 }
 
 TEST_F(Links, CarryAFrameOfManyMegabytes) {
   auto a = start("a");
   auto b = start("b");
-  auto listener = test::spawn_listener(system, b.node(), "listener", heard);
+  auto listener = test::spawn_listener(system, b.node(), "listener", events);
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
   auto large = make_frame<message::Hello>({0, {a.node()->id, {}}, actor_key_of("listener"), {}},
                                           [](message::Hello::Builder hello) {
@@ -76,19 +78,20 @@ TEST_F(Links, CarryAFrameOfManyMegabytes) {
                                             hello.initCluster(20u << 20);
                                           });
   EXPECT_EQ(a.node()->send(b.node()->id, large), errc::none);
-  EXPECT_TRUE(heard->wait_for("heard 1."));
-  test::end_actors(system, {listener});
+  EXPECT_TRUE(events->wait_for("received 1."));
+  test::stop_actors(system, {listener});
 }
 
-// It reads nothing for longer than a link may be silent, and all buffers are full by then.
-TEST_F(Links, StandWhileThePeerIsAtLongWork) {
-  live_system other;  // with a loop of its own
+// Node b reads nothing for longer than the link's timeout, and all socket buffers fill up. The busy
+// heartbeats of b must keep the link open.
+TEST_F(Links, StayUpWhileThePeerIsBusy) {
+  live_system other;  // gives b its own event loop
   auto a = start("a");
   auto b = test::start_node(other, cluster, "b");
-  // What their heartbeats would tell.
+  // No heartbeat monitor runs here, so the test sets the incarnations that heartbeats would carry.
   a.node()->ports.busy_heartbeat->set_incarnation(b.node()->id, b.node()->incarnation);
   b.node()->ports.busy_heartbeat->set_incarnation(a.node()->id, a.node()->incarnation);
-  auto listener = test::spawn_listener(other, b.node(), "listener", heard);
+  auto listener = test::spawn_listener(other, b.node(), "listener", events);
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
   post(listener, task{[busy_heartbeat = b.node()->ports.busy_heartbeat] {
          busy_heartbeat->on_loop_iteration();
@@ -102,12 +105,12 @@ TEST_F(Links, StandWhileThePeerIsAtLongWork) {
         });
     EXPECT_EQ(a.node()->send(b.node()->id, large), errc::none);
   }
-  EXPECT_TRUE(heard->wait_for("heard 3."));
+  EXPECT_TRUE(events->wait_for("received 3."));
   EXPECT_EQ(a.log->count("link_down"), 0u);
-  test::end_actors(other, {listener});
+  test::stop_actors(other, {listener});
 }
 
-TEST_F(Links, RefuseAFrameLargerThanThePeerTakes) {
+TEST_F(Links, RejectAFrameAboveThePeersSizeLimit) {
   cluster.link.max_frame = 1u << 20;
   auto a = start("a");
   auto b = start("b");
@@ -118,7 +121,7 @@ TEST_F(Links, RefuseAFrameLargerThanThePeerTakes) {
   EXPECT_EQ(a.node()->send(b.node()->id, large), errc::overloaded);
 }
 
-TEST_F(Links, AreUnreachableBeforeThePeerIsThere) {
+TEST_F(Links, ReportUnreachableBeforeThePeerStarts) {
   auto a = start("a");
   EXPECT_EQ(a.node()->send(node_id_of("b"), test::make_heartbeat(a.node(), "x", "y", 1)),
             errc::unreachable);
@@ -126,8 +129,8 @@ TEST_F(Links, AreUnreachableBeforeThePeerIsThere) {
             errc::unreachable);
 }
 
-// The dialling side stays: it dials again when the accepting side is back.
-TEST_F(Links, StandAgainAfterTheAcceptingNodeRestarts) {
+// The dialing node keeps running and dials again until the accepting node is back.
+TEST_F(Links, ReconnectAfterTheAcceptingNodeRestarts) {
   auto a = start("a");
   for (int round = 0; round < 3; ++round) {
     auto b = start("b");
@@ -139,8 +142,8 @@ TEST_F(Links, StandAgainAfterTheAcceptingNodeRestarts) {
   }
 }
 
-// The accepting side stays: the restarted node dials.
-TEST_F(Links, StandAgainAfterTheDiallingNodeRestarts) {
+// The accepting node keeps running, and the restarted node dials.
+TEST_F(Links, ReconnectAfterTheDialingNodeRestarts) {
   auto b = start("b");
   for (int round = 0; round < 3; ++round) {
     auto a = start("a");
@@ -159,7 +162,7 @@ TEST_F(Links, ReportFramesForActorsThatDoNotExist) {
   EXPECT_TRUE(b.log->wait_for("frame_dropped reason=no_actor"));
 }
 
-TEST_F(Links, NeedAnAddressThatIsFree) {
+TEST_F(Links, FailToStartIfTheAddressIsInUse) {
   auto a = start("a");
   auto other = cluster;
   other.nodes[0].data = home / "elsewhere";

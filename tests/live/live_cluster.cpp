@@ -8,7 +8,8 @@ namespace understudy::test {
 
 namespace {
 
-// A type of its own, so that the beats are ordinary frames and not urgent ones.
+// Test heartbeats use the Hello type, because links would send real Heartbeat frames as urgent
+// frames.
 using heartbeat = message::Hello;
 
 class echo_actor final : public node_actor {
@@ -30,7 +31,7 @@ class echo_actor final : public node_actor {
 class listener_actor final : public node_actor {
  public:
   listener_actor(caf::actor_config& config, node_ptr node, const std::string& key,
-                 std::shared_ptr<happenings> to, std::uint64_t every)
+                 std::shared_ptr<event_recorder> to, std::uint64_t every)
       : node_actor(config, std::move(node)), to_(std::move(to)), every_(every) {
     register_as(actor_key_of(key));
   }
@@ -41,12 +42,12 @@ class listener_actor final : public node_actor {
           if (!in_order_)
             to_->add("out of order " + std::to_string(b.getIncarnation()));
           else if (last_ % every_ == 0)
-            to_->add("heard " + std::to_string(b.getIncarnation()) + ".");
+            to_->add("received " + std::to_string(b.getIncarnation()) + ".");
         })}});
   }
 
  private:
-  std::shared_ptr<happenings> to_;
+  std::shared_ptr<event_recorder> to_;
   std::uint64_t every_;
   std::uint64_t last_ = 0;
   bool in_order_ = true;
@@ -77,13 +78,13 @@ running_node start_node(live_system& system, const cluster_config& cluster, cons
   running_node started;
   live_node_options options;
   options.local = std::move(local);
-  options.log = std::make_shared<log_to_happenings>(started.log);
+  options.log = std::make_shared<recording_log_sink>(started.log);
   const node_config* own = nullptr;
   for (const auto& each : cluster.nodes)
     if (each.name == name) own = &each;
-  auto made = make_live_node(system, cluster, *own, options);
-  if (!made) throw std::runtime_error{made.error().text};
-  started.live = std::move(*made);
+  auto created = make_live_node(system, cluster, *own, options);
+  if (!created) throw std::runtime_error{created.error().text};
+  started.live = std::move(*created);
   return started;
 }
 
@@ -92,7 +93,7 @@ caf::actor spawn_echo(live_system& system, const node_ptr& node, const std::stri
 }
 
 caf::actor spawn_listener(live_system& system, const node_ptr& node, const std::string& key,
-                          std::shared_ptr<happenings> to, std::uint64_t every) {
+                          std::shared_ptr<event_recorder> to, std::uint64_t every) {
   return system.actors().spawn<listener_actor>(node, key, std::move(to), every);
 }
 
@@ -102,7 +103,7 @@ frame make_heartbeat(const node_ptr& from, const std::string& from_key, const st
                                [&](heartbeat::Builder b) { b.setIncarnation(sequence); });
 }
 
-void end_actors(live_system& system, std::initializer_list<caf::actor> actors) {
+void stop_actors(live_system& system, std::initializer_list<caf::actor> actors) {
   caf::scoped_actor self{system.actors()};
   for (const auto& each : actors) {
     caf::anon_send_exit(each, caf::exit_reason::user_shutdown);

@@ -1,3 +1,5 @@
+// Tests the live log sink: the text and JSON formats, and the behavior when the reader of stderr
+// stalls or exits.
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
@@ -22,14 +24,14 @@ TEST(LiveLogSink, WritesFieldsAsNameAndValue) {
             "link_up peer=b port=7101");
 }
 
-TEST(LiveLogSink, QuotesWhatCouldForgeALine) {
+TEST(LiveLogSink, EscapesValuesToPreventLogInjection) {
   EXPECT_EQ(format_log_line({}, severity::info, "refused", {{"name", "x\ny z"}}),
             "refused name=\"x\\u000ay z\"");
 }
 
-TEST(LiveLogSink, WritesJsonMembers) {
+TEST(LiveLogSink, WritesJsonFields) {
   EXPECT_EQ(format_log_line({.json = true, .node = "a"}, severity::warning, "w", {{"k", "\"v\""}}),
-            R"("level":"warning","node":"a","what":"w","k":"\"v\"")");
+            R"("level":"warning","node":"a","message":"w","k":"\"v\"")");
 }
 
 TEST(LiveLogSink, WritesEventsAsPlainSentencesToStdout) {
@@ -38,7 +40,7 @@ TEST(LiveLogSink, WritesEventsAsPlainSentencesToStdout) {
   EXPECT_EQ(testing::internal::GetCapturedStdout(), "b is leader, epoch 2\n");
 }
 
-/// stderr is a pipe that nobody reads, until this test does.
+/// Redirects stderr to a pipe that only the test reads.
 struct StalledReader : testing::Test {
   owned_socket before{::dup(STDERR_FILENO)};
   owned_socket reader;
@@ -55,49 +57,50 @@ struct StalledReader : testing::Test {
 
   std::string read_until(const std::string& last) const {
     std::string all;
-    std::array<char, 65536> piece{};
+    std::array<char, 65536> chunk{};
     while (all.find(last) == std::string::npos) {
-      const auto count = ::read(reader.get(), piece.data(), piece.size());
+      const auto count = ::read(reader.get(), chunk.data(), chunk.size());
       if (count <= 0) return all + "(end)";
-      all.append(piece.data(), static_cast<std::size_t>(count));
+      all.append(chunk.data(), static_cast<std::size_t>(count));
     }
     return all;
   }
 };
 
-// A collector of logs that hangs must cost lines, not requests.
-TEST_F(StalledReader, CostsLinesWhichAreCounted) {
+// If the log collector hangs, the sink must drop lines instead of blocking requests.
+TEST_F(StalledReader, CausesDroppedLinesThatAreCounted) {
   live_log_sink sink{{}};
   const std::string kilobyte(1000, 'x');
   for (int i = 0; i < 4000; ++i) sink.write(severity::info, kilobyte);
   const auto read = read_until("log_lines_dropped");
   const auto kept = std::ranges::count(read.substr(0, read.find("log_lines_dropped")), '\n');
   sink.write(severity::info, "last");
-  const auto told = read.substr(read.find("log_lines_dropped")) + read_until("last");
-  EXPECT_THAT(told, testing::HasSubstr("log_lines_dropped lines=" + std::to_string(4000 - kept)));
+  const auto tail = read.substr(read.find("log_lines_dropped")) + read_until("last");
+  EXPECT_THAT(tail, testing::HasSubstr("log_lines_dropped lines=" + std::to_string(4000 - kept)));
 }
 
-TEST_F(StalledReader, MayEndAndComeBack) {
+TEST_F(StalledReader, CanCloseThePipeWithoutBlockingTheSink) {
   live_log_sink sink{{}};
   reader = owned_socket{};
-  for (int i = 0; i < 10; ++i) sink.write(severity::info, "lost");  // neither SIGPIPE nor a wait
+  // must neither raise SIGPIPE nor block
+  for (int i = 0; i < 10; ++i) sink.write(severity::info, "lost");
   EXPECT_FALSE(is_stderr_writable());
 }
 
-TEST_F(StalledReader, DoesNotEndAProcessWhoseHandlersPrint) {
+TEST_F(StalledReader, CannotKillTheProcessWithSigpipe) {
   const live_system system;
   reader = owned_socket{};
   EXPECT_EQ(::write(STDERR_FILENO, "x", 1), -1);
   EXPECT_EQ(errno, EPIPE);
 }
 
-TEST_F(StalledReader, DelaysTheEndByASecondAtMost) {
-  const auto begun = std::chrono::steady_clock::now();
+TEST_F(StalledReader, DelaysShutdownByTheFlushTimeout) {
+  const auto started = std::chrono::steady_clock::now();
   {
     live_log_sink sink{{}};
     for (int i = 0; i < 4000; ++i) sink.write(severity::info, std::string(1000, 'x'));
   }
-  EXPECT_GE(std::chrono::steady_clock::now() - begun, std::chrono::seconds{1});
+  EXPECT_GE(std::chrono::steady_clock::now() - started, std::chrono::seconds{1});
 }
 
 }  // namespace

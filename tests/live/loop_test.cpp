@@ -1,4 +1,5 @@
-// Node actors on the middleman's loop: the reasoning is in runtime/live/live_system.hpp.
+// Tests node actors on the event loop of CAF's middleman. runtime/live/live_system.hpp explains the
+// design.
 #include "tests/live/live_cluster.hpp"
 
 #include <gtest/gtest.h>
@@ -10,7 +11,7 @@ namespace understudy {
 namespace {
 
 using std::chrono::milliseconds;
-using test::happenings;
+using test::event_recorder;
 
 struct Loop : testing::Test {
   test::temporary_directory home;
@@ -18,36 +19,36 @@ struct Loop : testing::Test {
   cluster_config cluster = test::make_cluster({"a"}, home.path());
   std::shared_ptr<local_network> local = std::make_shared<local_network>();
   test::running_node a = test::start_node(system, cluster, "a", local);
-  std::shared_ptr<happenings> heard = std::make_shared<happenings>();
+  std::shared_ptr<event_recorder> events = std::make_shared<event_recorder>();
 };
 
-// Answers a task with where it ran.
+// An actor without message handlers, which only runs the tasks that a test sends.
 class worker final : public node_actor {
  public:
   using node_actor::node_actor;
   caf::behavior make_behavior() override { return serve(dispatch_table{}); }
 };
 
-std::thread::id where_it_runs(const caf::actor& who) {
+std::thread::id thread_of(const caf::actor& actor) {
   std::promise<std::thread::id> ran;
-  caf::anon_send(who, task{[&ran] { ran.set_value(std::this_thread::get_id()); }});
+  caf::anon_send(actor, task{[&ran] { ran.set_value(std::this_thread::get_id()); }});
   return ran.get_future().get();
 }
 
-TEST_F(Loop, RunsAllActorsOfANodeOnOneThreadThatIsNotTheCallers) {
+TEST_F(Loop, RunsAllActorsOfANodeOnOneDedicatedThread) {
   auto one = system.actors().spawn<worker>(a.node());
   auto two = system.actors().spawn<worker>(a.node());
-  auto thread = where_it_runs(one);
-  EXPECT_EQ(thread, where_it_runs(two));
+  auto thread = thread_of(one);
+  EXPECT_EQ(thread, thread_of(two));
   EXPECT_NE(thread, std::this_thread::get_id());
-  test::end_actors(system, {one, two});
+  test::stop_actors(system, {one, two});
 }
 
-TEST_F(Loop, TakesMessagesFromManyThreadsAndLosesNone) {
+TEST_F(Loop, DeliversAllMessagesFromManyThreads) {
   auto one = system.actors().spawn<worker>(a.node());
   constexpr int threads = 4;
   constexpr int each = 20'000;
-  auto count = std::make_shared<int>(0);  // touched on the loop only
+  auto count = std::make_shared<int>(0);  // accessed only on the loop's thread
   {
     std::vector<std::jthread> senders;
     for (int t = 0; t < threads; ++t)
@@ -58,7 +59,7 @@ TEST_F(Loop, TakesMessagesFromManyThreadsAndLosesNone) {
   std::promise<int> result;
   caf::anon_send(one, task{[&] { result.set_value(*count); }});
   EXPECT_EQ(result.get_future().get(), threads * each);
-  test::end_actors(system, {one});
+  test::stop_actors(system, {one});
 }
 
 TEST_F(Loop, SpawnsActorsFromTheLoopAndFromOutside) {
@@ -66,70 +67,70 @@ TEST_F(Loop, SpawnsActorsFromTheLoopAndFromOutside) {
   std::promise<caf::actor> spawned;
   caf::anon_send(one, task{[&] { spawned.set_value(system.actors().spawn<worker>(a.node())); }});
   auto two = spawned.get_future().get();
-  EXPECT_EQ(where_it_runs(one), where_it_runs(two));
-  test::end_actors(system, {one, two});
+  EXPECT_EQ(thread_of(one), thread_of(two));
+  test::stop_actors(system, {one, two});
 }
 
-TEST_F(Loop, RunsTimersInTheirActorAndInTheirOrder) {
+TEST_F(Loop, RunsTimersInDeadlineOrder) {
   auto one = system.actors().spawn<worker>(a.node());
-  auto note = [&](const char* what) { return task{[to = heard, what] { to->add(what); }}; };
+  auto note = [&](const char* text) { return task{[to = events, text] { to->add(text); }}; };
   a.node()->ports.clock->after(milliseconds{20}, one, note("second"));
   a.node()->ports.clock->after(milliseconds{1}, one, note("first"));
   a.node()->ports.clock->after(milliseconds{0}, one, note("at once"));
-  EXPECT_TRUE(heard->wait_for("at once"));
-  EXPECT_TRUE(heard->wait_for("first"));
-  EXPECT_TRUE(heard->wait_for("second"));
-  test::end_actors(system, {one});
+  EXPECT_TRUE(events->wait_for("at once"));
+  EXPECT_TRUE(events->wait_for("first"));
+  EXPECT_TRUE(events->wait_for("second"));
+  test::stop_actors(system, {one});
 }
 
-// `two` stands for an edge that passes on what it has read.
-TEST_F(Loop, RunsOtherActorsBeforeWhatWaitsForAPoll) {
+// `two` represents a frontend that forwards the requests that it has read.
+TEST_F(Loop, RunsOtherActorsBeforeAfterPollCallbacks) {
   auto one = system.actors().spawn<worker>(a.node());
   auto two = system.actors().spawn<worker>(a.node());
   auto* self = caf::actor_cast<worker*>(one);
-  (void)where_it_runs(two);
+  (void)thread_of(two);
   std::promise<std::string> order;
-  std::string seen;  // touched on the loop only
+  std::string seen;  // accessed only on the loop's thread
   caf::anon_send(one, task{[&] {
                    self->after_poll([&] { order.set_value(seen + "polled"); });
-                   self->defer([&] { seen += "turn, "; });
+                   self->defer([&] { seen += "deferred, "; });
                    post(two, task{[&] { post(one, task{[&] { seen += "passed on, "; }}); }});
                  }});
-  EXPECT_EQ(order.get_future().get(), "turn, passed on, polled");
-  test::end_actors(system, {one, two});
+  EXPECT_EQ(order.get_future().get(), "deferred, passed on, polled");
+  test::stop_actors(system, {one, two});
 }
 
-TEST_F(Loop, CompletesJobsOfTheExecutorInTheActor) {
+TEST_F(Loop, RunsExecutorCompletionsOnTheLoopThread) {
   auto one = system.actors().spawn<worker>(a.node());
-  auto loop = where_it_runs(one);
+  auto loop = thread_of(one);
   std::promise<bool> on_loop;
   a.node()->ports.executor->run(
       lane::bulk, [] {}, one, task{[&] { on_loop.set_value(std::this_thread::get_id() == loop); }});
   EXPECT_TRUE(on_loop.get_future().get());
-  test::end_actors(system, {one});
+  test::stop_actors(system, {one});
 }
 
-TEST_F(Loop, EndsThoughTimersAndMessagesAreStillUnderWay) {
+TEST_F(Loop, ShutsDownWithPendingTimersAndMessages) {
   auto one = system.actors().spawn<worker>(a.node());
   for (int i = 0; i < 1000; ++i) {
     a.node()->ports.clock->after(milliseconds{i}, one, task{[] {}});
     caf::anon_send(one, task{[] {}});
   }
-  test::end_actors(system, {one});
+  test::stop_actors(system, {one});
   for (int i = 0; i < 1000; ++i) caf::anon_send(one, task{[] {}});
 }
 
-TEST_F(Loop, HandsFramesBetweenNodesOfTheProcess) {
+TEST_F(Loop, DeliversFramesBetweenNodesInOneProcess) {
   auto two_nodes = test::make_cluster({"b", "c"}, home.path());
   auto b = test::start_node(system, two_nodes, "b", local);
   auto c = test::start_node(system, two_nodes, "c", local);
-  auto listener = test::spawn_listener(system, b.node(), "listener", heard);
+  auto listener = test::spawn_listener(system, b.node(), "listener", events);
   auto echo = test::spawn_echo(system, c.node(), "echo");
   auto heartbeat = test::make_heartbeat(b.node(), "listener", "echo", 1);
   EXPECT_EQ(b.node()->send(c.node()->id, heartbeat), errc::none);
-  EXPECT_TRUE(heard->wait_for("heard 1."));
-  test::end_actors(system, {listener, echo});
-  // It is taken off the directory beside telling that it ended.
+  EXPECT_TRUE(events->wait_for("received 1."));
+  test::stop_actors(system, {listener, echo});
+  // The actor's removal from the registry runs concurrently with its exit notification.
   while (c.node()->registry->find(actor_key_of("echo"))) std::this_thread::yield();
   EXPECT_EQ(b.node()->send(c.node()->id, heartbeat), errc::none);
   EXPECT_TRUE(c.log->wait_for("frame_dropped reason=no_actor"));

@@ -1,4 +1,5 @@
-// The live prober against real sockets and processes.
+// Tests the live prober, which runs TCP, HTTP and command health checks, against real sockets and
+// processes.
 #include "runtime/caf/task.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 
@@ -21,7 +22,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct runs_tasks : caf::event_based_actor {
+struct task_runner_actor : caf::event_based_actor {
   using event_based_actor::event_based_actor;
   caf::behavior make_behavior() override {
     return {[](const task& work) { work(); }};
@@ -29,21 +30,21 @@ struct runs_tasks : caf::event_based_actor {
 };
 
 struct Prober : testing::Test {
-  Prober() { receiver = system.spawn<runs_tasks>(); }
+  Prober() { receiver = system.spawn<task_runner_actor>(); }
   ~Prober() override { caf::anon_send_exit(receiver, caf::exit_reason::kill); }
 
-  probe_result ask(const probe_request& what, std::chrono::milliseconds timeout = 20s) {
+  probe_result run_probe(const probe_request& request, std::chrono::milliseconds timeout = 20s) {
     auto promise = std::make_shared<std::promise<probe_result>>();
     auto result = promise->get_future();
-    prober->run(what, timeout, receiver,
+    prober->run(request, timeout, receiver,
                 [promise](const probe_result& r) { promise->set_value(r); });
     return result.get();
   }
   static probe_request command(const std::string& script) {
-    probe_request what;
-    what.kind = probe_kind::command;
-    what.command = {"/bin/sh", "-c", script};
-    return what;
+    probe_request request;
+    request.kind = probe_kind::command;
+    request.command = {"/bin/sh", "-c", script};
+    return request;
   }
 
   caf::actor_system_config config;
@@ -52,9 +53,9 @@ struct Prober : testing::Test {
   std::unique_ptr<live_prober> prober = std::make_unique<live_prober>();
 };
 
-/// A server that says one thing to whoever comes.
-struct one_answer {
-  explicit one_answer(std::string text) : says(std::move(text)) {
+/// A TCP server that sends a fixed response to the first client and records the client's request.
+struct fixed_response_server {
+  explicit fixed_response_server(std::string text) : response(std::move(text)) {
     auto bound = listen_on({"127.0.0.1", 0}, "test");
     listener = std::move(*bound);
     where = {"127.0.0.1", bound_port(listener)};
@@ -65,95 +66,95 @@ struct one_answer {
       while ((taken = ::accept(listener.get(), nullptr, nullptr)) < 0) std::this_thread::yield();
       const owned_socket client{taken};
       std::array<char, 1024> got;
-      heard.assign(got.data(),
-                   static_cast<std::size_t>(::recv(client.get(), got.data(), got.size(), 0)));
-      (void)::send(client.get(), says.data(), says.size(), MSG_NOSIGNAL);
+      received.assign(got.data(),
+                      static_cast<std::size_t>(::recv(client.get(), got.data(), got.size(), 0)));
+      (void)::send(client.get(), response.data(), response.size(), MSG_NOSIGNAL);
     }};
   }
-  std::string says;
-  std::string heard;
+  std::string response;
+  std::string received;
   owned_socket listener;
   endpoint where;
   std::jthread thread;
 };
 
-TEST_F(Prober, TakesAnOpenPortForWell) {
-  one_answer server{""};
-  probe_request what;
-  what.address = server.where;
-  EXPECT_TRUE(ask(what).healthy);
+TEST_F(Prober, TcpProbeSucceedsOnlyIfThePortIsOpen) {
+  fixed_response_server server{""};
+  probe_request request;
+  request.address = server.where;
+  EXPECT_TRUE(run_probe(request).healthy);
   server.listener = owned_socket{};
-  const auto refused = ask(what);
+  const auto refused = run_probe(request);
   EXPECT_FALSE(refused.healthy);
   EXPECT_EQ(refused.reason, "connection refused");
 }
 
-TEST_F(Prober, GoesByTheHttpStatus) {
-  for (const auto& [says, why] : std::map<std::string, std::string>{
+TEST_F(Prober, HttpProbeChecksTheStatusCode) {
+  for (const auto& [response_text, reason] : std::map<std::string, std::string>{
            {"HTTP/1.1 204 No Content\r\n\r\n", ""},
            {"HTTP/1.0 503 Service Unavailable\r\n\r\n", "status 503"},
-           {"SSH-2.0-OpenSSH_9.2\r\n", "no HTTP answer"},
-           {"HTTP/1.1", "closed without a status"}}) {
-    one_answer server{says};
+           {"SSH-2.0-OpenSSH_9.2\r\n", "invalid HTTP response"},
+           {"HTTP/1.1", "connection closed before the HTTP status line"}}) {
+    fixed_response_server server{response_text};
     server.serve();
-    probe_request what;
-    what.kind = probe_kind::http;
-    what.address = server.where;
-    what.path = "/up";
-    what.host = "www.example.test";
-    const auto got = ask(what);
+    probe_request request;
+    request.kind = probe_kind::http;
+    request.address = server.where;
+    request.path = "/up";
+    request.host = "www.example.test";
+    const auto got = run_probe(request);
     server.thread.join();
-    EXPECT_EQ(got.healthy, why.empty()) << says;
-    EXPECT_EQ(got.reason, why) << says;
-    EXPECT_THAT(server.heard,
+    EXPECT_EQ(got.healthy, reason.empty()) << response_text;
+    EXPECT_EQ(got.reason, reason) << response_text;
+    EXPECT_THAT(server.received,
                 testing::StartsWith("GET /up HTTP/1.1\r\nHost: www.example.test\r\n"));
   }
 }
 
-TEST_F(Prober, GivesUpAtTheTimeout) {
-  one_answer server{""};  // takes the connection and never answers
-  probe_request what;
-  what.kind = probe_kind::http;
-  what.address = server.where;
-  const auto got = ask(what, 30ms);
+TEST_F(Prober, FailsAProbeAtTheTimeout) {
+  fixed_response_server server{""};  // the connection succeeds, but no response follows
+  probe_request request;
+  request.kind = probe_kind::http;
+  request.address = server.where;
+  const auto got = run_probe(request, 30ms);
   EXPECT_FALSE(got.healthy);
-  EXPECT_EQ(got.reason, "no answer in 30 ms");
+  EXPECT_EQ(got.reason, "no response within 30 ms");
 }
 
-TEST_F(Prober, GoesByTheExitCodeOfACommand) {
-  EXPECT_TRUE(ask(command("exit 0")).healthy);
-  EXPECT_EQ(ask(command("exit 3")).reason, "exit code 3");
-  EXPECT_EQ(ask(command("kill -9 $$")).reason, "signal 9");
+TEST_F(Prober, CommandProbeChecksTheExitCode) {
+  EXPECT_TRUE(run_probe(command("exit 0")).healthy);
+  EXPECT_EQ(run_probe(command("exit 3")).reason, "exit code 3");
+  EXPECT_EQ(run_probe(command("kill -9 $$")).reason, "signal 9");
   probe_request missing = command("");
   missing.command = {"/no/such/program"};
-  EXPECT_THAT(ask(missing).reason, testing::HasSubstr("/no/such/program"));
+  EXPECT_THAT(run_probe(missing).reason, testing::HasSubstr("/no/such/program"));
 }
 
-TEST_F(Prober, KillsACommandAndWhatItStarted) {
+TEST_F(Prober, KillsATimedOutCommandAndItsChildren) {
   int pipe_ends[2];
   ASSERT_EQ(::pipe(pipe_ends), 0);
   owned_socket reads{pipe_ends[0]};
-  owned_socket writes{pipe_ends[1]};  // both processes inherit it
-  const auto got = ask(command("sleep 1000 & sleep 1000"), 300ms);
-  EXPECT_EQ(got.reason, "no answer in 300 ms");
+  owned_socket writes{pipe_ends[1]};  // both child processes inherit this end
+  const auto got = run_probe(command("sleep 1000 & sleep 1000"), 300ms);
+  EXPECT_EQ(got.reason, "no response within 300 ms");
   writes = owned_socket{};
   char byte = 0;
-  EXPECT_EQ(::read(reads.get(), &byte, 1), 0);  // once nobody holds it any more
+  EXPECT_EQ(::read(reads.get(), &byte, 1), 0);  // EOF means that both processes have exited
 }
 
-TEST_F(Prober, EndsWithCommandsUnderWay) {
+TEST_F(Prober, ShutsDownWhileCommandsAreRunning) {
   prober->run(command("sleep 1000"), 1000s, receiver, [](const probe_result&) {});
   prober.reset();
 }
 
-TEST_F(Prober, RunsManyAtOnce) {
-  one_answer server{""};
+TEST_F(Prober, RunsManyProbesConcurrently) {
+  fixed_response_server server{""};
   std::atomic<int> ended{0};
   std::promise<void> all;
-  probe_request what;
-  what.address = server.where;
+  probe_request request;
+  request.address = server.where;
   for (int i = 0; i < 200; ++i)
-    prober->run(what, 20s, receiver, [&](const probe_result&) {
+    prober->run(request, 20s, receiver, [&](const probe_result&) {
       if (++ended == 200) all.set_value();
     });
   all.get_future().get();

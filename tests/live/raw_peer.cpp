@@ -34,7 +34,7 @@ raw_peer raw_peer::accept_on(std::uint16_t port) {
   pollfd wait{listener->get(), POLLIN, 0};
   ::poll(&wait, 1, 30'000);
   auto descriptor = ::accept4(listener->get(), nullptr, nullptr, SOCK_CLOEXEC);
-  if (descriptor < 0) throw std::runtime_error{"nobody connected"};
+  if (descriptor < 0) throw std::runtime_error{"no connection arrived within 30 s"};
   return raw_peer{descriptor, 0};
 }
 
@@ -96,16 +96,16 @@ bool raw_peer::closed() {
   return got == 0 || (got < 0 && errno != EAGAIN && errno != EWOULDBLOCK);
 }
 
-frame make_hello(const hello_words& words) {
-  return make_frame<message::Hello>({0, {node_id_of(words.node), {}}, {}, {}},
+frame make_hello(const hello_parameters& fields) {
+  return make_frame<message::Hello>({0, {node_id_of(fields.node), {}}, {}, {}},
                                     [&](message::Hello::Builder hello) {
-                                      hello.setVersion(words.version);
-                                      hello.setCluster(words.cluster);
-                                      hello.setNode(words.node);
-                                      hello.setExpectedNode(words.expects);
-                                      hello.setIncarnation(words.incarnation);
-                                      hello.setClusterId(words.cluster_id);
-                                      hello.setAddress(words.address);
+                                      hello.setVersion(fields.version);
+                                      hello.setCluster(fields.cluster);
+                                      hello.setNode(fields.node);
+                                      hello.setExpectedNode(fields.expects);
+                                      hello.setIncarnation(fields.incarnation);
+                                      hello.setClusterId(fields.cluster_id);
+                                      hello.setAddress(fields.address);
                                     });
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-/// A socket that speaks to a node byte by byte, as a hostile or broken peer would.
+/// A raw TCP socket that sends arbitrary bytes to a node, to imitate a hostile or broken peer.
 
 #include "messages/wire.hpp"
 
@@ -12,9 +12,9 @@ namespace understudy::test {
 
 class raw_peer {
  public:
-  /// Connects to 127.0.0.1:port; waits until something listens there.
+  /// Connects to 127.0.0.1:port. Retries until the connection succeeds.
   explicit raw_peer(std::uint16_t port);
-  /// Listens on a port of its own and waits for a connection.
+  /// Listens on `port` and accepts one connection. Throws if no connection arrives within 30 s.
   static raw_peer accept_on(std::uint16_t port);
   ~raw_peer();
   raw_peer(raw_peer&& other) noexcept;
@@ -22,9 +22,9 @@ class raw_peer {
 
   void send(std::span<const std::byte> bytes);
   void send(const frame& f);
-  /// The next frame; nullopt at the end of the stream.
+  /// Returns the next frame, or nullopt if the stream ends or is malformed.
   std::optional<frame> receive();
-  /// Reads until the other side closes.
+  /// Reads and discards data until the node closes the connection.
   void await_close();
   bool closed();
 
@@ -36,7 +36,8 @@ class raw_peer {
   wire_reader reader_;
 };
 
-struct hello_words {
+/// The fields of a Hello (handshake) message.
+struct hello_parameters {
   std::string cluster = "demo";
   std::string node = {};
   std::string expects = {};
@@ -45,6 +46,6 @@ struct hello_words {
   std::uint64_t cluster_id = 0;
   std::string address = "127.0.0.1:1";
 };
-frame make_hello(const hello_words& words);
+frame make_hello(const hello_parameters& fields);
 
 }  // namespace understudy::test

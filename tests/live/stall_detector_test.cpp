@@ -1,4 +1,5 @@
-// Which handler is blamed for a node whose loop had no turn.
+// Unit tests for the stall detector, with a manual clock. The tests check which handler the
+// detector reports when the event loop stalls.
 #include "runtime/live/output/live_log_sink.hpp"
 #include "runtime/live/stall_detector.hpp"
 #include "tests/health/manual_node.hpp"
@@ -14,7 +15,7 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-struct told_lines final : log_sink {
+struct captured_log_lines final : log_sink {
   std::vector<std::string> lines;
   void write(severity level, std::string_view what,
              std::initializer_list<log_field> fields) override {
@@ -22,83 +23,85 @@ struct told_lines final : log_sink {
   }
 };
 
-struct LoopWatch : testing::Test {
-  LoopWatch() {
+struct StallDetector : testing::Test {
+  StallDetector() {
     auto context = std::make_shared<node_context>();
     context->name = "a";
     context->ports.clock = time;
     context->ports.log = log;
     context->metrics = std::make_shared<understudy::metrics>();
     node = context;
-    watch.on_loop_iteration(time->now());
-    look();
+    detector.on_loop_iteration(time->now());
+    advance_and_check();
   }
-  void look(duration after = 50ms) {
+  void advance_and_check(duration after = 50ms) {
     time->move_to(time->now() + after);
-    (void)watch.check(*node);
+    (void)detector.check(*node);
   }
-  void look_for(duration length) {
-    for (duration passed{0}; passed < length; passed += 50ms) look();
+  void check_repeatedly_for(duration length) {
+    for (duration passed{0}; passed < length; passed += 50ms) advance_and_check();
   }
 
   std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
-  std::shared_ptr<told_lines> log = std::make_shared<told_lines>();
+  std::shared_ptr<captured_log_lines> log = std::make_shared<captured_log_lines>();
   node_ptr node;
-  stall_detector watch;
+  stall_detector detector;
 };
 
-TEST_F(LoopWatch, NamesTheHandlerThatTakesLong) {
-  watch.set_current_handler("Add of kv");
-  look_for(1200ms);
-  watch.set_current_handler(nullptr);
-  watch.set_current_handler("Get of kv");
-  watch.set_current_handler(nullptr);
-  watch.on_loop_iteration(time->now());
-  look_for(200ms);
+TEST_F(StallDetector, ReportsTheSlowHandler) {
+  detector.set_current_handler("Add of kv");
+  check_repeatedly_for(1200ms);
+  detector.set_current_handler(nullptr);
+  detector.set_current_handler("Get of kv");
+  detector.set_current_handler(nullptr);
+  detector.on_loop_iteration(time->now());
+  check_repeatedly_for(200ms);
   ASSERT_EQ(log->lines.size(), 2u);
-  EXPECT_THAT(log->lines[0], HasSubstr("a has been at Add of kv for 1"));
+  EXPECT_THAT(log->lines[0], HasSubstr("a has been busy with Add of kv for 1"));
   EXPECT_THAT(log->lines[1], HasSubstr("slow_handler handler=\"Add of kv\" took_ms=1"));
 }
 
-// The machine was busy and the watching thread late: a handler that it saw by chance took no time.
-TEST_F(LoopWatch, BlamesNobodyForItsOwnDelay) {
-  watch.set_current_handler("Get of kv");
-  look();
-  watch.set_current_handler(nullptr);
-  watch.set_current_handler("Add of kv");
-  watch.on_loop_iteration(time->now());
-  look(300ms);
-  watch.set_current_handler(nullptr);
-  watch.on_loop_iteration(time->now());
-  look(300ms);
+// On a busy machine, the detector's own thread runs late. A short handler that happens to be
+// running at that time must not be reported.
+TEST_F(StallDetector, DoesNotBlameAHandlerForItsOwnDelay) {
+  detector.set_current_handler("Get of kv");
+  advance_and_check();
+  detector.set_current_handler(nullptr);
+  detector.set_current_handler("Add of kv");
+  detector.on_loop_iteration(time->now());
+  advance_and_check(300ms);
+  detector.set_current_handler(nullptr);
+  detector.on_loop_iteration(time->now());
+  advance_and_check(300ms);
   EXPECT_THAT(log->lines, IsEmpty());
 }
 
-// SIGSTOP, or a virtual machine that was saved: the loop has had no turn, and no work is to blame.
-TEST_F(LoopWatch, TellsAStoppedProcessFromWork) {
-  look(20s);
-  look();
+// After SIGSTOP or a suspended virtual machine, the loop has not run, but no handler caused the
+// stall.
+TEST_F(StallDetector, DistinguishesAProcessPauseFromASlowHandler) {
+  advance_and_check(20s);
+  advance_and_check();
   EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a did not run for 20000 ms")));
-  watch.on_loop_iteration(time->now());
-  watch.set_current_handler("Add of kv");
-  look();
-  look(700ms);
-  watch.set_current_handler(nullptr);
-  look();
+  detector.on_loop_iteration(time->now());
+  detector.set_current_handler("Add of kv");
+  advance_and_check();
+  advance_and_check(700ms);
+  detector.set_current_handler(nullptr);
+  advance_and_check();
   EXPECT_EQ(log->lines.size(), 1u) << log->lines.back();
-  watch.set_current_handler("Add of kv");
-  look_for(1200ms);
-  EXPECT_THAT(log->lines.back(), HasSubstr("a has been at Add of kv for 1"));
+  detector.set_current_handler("Add of kv");
+  check_repeatedly_for(1200ms);
+  EXPECT_THAT(log->lines.back(), HasSubstr("a has been busy with Add of kv for 1"));
 }
 
-// One turn of many short requests.
-TEST_F(LoopWatch, BlamesNoneOfManyRequests) {
+// A single loop iteration runs many short handlers.
+TEST_F(StallDetector, ReportsManyShortHandlersWithoutNamingOne) {
   for (int i = 0; i < 22; ++i) {
-    watch.set_current_handler("Get of kv");
-    look();
-    watch.set_current_handler(nullptr);
+    detector.set_current_handler("Get of kv");
+    advance_and_check();
+    detector.set_current_handler(nullptr);
   }
-  EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a has been at many requests at once for 1")));
+  EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a has been busy with many short handlers for 1")));
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #pragma once
-/// A fresh directory for one test, removed with all that is in it.
+/// Creates a temporary directory for one test. The destructor removes the directory and its
+/// contents.
 
 #include <stdlib.h>
 

@@ -1,4 +1,5 @@
-// The contract's part on logs that forget their beginning.
+// The part of the change log contract tests that covers compaction and resetting the log after a
+// snapshot.
 #include "runtime/ensure.hpp"
 #include "tests/log/change_log_contract.hpp"
 
@@ -9,7 +10,7 @@ namespace understudy::test {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
-TEST_P(ChangeLog, ForgetsWhatASnapshotCovers) {
+TEST_P(ChangeLog, CompactsEntriesThatASnapshotCovers) {
   append_many(60);
   log->compact({40}, {.bytes = 0});
   run();
@@ -31,14 +32,14 @@ TEST_P(ChangeLog, ForgetsWhatASnapshotCovers) {
   EXPECT_EQ(replayed().back(), "after");
 }
 
-TEST_P(ChangeLog, KeepsEntriesForFollowersThatComeBack) {
+TEST_P(ChangeLog, RetainsEntriesForLaggingFollowers) {
   append_many(60);
   log->compact({60}, {.bytes = 1u << 30});
   EXPECT_EQ(log->first_index().value, 1u);
 }
 
-TEST_P(ChangeLog, ForgetsEntriesThatBecameTooOld) {
-  if (!GetParam().forgets_by_age) GTEST_SKIP() << "it is a log for comparison only";
+TEST_P(ChangeLog, CompactsEntriesOlderThanTheRetentionAge) {
+  if (!GetParam().has_age_retention) GTEST_SKIP() << "this log has no age-based retention";
   const auto keep = [](int hours) {
     return log_retention{.bytes = 1u << 30, .age = std::chrono::hours{hours}};
   };
@@ -46,12 +47,12 @@ TEST_P(ChangeLog, ForgetsEntriesThatBecameTooOld) {
   time->advance(std::chrono::hours{2});
   append_many(30);
   log->compact({60}, keep(3));
-  EXPECT_EQ(log->first_index().value, 1u) << "all of them are younger";
+  EXPECT_EQ(log->first_index().value, 1u) << "all entries are younger than 3 hours";
   log->compact({60}, keep(2));
   run();
   const auto first = log->first_index().value;
   EXPECT_GT(first, 1u);
-  EXPECT_LE(first, 31u) << "what came later is younger";
+  EXPECT_LE(first, 31u) << "the last 30 entries are younger than 2 hours";
   time->advance(std::chrono::hours{1});
   log->compact({60}, keep(2));
   EXPECT_EQ(log->first_index().value, first);
@@ -62,8 +63,8 @@ TEST_P(ChangeLog, ForgetsEntriesThatBecameTooOld) {
   EXPECT_LE(log->first_index().value, 60u) << "the current segment stays";
 }
 
-TEST_P(ChangeLog, CountsTheAgeOfWhatItFindsFromItsStart) {
-  if (!GetParam().forgets_by_age) GTEST_SKIP() << "it is a log for comparison only";
+TEST_P(ChangeLog, MeasuresTheAgeOfRecoveredEntriesFromOpening) {
+  if (!GetParam().has_age_retention) GTEST_SKIP() << "this log has no age-based retention";
   append_many(60);
   time->advance(std::chrono::hours{5});
   crash_and_open();
@@ -76,7 +77,7 @@ TEST_P(ChangeLog, CountsTheAgeOfWhatItFindsFromItsStart) {
   EXPECT_GT(log->first_index().value, 1u);
 }
 
-TEST_P(ChangeLog, KeepsTheVoteWhenItForgets) {
+TEST_P(ChangeLog, KeepsTheVoteAcrossCompaction) {
   log->store_vote({{7}, {3}}, nullptr);
   append_many(60);
   log->compact({60}, {.bytes = 0});
@@ -86,13 +87,13 @@ TEST_P(ChangeLog, KeepsTheVoteWhenItForgets) {
   EXPECT_EQ(log->vote().candidate.value, 3u);
 }
 
-TEST_P(ChangeLog, ForgetsNothingThatIsNotDurable) {
+TEST_P(ChangeLog, RejectsCompactionOfEntriesThatAreNotDurable) {
   append_many(10);
   append(1, "on its way");
   EXPECT_THROW(log->compact({11}, {.bytes = 0}), invariant_violation);
 }
 
-TEST_P(ChangeLog, BeginsAfterASnapshotOfAnotherReplica) {
+TEST_P(ChangeLog, ResetsAfterAnInstalledSnapshot) {
   append_many(10);
   log->store_vote({{7}, {3}}, nullptr);
   log->reset_after({100}, {5});
@@ -114,11 +115,11 @@ TEST_P(ChangeLog, BeginsAfterASnapshotOfAnotherReplica) {
   EXPECT_EQ(log->vote().epoch.value, 7u);
 }
 
-TEST_P(ChangeLog, BeginsAnewWhileAGroupIsOnItsWay) {
+TEST_P(ChangeLog, ResetsWhileAWriteIsInFlight) {
   append_many(10);
   append(1, "in flight");
   append(1, "waits");
-  log->reset_after({4}, {1});  // behind what it holds: that was never committed
+  log->reset_after({4}, {1});  // below the last index, so the later entries were uncommitted
   append(2, "next");
   run();
   for (auto index : durable) EXPECT_NE(index, 12u);

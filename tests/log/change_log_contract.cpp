@@ -1,3 +1,5 @@
+// The change log contract tests for appends, votes, truncation, reads and changes of the owning
+// actor. change_log_compaction.cpp has the tests for compaction.
 #include "tests/log/change_log_contract.hpp"
 
 #include "runtime/ensure.hpp"
@@ -9,26 +11,26 @@ namespace understudy::test {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
-ChangeLog::ChangeLog() : world(GetParam().make()) {
+ChangeLog::ChangeLog() : backend(GetParam().make()) {
   open();
   attach();
 }
 
 void ChangeLog::open() {
-  auto opened = world->open(jobs, time, options);
+  auto opened = backend->open(jobs, time, options);
   if (!opened) throw std::runtime_error{opened.error().text};
   log = std::move(*opened);
 }
 
 void ChangeLog::attach() {
   log->attach(owner, {[this](log_index index) { durable.push_back(index.value); },
-                      [this](const failure& why) { failures.push_back(why); }});
+                      [this](const failure& error) { failures.push_back(error); }});
 }
 
 void ChangeLog::crash_and_open() {
   log.reset();
   jobs->drop_all();
-  world->crash();
+  backend->crash();
   durable.clear();
   owner = new_owner();
   open();
@@ -71,7 +73,7 @@ TEST_P(ChangeLog, IsEmptyWhenNew) {
   EXPECT_FALSE(log->is_full());
 }
 
-TEST_P(ChangeLog, AnswersWhenAnEntryIsDurable) {
+TEST_P(ChangeLog, NotifiesTheOwnerWhenAnEntryIsDurable) {
   append(1, "a");
   EXPECT_EQ(log->last_index().value, 1u);
   EXPECT_EQ(log->durable_index().value, 0u);
@@ -82,13 +84,13 @@ TEST_P(ChangeLog, AnswersWhenAnEntryIsDurable) {
   EXPECT_TRUE(log->is_idle());
 }
 
-TEST_P(ChangeLog, CallsNobodyFromWithinAppend) {
+TEST_P(ChangeLog, NeverInvokesCallbacksSynchronously) {
   append(1, "a");
   log->store_vote({{1}, {7}}, [] { FAIL() << "called from within store_vote"; });
   EXPECT_THAT(durable, IsEmpty());
 }
 
-TEST_P(ChangeLog, PutsWhatIsAppendedMeanwhileIntoOneGroup) {
+TEST_P(ChangeLog, GroupCommitsEntriesAppendedDuringAWrite) {
   append(1, "first");
   run();
   auto before = jobs->jobs_done();
@@ -111,7 +113,7 @@ TEST_P(ChangeLog, KeepsDurableEntriesAcrossACrash) {
   EXPECT_THAT(replayed(), ElementsAre("a", "b", "c"));
 }
 
-TEST_P(ChangeLog, KeepsNothingThatWasNeverWritten) {
+TEST_P(ChangeLog, LosesUnwrittenEntriesInACrash) {
   append(1, "a");
   run();
   append(1, "b");
@@ -119,7 +121,7 @@ TEST_P(ChangeLog, KeepsNothingThatWasNeverWritten) {
   EXPECT_THAT(replayed(), ElementsAre("a"));
 }
 
-TEST_P(ChangeLog, KnowsTheEpochOfEveryEntry) {
+TEST_P(ChangeLog, ReturnsTheEpochOfEveryEntry) {
   for (auto e : {1, 1, 3, 3, 7}) append(static_cast<std::uint64_t>(e), "x");
   auto check = [this] {
     EXPECT_EQ(log->epoch_at({0}), epoch{0});
@@ -158,7 +160,7 @@ TEST_P(ChangeLog, KeepsTheNewestVote) {
   EXPECT_TRUE(log->vote().candidate.is_none());
 }
 
-TEST_P(ChangeLog, RefusesAVoteThatGoesBack) {
+TEST_P(ChangeLog, RejectsAnOlderOrConflictingVote) {
   log->store_vote({{4}, {9}}, nullptr);
   EXPECT_THROW(log->store_vote({{3}, {9}}, nullptr), invariant_violation);
   EXPECT_THROW(log->store_vote({{4}, {8}}, nullptr), invariant_violation);
@@ -174,7 +176,7 @@ TEST_P(ChangeLog, KeepsTheCommitIndexAsAHint) {
   EXPECT_EQ(log->stored_commit_index().value, 2u);
 }
 
-TEST_P(ChangeLog, TruncatesAtOnceAndDurably) {
+TEST_P(ChangeLog, TruncatesImmediatelyAndDurably) {
   for (const auto* text : {"a", "b", "c", "d"}) append(1, text);
   run();
   log->truncate_after({2});
@@ -189,11 +191,11 @@ TEST_P(ChangeLog, TruncatesAtOnceAndDurably) {
   EXPECT_EQ(log->last_epoch().value, 2u);
 }
 
-TEST_P(ChangeLog, TruncatesWhatIsOnItsWay) {
+TEST_P(ChangeLog, TruncatesInFlightAndQueuedEntries) {
   append(1, "a");
   run();
   append(1, "b");
-  append(1, "c");  // b is in flight, c waits
+  append(1, "c");  // b is in flight, and c is queued
   log->truncate_after({1});
   append(2, "B");
   run();
@@ -204,7 +206,7 @@ TEST_P(ChangeLog, TruncatesWhatIsOnItsWay) {
   EXPECT_THAT(replayed(), ElementsAre("a", "B"));
 }
 
-TEST_P(ChangeLog, AnswersAVoteBehindATruncation) {
+TEST_P(ChangeLog, CompletesAPendingVoteDespiteATruncation) {
   append(1, "a");
   append(1, "b");
   append(1, "c");
@@ -216,7 +218,7 @@ TEST_P(ChangeLog, AnswersAVoteBehindATruncation) {
   EXPECT_TRUE(log->is_idle());
 }
 
-TEST_P(ChangeLog, GivesCachedEntriesByBytes) {
+TEST_P(ChangeLog, LimitsCachedReadsByBytes) {
   for (const auto* text : {"1111", "2222", "3333"}) append(1, text);
   EXPECT_EQ(log->read_cached({1}, 8).size(), 2u);
   EXPECT_EQ(log->read_cached({1}, 1).size(), 1u);
@@ -226,8 +228,7 @@ TEST_P(ChangeLog, GivesCachedEntriesByBytes) {
 
 TEST_P(ChangeLog, BoundsTheCacheAndReadsTheRestFromTheDisk) {
   for (int i = 1; i <= 50; ++i) append(1, std::string(100, static_cast<char>('a' + i % 26)));
-  EXPECT_FALSE(log->read_cached({1}, 1).empty())
-      << "not durable yet: it can be read from nowhere else";
+  EXPECT_FALSE(log->read_cached({1}, 1).empty()) << "an entry must stay cached until it is durable";
   run();
   EXPECT_TRUE(log->read_cached({1}, 1).empty());
   EXPECT_FALSE(log->read_cached({50}, 1).empty());
@@ -245,7 +246,7 @@ TEST_P(ChangeLog, BoundsTheCacheAndReadsTheRestFromTheDisk) {
   }
 }
 
-TEST_P(ChangeLog, ReadsAtLeastOneEntryHoweverLarge) {
+TEST_P(ChangeLog, ReadsAtLeastOneEntryRegardlessOfSize) {
   append(1, std::string(3000, 'x'));
   append(1, "y");
   run();
@@ -256,7 +257,7 @@ TEST_P(ChangeLog, ReadsAtLeastOneEntryHoweverLarge) {
   EXPECT_EQ(*got->front().bytes, std::string(3000, 'x'));
 }
 
-TEST_P(ChangeLog, ReadsNoEntryThatIsNotThere) {
+TEST_P(ChangeLog, ReturnsNotFoundForAReadPastTheEnd) {
   append(1, "a");
   run();
   auto got = read(2, 10);
@@ -264,7 +265,7 @@ TEST_P(ChangeLog, ReadsNoEntryThatIsNotThere) {
   EXPECT_EQ(got.error().code, errc::not_found);
 }
 
-TEST_P(ChangeLog, TakesEmptyAndLargeEntries) {
+TEST_P(ChangeLog, StoresEmptyAndLargeEntries) {
   const std::vector<std::string> texts{"", std::string(100'000, 'x'), std::string(400'000, 'y'),
                                        "", std::string(400'001, 'z'), ""};
   for (const auto& each : texts) append(1, each);
@@ -286,7 +287,7 @@ TEST_P(ChangeLog, AlignsEntriesToWords) {
     EXPECT_EQ(reinterpret_cast<std::uintptr_t>(entry.bytes->data()) % 8, 0u);
 }
 
-TEST_P(ChangeLog, ReplaysAPart) {
+TEST_P(ChangeLog, ReplaysARange) {
   for (const auto* text : {"a", "b", "c", "d"}) append(1, text);
   run();
   std::vector<std::uint64_t> indices;
@@ -297,25 +298,25 @@ TEST_P(ChangeLog, ReplaysAPart) {
   EXPECT_EQ(beyond.error().code, errc::not_found);
 }
 
-TEST_P(ChangeLog, TellsTheNextOwnerWhatWasInFlight) {
+TEST_P(ChangeLog, NotifiesTheNextOwnerOfInFlightWrites) {
   append(1, "a");
   run();
   append(1, "b");
-  jobs->kill(owner);  // its answer goes to an actor that is gone
+  jobs->kill(owner);  // the write's completion is addressed to a dead actor
   auto former = durable;
-  std::vector<std::uint64_t> heard;
-  log->attach(new_owner(), {[&](log_index i) { heard.push_back(i.value); }, nullptr});
+  std::vector<std::uint64_t> reported;
+  log->attach(new_owner(), {[&](log_index i) { reported.push_back(i.value); }, nullptr});
   run();
-  EXPECT_THAT(heard, ElementsAre(2));
+  EXPECT_THAT(reported, ElementsAre(2));
   EXPECT_EQ(durable, former);
   EXPECT_TRUE(log->is_idle());
 }
 
-TEST_P(ChangeLog, TellsAFormerOwnerNothing) {
+TEST_P(ChangeLog, DoesNotInvokeCallbacksOfAFormerOwner) {
   append(1, "a");
   log->store_vote({{1}, {3}}, [] { FAIL() << "a vote of a former owner was answered"; });
   log->read({1}, 10, [](auto) { FAIL() << "a read of a former owner was answered"; });
-  log->attach(new_owner(), {nullptr, nullptr});  // the former one is still alive
+  log->attach(new_owner(), {nullptr, nullptr});  // the former owner is still alive
   run();
   EXPECT_THAT(durable, IsEmpty());
   EXPECT_EQ(log->durable_index().value, 1u);
@@ -338,7 +339,7 @@ TEST_P(ChangeLog, MayBeDestroyedFromItsOwnCallback) {
   EXPECT_EQ(log, nullptr);
 }
 
-TEST_P(ChangeLog, CountsItsBytesOnTheDisk) {
+TEST_P(ChangeLog, ReportsItsDiskUsage) {
   for (int i = 0; i < 20; ++i) append(1, std::string(1000, 'x'));
   run();
   EXPECT_GE(log->disk_bytes(), 20'000u);

@@ -1,6 +1,7 @@
 #pragma once
-/// The contract of change_log as tests, for any implementation in any world:
-/// INSTANTIATE_TEST_SUITE_P(Name, ChangeLog, testing::Values(world_kind{...}, ...)).
+/// The contract tests of change_log, for any implementation on any disk. Instantiate the tests
+/// with:
+///   INSTANTIATE_TEST_SUITE_P(Name, ChangeLog, testing::Values(log_backend_factory{...}, ...));
 
 #include "tests/log/log_harness.hpp"
 
@@ -8,24 +9,24 @@
 
 namespace understudy::test {
 
-class ChangeLog : public testing::TestWithParam<world_kind> {
+class ChangeLog : public testing::TestWithParam<log_backend_factory> {
  protected:
   ChangeLog();
 
   void open();
   void attach();
-  /// Ends the process that held the log, loses what was not synced, opens it again.
+  /// Simulates a crash, which loses unsynced writes, and reopens the log.
   void crash_and_open();
   void append(std::uint64_t epoch, std::string text, std::uint64_t commit = 0);
   void run() { jobs->run_all(); }
-  /// Appends `count` entries of 400 bytes, the first character counting up from 'a'.
+  /// Appends `count` entries of 400 bytes and runs all jobs. The fill character counts up from 'a'.
   void append_many(int count, std::uint64_t epoch = 1);
   std::vector<std::string> replayed();
-  /// What read() answers, from the disk or memory.
+  /// Calls change_log::read(), runs all jobs and returns the result.
   result<std::vector<log_entry>> read(std::uint64_t first, std::size_t bytes_max);
 
   log_options options{.segment_bytes = 4096, .cache_bytes = 1024};
-  std::unique_ptr<log_world> world;
+  std::unique_ptr<log_backend> backend;
   std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
   std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
   caf::actor owner = new_owner();

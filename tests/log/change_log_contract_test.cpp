@@ -1,3 +1,5 @@
+// Runs the change log contract tests for the segmented log, on the simulated disk and on real
+// files.
 #include "runtime/live/live_disk.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/log/change_log_contract.hpp"
@@ -8,7 +10,7 @@
 namespace understudy::test {
 namespace {
 
-class simulated_world final : public log_world {
+class simulated_log_backend final : public log_backend {
  public:
   result<std::unique_ptr<change_log>> open(std::shared_ptr<executor> jobs,
                                            std::shared_ptr<clock> time,
@@ -28,10 +30,11 @@ class simulated_world final : public log_world {
   std::shared_ptr<disk> disk_ = sim::make_disk_port(access_);
 };
 
-/// Real files. A crash is that of the process only.
-class live_world final : public log_world {
+/// Stores the log in real files. crash() simulates only a process crash, so unsynced writes
+/// survive.
+class live_log_backend final : public log_backend {
  public:
-  live_world() {
+  live_log_backend() {
     auto path = std::filesystem::temp_directory_path() / "understudy-log-XXXXXX";
     directory_ = path.string();
     if (::mkdtemp(directory_.data()) == nullptr) throw std::runtime_error{"no temporary directory"};
@@ -39,7 +42,7 @@ class live_world final : public log_world {
     if (!opened) throw std::runtime_error{opened.error().text};
     disk_ = std::move(*opened);
   }
-  ~live_world() override {
+  ~live_log_backend() override {
     disk_.reset();
     std::error_code ignored;
     std::filesystem::remove_all(directory_, ignored);
@@ -57,9 +60,10 @@ class live_world final : public log_world {
 
 INSTANTIATE_TEST_SUITE_P(
     Segmented, ChangeLog,
-    testing::Values(world_kind{"OnASimulatedDisk",
-                               [] { return std::make_unique<simulated_world>(); }},
-                    world_kind{"OnALiveDisk", [] { return std::make_unique<live_world>(); }}),
+    testing::Values(log_backend_factory{"OnASimulatedDisk",
+                                        [] { return std::make_unique<simulated_log_backend>(); }},
+                    log_backend_factory{"OnALiveDisk",
+                                        [] { return std::make_unique<live_log_backend>(); }}),
     [](const auto& about) { return about.param.name; });
 
 }  // namespace

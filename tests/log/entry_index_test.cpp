@@ -1,3 +1,5 @@
+// Unit tests for the change log's in-memory indexes, which map a log index to the entry's epoch and
+// disk location.
 #include "runtime/ensure.hpp"
 #include "runtime/storage/log/entry_index.hpp"
 
@@ -6,7 +8,7 @@
 namespace understudy {
 namespace {
 
-TEST(EntryEpochs, FindsEachEntrysEpoch) {
+TEST(EntryEpochs, ReturnsTheEpochOfEachEntry) {
   entry_epochs epochs;
   for (std::uint64_t e : {1, 1, 4, 4, 4, 9}) epochs.push({e});
   EXPECT_EQ(epochs.at({0}), epoch{0});
@@ -16,13 +18,13 @@ TEST(EntryEpochs, FindsEachEntrysEpoch) {
   EXPECT_EQ(epochs.at({7}), std::nullopt);
 }
 
-TEST(EntryEpochs, RefusesAnOlderEpoch) {
+TEST(EntryEpochs, RejectsAnOlderEpoch) {
   entry_epochs epochs;
   epochs.push({4});
   EXPECT_THROW(epochs.push({3}), invariant_violation);
 }
 
-TEST(EntryEpochs, ForgetsWhatIsTruncated) {
+TEST(EntryEpochs, DropsTruncatedEntries) {
   entry_epochs epochs;
   for (std::uint64_t e : {1, 1, 4, 4}) epochs.push({e});
   epochs.truncate_after({2}, {1});
@@ -32,19 +34,20 @@ TEST(EntryEpochs, ForgetsWhatIsTruncated) {
   EXPECT_EQ(epochs.at({3}), epoch{5});
 }
 
-TEST(EntryEpochs, BeginsAfterACompactedPart) {
+TEST(EntryEpochs, StartsAfterACompactedPrefix) {
   entry_epochs epochs;
   epochs.reset({10}, {3});
   EXPECT_EQ(epochs.first().value, 11u);
   EXPECT_EQ(epochs.at({10}), epoch{3});
   EXPECT_EQ(epochs.at({9}), std::nullopt);
   epochs.push({3});
-  epochs.truncate_after({8}, {2});  // of a segment whose own entries were truncated away
+  // Recovery truncates below the first index if all entries of the oldest segment were truncated.
+  epochs.truncate_after({8}, {2});
   EXPECT_EQ(epochs.first().value, 9u);
   EXPECT_EQ(epochs.last_epoch().value, 2u);
 }
 
-TEST(EntryPlaces, KnowsSegmentAndOffset) {
+TEST(EntryLocations, ReturnsTheSegmentAndOffset) {
   entry_locations places;
   places.push({1, 96});
   places.push({1, 200});
@@ -58,7 +61,7 @@ TEST(EntryPlaces, KnowsSegmentAndOffset) {
   EXPECT_EQ(places.at({2}).segment, 3u);
 }
 
-TEST(EntryPlaces, NamesNeighboursOfOneSegmentOnly) {
+TEST(EntryLocations, ReturnsOffsetsWithinOneSegmentOnly) {
   entry_locations places;
   for (std::uint64_t offset : {96, 200, 304, 408}) places.push({1, offset});
   places.push({2, 96});

@@ -1,4 +1,5 @@
-// A disk without space: the log waits and goes on by itself; nothing is lost.
+// Tests the segmented log on a full simulated disk. The log must queue new entries, lose nothing,
+// and resume automatically when space becomes available.
 #include "tests/log/simulated_log.hpp"
 
 #include <gmock/gmock.h>
@@ -19,33 +20,33 @@ struct FullDisk : testing::Test, simulated_log {
   }
 };
 
-TEST_F(FullDisk, IsNoticedOneSegmentAhead) {
+TEST_F(FullDisk, IsDetectedOneSegmentInAdvance) {
   fill(1);
   image.capacity(image.used_bytes());
   EXPECT_FALSE(log->is_full());
-  fill(3);  // begins the second segment; the third cannot be made
+  fill(3);  // starts the second segment, and preallocating the third segment fails
   EXPECT_TRUE(log->is_full());
-  EXPECT_EQ(durable, 4u) << "the second one still takes entries";
+  EXPECT_EQ(durable, 4u) << "the second segment still accepts entries";
   bool stored = false;
   log->store_vote({{2}, {1}}, [&] { stored = true; });
   run();
-  EXPECT_TRUE(stored) << "and votes";
+  EXPECT_TRUE(stored) << "the second segment still accepts votes";
   EXPECT_THAT(failures, IsEmpty());
 }
 
-TEST_F(FullDisk, KeepsEntriesWaitingUntilThereIsSpace) {
+TEST_F(FullDisk, QueuesEntriesUntilSpaceIsAvailable) {
   image.capacity(8192);
   fill(10);
   EXPECT_TRUE(log->is_full());
   EXPECT_FALSE(log->is_idle());
   EXPECT_EQ(durable, 6u);
-  EXPECT_THAT(log->read_cached({7}, 1), SizeIs(1)) << "what waits can be read from memory";
+  EXPECT_THAT(log->read_cached({7}, 1), SizeIs(1)) << "queued entries are readable from the cache";
   time->advance(600ms);
   run();
   EXPECT_TRUE(log->is_full()) << "still no space";
   image.heal();
   run();
-  EXPECT_TRUE(log->is_full()) << "it has not tried yet";
+  EXPECT_TRUE(log->is_full()) << "the log has not retried yet";
   time->advance(600ms);
   run();
   EXPECT_FALSE(log->is_full());
@@ -54,26 +55,26 @@ TEST_F(FullDisk, KeepsEntriesWaitingUntilThereIsSpace) {
   EXPECT_THAT(failures, IsEmpty());
 }
 
-TEST_F(FullDisk, LeavesNoHalfMadeSegment) {
+TEST_F(FullDisk, LeavesNoPartiallyAllocatedSegment) {
   image.capacity(10'000);
   fill(10);
   EXPECT_THAT(files(), SizeIs(2));
   EXPECT_LE(image.used_bytes(), 8192u);
 }
 
-TEST_F(FullDisk, IsTriedAgainForTheNextOwner) {
+TEST_F(FullDisk, IsRetriedWhenTheNextOwnerAttaches) {
   image.capacity(8192);
   fill(10);
   jobs->kill(owner);
   image.heal();
-  std::uint64_t heard = 0;
-  log->attach(new_owner(), {[&](log_index index) { heard = index.value; }, nullptr});
+  std::uint64_t reported = 0;
+  log->attach(new_owner(), {[&](log_index index) { reported = index.value; }, nullptr});
   run();
   EXPECT_FALSE(log->is_full());
-  EXPECT_EQ(heard, 10u);
+  EXPECT_EQ(reported, 10u);
 }
 
-TEST_F(FullDisk, LetsALargeEntryWaitInOrder) {
+TEST_F(FullDisk, QueuesSmallEntriesBehindALargeEntry) {
   fill(1);
   image.capacity(image.used_bytes());
   append(1, std::string(20'000, 'y'));
@@ -87,7 +88,7 @@ TEST_F(FullDisk, LetsALargeEntryWaitInOrder) {
   EXPECT_EQ(durable, 3u);
 }
 
-TEST_F(FullDisk, AtTheVeryStartIsNoFailure) {
+TEST_F(FullDisk, IsNotFatalForAnEmptyLog) {
   lose_power();
   image.capacity(1);
   for (const auto& file : files()) ASSERT_TRUE(disk->remove(directory + "/" + file));
@@ -101,7 +102,7 @@ TEST_F(FullDisk, AtTheVeryStartIsNoFailure) {
   EXPECT_EQ(durable, 1u);
 }
 
-TEST_F(FullDisk, AnyOtherErrorWhileMakingASegmentIsFinal) {
+TEST_F(FullDisk, OtherErrorsDuringSegmentAllocationAreFatal) {
   fill(1);
   image.fail_syncs();
   fill(3);

@@ -1,4 +1,4 @@
-// The log on real threads: an owner actor, the live executor, real files.
+// Tests the segmented log with real threads and files, using an owner actor and the live executor.
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
@@ -16,17 +16,18 @@ namespace {
 
 using log_ptr = std::unique_ptr<change_log>;
 
-/// Appends until `target` entries are durable, a few at a time, then hands the log on; or ends
-/// with writes on their way when told to let go at once.
+/// Appends a few entries at a time until the log is durable up to `target`, then returns the log
+/// through the promise. With `release_early`, the actor returns the log right after the last
+/// append, while writes are still in flight.
 class appender : public caf::event_based_actor {
  public:
-  appender(caf::actor_config& config, log_ptr log, log_index target, bool let_go,
-           std::shared_ptr<std::promise<log_ptr>> answer)
+  appender(caf::actor_config& config, log_ptr log, log_index target, bool release_early,
+           std::shared_ptr<std::promise<log_ptr>> promise)
       : event_based_actor(config),
         log_(std::move(log)),
         target_(target),
-        let_go_(let_go),
-        answer_(std::move(answer)) {}
+        release_early_(release_early),
+        promise_(std::move(promise)) {}
 
   caf::behavior make_behavior() override {
     return {[](const task& work) { work(); }, [this](caf::unit_t) { begin(); }};
@@ -36,26 +37,26 @@ class appender : public caf::event_based_actor {
   void begin() {
     log_->attach(caf::actor_cast<caf::actor>(this),
                  {[this](log_index durable) { resume(durable); },
-                  [](const failure& why) { ADD_FAILURE() << why.text; }});
+                  [](const failure& error) { ADD_FAILURE() << error.text; }});
     resume(log_->durable_index());
   }
   void resume(log_index durable) {
     while (log_->last_index() < target_ && log_->last_index().value < durable.value + 7) append();
-    if (durable >= target_ || (let_go_ && log_->last_index() == target_)) end();
+    if (durable >= target_ || (release_early_ && log_->last_index() == target_)) end();
   }
   void append() {
     auto index = log_->last_index().next();
     log_->append({index, {1}, std::make_shared<const std::string>(to_string(index))}, {});
   }
   void end() {
-    answer_->set_value(std::move(log_));
+    promise_->set_value(std::move(log_));
     quit();
   }
 
   log_ptr log_;
   log_index target_;
-  bool let_go_;
-  std::shared_ptr<std::promise<log_ptr>> answer_;
+  bool release_early_;
+  std::shared_ptr<std::promise<log_ptr>> promise_;
 };
 
 class LiveLog : public testing::Test {
@@ -80,10 +81,10 @@ class LiveLog : public testing::Test {
     EXPECT_TRUE(opened) << opened.error().text;
     return opened ? std::move(*opened) : nullptr;
   }
-  log_ptr append_until(log_ptr log, std::uint64_t target, bool let_go = false) {
-    auto answer = std::make_shared<std::promise<log_ptr>>();
-    auto future = answer->get_future();
-    auto actor = system_.spawn<appender>(std::move(log), log_index{target}, let_go, answer);
+  log_ptr append_until(log_ptr log, std::uint64_t target, bool release_early = false) {
+    auto promise = std::make_shared<std::promise<log_ptr>>();
+    auto future = promise->get_future();
+    auto actor = system_.spawn<appender>(std::move(log), log_index{target}, release_early, promise);
     caf::anon_send(actor, caf::unit);
     if (future.wait_for(std::chrono::seconds{60}) != std::future_status::ready) {
       ADD_FAILURE() << "no answer within 60 s";
@@ -116,7 +117,7 @@ TEST_F(LiveLog, KeepsEveryEntryOverManySegments) {
   EXPECT_EQ(replayed(*log), 1000u);
 }
 
-TEST_F(LiveLog, PassesFromOwnerToOwnerWithWritesOnTheirWay) {
+TEST_F(LiveLog, ChangesOwnersWithWritesInFlight) {
   auto log = open();
   for (std::uint64_t target = 50; target <= 1000 && log; target += 50)
     log = append_until(std::move(log), target, target < 1000);
@@ -124,11 +125,11 @@ TEST_F(LiveLog, PassesFromOwnerToOwnerWithWritesOnTheirWay) {
   EXPECT_EQ(log->durable_index().value, 1000u);
 }
 
-TEST_F(LiveLog, IsOpenedAnewWhileTheFormerOnesWritesAreQueued) {
+TEST_F(LiveLog, ReopensWhileWritesOfThePreviousInstanceAreQueued) {
   for (std::uint64_t target = 50; target <= 500; target += 50) {
     auto log = append_until(open(), target, true);
     ASSERT_NE(log, nullptr);
-    // `log` is destroyed with writes on their way; the next opening stops them.
+    // `log` is destroyed with writes in flight. The next open() fences off those writes.
   }
   auto log = open();
   EXPECT_EQ(replayed(*log), log->last_index().value);

@@ -1,6 +1,6 @@
 #pragma once
-/// What the change log's tests stand on: an executor and a clock that move when the test says,
-/// owners that are only names, and worlds, in which a log is kept and may crash.
+/// Shared helpers for the change log tests: an executor and a clock that the test drives manually,
+/// placeholder owner actors, and the interface of a storage backend that can crash.
 
 #include "runtime/caf/systems.hpp"
 #include "runtime/storage/log/change_log.hpp"
@@ -17,7 +17,8 @@
 
 namespace understudy::test {
 
-/// Runs a job when told to; its answer is delivered separately, unless the receiver has died.
+/// An executor that runs a job only when the test requests it. The job's completion callback is
+/// delivered in a separate step, and is dropped if the receiving actor was killed.
 class manual_executor final : public executor {
  public:
   void run(lane where, std::function<void()> job, caf::actor receiver, task then) override {
@@ -25,7 +26,7 @@ class manual_executor final : public executor {
   }
 
   std::size_t waiting(lane where) const { return lanes_[static_cast<std::size_t>(where)].size(); }
-  std::size_t answers() const { return answers_.size(); }
+  std::size_t pending_completions() const { return completions_.size(); }
   std::size_t jobs_done() const { return jobs_done_; }
 
   bool run_job(lane where) {
@@ -36,19 +37,19 @@ class manual_executor final : public executor {
     next.job();
     next.job = nullptr;
     if (where == lane::log) ++jobs_done_;
-    answers_.push_back(std::move(next));
+    completions_.push_back(std::move(next));
     return true;
   }
-  bool answer() {
-    if (answers_.empty()) return false;
-    auto next = std::move(answers_.front());
-    answers_.pop_front();
+  bool deliver_completion() {
+    if (completions_.empty()) return false;
+    auto next = std::move(completions_.front());
+    completions_.pop_front();
     if (!dead_.contains(next.receiver.id())) next.then();
     return true;
   }
   bool run_one(lane where) {
     auto ran = run_job(where);
-    while (answer()) {
+    while (deliver_completion()) {
     }
     return ran;
   }
@@ -56,10 +57,10 @@ class manual_executor final : public executor {
     while (run_one(lane::log) || run_one(lane::sync) || run_one(lane::bulk)) {
     }
   }
-  /// The process ends: nothing that waits is ever run.
+  /// Discards all queued jobs and completions, as a process crash would.
   void drop_all() {
     for (auto& jobs : lanes_) jobs.clear();
-    answers_.clear();
+    completions_.clear();
   }
   void kill(const caf::actor& owner) { dead_.insert(owner.id()); }
   bool dead(const caf::actor& owner) const { return dead_.contains(owner.id()); }
@@ -71,7 +72,7 @@ class manual_executor final : public executor {
     task then;
   };
   std::array<std::deque<queued>, lane_count> lanes_;
-  std::deque<queued> answers_;
+  std::deque<queued> completions_;
   std::set<caf::actor_id> dead_;
   std::size_t jobs_done_ = 0;
 };
@@ -103,8 +104,9 @@ class manual_clock final : public clock {
   std::vector<timer> timers_;
 };
 
-/// An actor that exists to be named; nothing is ever sent to it. One system for all tests of
-/// the process, without threads, and never destroyed.
+/// Returns a new placeholder actor, which serves only as the identity of a log's owner and receives
+/// no messages. All tests of the process share one actor system, which has no threads and is never
+/// destroyed.
 inline caf::actor new_owner() {
   struct named_actor : caf::event_based_actor {
     using event_based_actor::event_based_actor;
@@ -118,23 +120,23 @@ inline caf::actor new_owner() {
   return all->back();
 }
 
-/// Where a log is kept.
-class log_world {
+/// The storage on which a test opens a change log.
+class log_backend {
  public:
-  virtual ~log_world() = default;
+  virtual ~log_backend() = default;
   virtual result<std::unique_ptr<change_log>> open(std::shared_ptr<executor> jobs,
                                                    std::shared_ptr<clock> time,
                                                    log_options options) = 0;
-  /// Loses what was not synced, where that is possible.
+  /// Discards unsynced writes, if the backend can simulate a power loss.
   virtual void crash() {}
 };
 
-struct world_kind {
+struct log_backend_factory {
   std::string name;
-  std::function<std::unique_ptr<log_world>()> make;
-  bool forgets_by_age = true;
+  std::function<std::unique_ptr<log_backend>()> make;
+  bool has_age_retention = true;
 };
-inline void PrintTo(const world_kind& kind, std::ostream* out) {
+inline void PrintTo(const log_backend_factory& kind, std::ostream* out) {
   *out << kind.name;
 }
 

@@ -1,3 +1,4 @@
+// Unit tests for the on-disk format of log records, segment headers and segment file names.
 #include "runtime/storage/log/record_format.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 
@@ -17,7 +18,7 @@ std::vector<std::byte> encoded(const std::string& payload, const log_record_loca
   return bytes;
 }
 
-TEST(RecordFormat, GivesBackWhatWasWritten) {
+TEST(RecordFormat, RoundTripsARecord) {
   auto bytes = encoded("hello", {11, 96, 48});
   EXPECT_EQ(bytes.size(), 56u);
   auto found = decode_record(bytes, 11, 96);
@@ -31,7 +32,7 @@ TEST(RecordFormat, GivesBackWhatWasWritten) {
   EXPECT_EQ(std::memcmp(found->record.payload.data(), "hello", 5), 0);
 }
 
-TEST(RecordFormat, NoticesEveryFlippedBit) {
+TEST(RecordFormat, DetectsEveryFlippedBit) {
   auto bytes = encoded("a payload of thirty-three bytes..", {11, 96, 48});
   for (std::size_t bit = 0; bit < bytes.size() * 8; ++bit) {
     bytes[bit / 8] ^= std::byte{1} << (bit % 8);
@@ -40,21 +41,21 @@ TEST(RecordFormat, NoticesEveryFlippedBit) {
   }
 }
 
-TEST(RecordFormat, VerifiesOnlyAtItsPlace) {
+TEST(RecordFormat, ChecksumCoversTheSegmentAndOffset) {
   auto bytes = encoded("hello", {11, 96, 48});
   EXPECT_FALSE(decode_record(bytes, 12, 96)) << "another segment";
   EXPECT_FALSE(decode_record(bytes, 11, 104)) << "another offset";
 }
 
-TEST(RecordFormat, RefusesCutAndEmptyBytes) {
+TEST(RecordFormat, RejectsTruncatedAndZeroedInput) {
   auto bytes = encoded("hello", {11, 96, 48});
   for (std::size_t length = 0; length < bytes.size(); ++length)
     EXPECT_FALSE(decode_record(std::span{bytes}.first(length), 11, 96)) << length;
   EXPECT_FALSE(decode_record(std::vector<std::byte>(4096), 11, 96));
 }
 
-// The layout is on users' disks: a change of it is a new format version.
-TEST(RecordFormat, KeepsItsLayout) {
+// Users have this layout on their disks, so any change needs a new format version.
+TEST(RecordFormat, LayoutIsStable) {
   auto bytes = encoded("hello", {11, 96, 48});
   const unsigned char header[] = {5, 0, 0, 0};
   EXPECT_EQ(std::memcmp(bytes.data() + 4, header, 4), 0);
@@ -63,7 +64,7 @@ TEST(RecordFormat, KeepsItsLayout) {
   EXPECT_EQ(check, 0x8c250e8cu);
 }
 
-TEST(RecordFormat, CarriesTheSegmentsHeader) {
+TEST(RecordFormat, RoundTripsTheSegmentHeader) {
   std::vector<std::byte> bytes(segment_header_payload_bytes);
   encode_segment_header({4, 1024, {9}, {77}}, bytes.data());
   auto found = decode_segment_header(bytes);
@@ -76,7 +77,7 @@ TEST(RecordFormat, CarriesTheSegmentsHeader) {
   EXPECT_FALSE(decode_segment_header(bytes));
 }
 
-TEST(SegmentName, IsReadBackAndNothingElseIs) {
+TEST(SegmentName, RoundTripsAndRejectsOtherNames) {
   segment_name name{18, 0xabcdef};
   EXPECT_EQ(name.text(), "0000000000000012-0000000000abcdef.log");
   auto parsed = segment_name::parse(name.text());
@@ -90,7 +91,7 @@ TEST(SegmentName, IsReadBackAndNothingElseIs) {
     EXPECT_FALSE(segment_name::parse(text)) << text;
 }
 
-TEST(SegmentName, SeedsDifferWithNumberAndSalt) {
+TEST(SegmentName, ChecksumSeedDependsOnNumberAndSalt) {
   EXPECT_NE((segment_name{1, 1}.seed()), (segment_name{2, 1}.seed()));
   EXPECT_NE((segment_name{1, 1}.seed()), (segment_name{1, 2}.seed()));
 }

@@ -1,4 +1,5 @@
-// Opening a log that a crash, or a bad disk, left behind.
+// Tests the recovery of a segmented log on a simulated disk. Recovery must truncate a torn tail and
+// reject corruption of durable records.
 #include "runtime/storage/log/recovery.hpp"
 #include "tests/log/simulated_log.hpp"
 
@@ -23,14 +24,14 @@ struct Recovery : testing::Test, simulated_log {
     auto found = scan_log(*disk, directory);
     return found ? found->segments.back().content.end : 0;
   }
-  failure refused() {
+  failure reopen_error() {
     kill();
     auto opened = try_open();
     return opened ? failure{} : opened.error();
   }
 };
 
-TEST_F(Recovery, CutsATornTail) {
+TEST_F(Recovery, TruncatesATornTail) {
   append(1, "a");
   run();
   write(path(0), end_of_records(), "what was left of a write that never ended");
@@ -44,7 +45,7 @@ TEST_F(Recovery, CutsATornTail) {
   EXPECT_THAT(texts(), ElementsAre("a", "b"));
 }
 
-TEST_F(Recovery, CutsAGroupWhoseFirstRecordIsTornThoughLaterOnesAreWhole) {
+TEST_F(Recovery, TruncatesAWholeGroupIfItsFirstRecordIsTorn) {
   append(1, "a");
   run();
   auto end = end_of_records();
@@ -52,13 +53,13 @@ TEST_F(Recovery, CutsAGroupWhoseFirstRecordIsTornThoughLaterOnesAreWhole) {
   append(1, "x");
   append(1, "y");
   run();
-  // x and y share a group; its first record is lost.
+  // x and y belong to one group commit. Corrupt x, the group's first record.
   auto second = end + log_record_bytes(9);
   ASSERT_TRUE(image.corrupt_byte(path(0), second + record_header_bytes));
   lose_power();
   open();
   EXPECT_THAT(texts(), ElementsAre("a", "in flight"));
-  // The same entry again must not bring its old neighbour back.
+  // Appending x again must not resurrect the stale record y behind it.
   append(1, "x");
   run();
   lose_power();
@@ -66,7 +67,7 @@ TEST_F(Recovery, CutsAGroupWhoseFirstRecordIsTornThoughLaterOnesAreWhole) {
   EXPECT_THAT(texts(), ElementsAre("a", "in flight", "x"));
 }
 
-TEST_F(Recovery, RefusesADamagedRecordThatLaterGroupsFollow) {
+TEST_F(Recovery, RejectsACorruptRecordFollowedByLaterGroups) {
   append(1, "a");
   run();
   auto end = end_of_records();
@@ -76,16 +77,17 @@ TEST_F(Recovery, RefusesADamagedRecordThatLaterGroupsFollow) {
   run();
   ASSERT_TRUE(image.corrupt_byte(path(0), end + record_header_bytes));
   auto file = path(0);
-  auto why = refused();
-  EXPECT_EQ(why.code, errc::corrupted);
-  EXPECT_THAT(why.text, HasSubstr(file + ": offset " + std::to_string(end)));
+  auto error = reopen_error();
+  EXPECT_EQ(error.code, errc::corrupted);
+  EXPECT_THAT(error.text, HasSubstr(file + ": offset " + std::to_string(end)));
 }
 
-TEST_F(Recovery, RefusesDamageAnywhereInAnOlderSegment) {
+TEST_F(Recovery, RejectsCorruptionAnywhereInAnOlderSegment) {
   for (int i = 0; i < 10; ++i) append(1, std::string(1000, 'x'));
   run();
   auto file = path(0);
-  // Every record's header and payload, the last one's too: the next segment knows the end.
+  // The offsets hit record headers and payloads. Corruption of the last record is also detectable,
+  // because the next segment's header stores the end offset.
   for (std::uint64_t offset : {0, 50, 96, 96 + 500, 96 + 1048, 96 + 2 * 1048 + 900}) {
     simulated_log copy{offset + 1};
     for (int i = 0; i < 10; ++i) {
@@ -102,57 +104,58 @@ TEST_F(Recovery, RefusesDamageAnywhereInAnOlderSegment) {
   }
 }
 
-TEST_F(Recovery, RefusesAMissingSegment) {
+TEST_F(Recovery, RejectsAMissingSegment) {
   for (int i = 0; i < 20; ++i) append(1, std::string(1000, 'x'));
   run();
   ASSERT_TRUE(disk->remove(path(2)));
-  auto why = refused();
-  EXPECT_EQ(why.code, errc::corrupted);
-  EXPECT_THAT(why.text, HasSubstr("segment 3 is missing"));
+  auto error = reopen_error();
+  EXPECT_EQ(error.code, errc::corrupted);
+  EXPECT_THAT(error.text, HasSubstr("segment 3 is missing"));
 }
 
-TEST_F(Recovery, RefusesADamagedHeaderOfTheNewestSegment) {
+TEST_F(Recovery, RejectsACorruptHeaderOfTheNewestSegment) {
   append(1, "a");
   run();
   append(1, "b");
   run();
   ASSERT_TRUE(image.corrupt_byte(path(0), 60));
-  EXPECT_EQ(refused().code, errc::corrupted);
+  EXPECT_EQ(reopen_error().code, errc::corrupted);
 }
 
-TEST_F(Recovery, RefusesAFileOfANewerFormat) {
+TEST_F(Recovery, RejectsNewerFormats) {
   append(1, "a");
   run();
   write(path(0), record_header_bytes + 8, std::string("\2\0\0\0", 4));
-  auto why = refused();
-  EXPECT_EQ(why.code, errc::newer_format);
-  EXPECT_THAT(why.text, HasSubstr("format 2"));
+  auto error = reopen_error();
+  EXPECT_EQ(error.code, errc::newer_format);
+  EXPECT_THAT(error.text, HasSubstr("format 2"));
 }
 
-// What is cut, and what is written back, was read twice.
-TEST(RecoveryByBadReads, CutsAndSpoilsNothing) {
+// Recovery reads data twice before truncating or rewriting the data, so a transient read error
+// cannot damage the log.
+TEST(RecoveryWithReadErrors, NeverTruncatesOrCorruptsTheLog) {
   std::size_t opened = 0;
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
-    simulated_log at{seed};
-    at.open();
+    simulated_log subject{seed};
+    subject.open();
     for (int i = 0; i < 3; ++i) {
-      at.append(1, std::string(300, static_cast<char>('a' + i)));
-      at.run();
+      subject.append(1, std::string(300, static_cast<char>('a' + i)));
+      subject.run();
     }
-    const auto before = at.texts();
-    at.kill();
-    at.image.flip_bits_on_read(0.3);
-    const auto well = static_cast<bool>(at.try_open());
-    at.image.heal();
-    opened += static_cast<std::size_t>(well);
-    at.kill();
-    at.open();
-    EXPECT_EQ(at.texts(), before) << "seed " << seed;
+    const auto before = subject.texts();
+    subject.kill();
+    subject.image.flip_bits_on_read(0.3);
+    const auto succeeded = static_cast<bool>(subject.try_open());
+    subject.image.heal();
+    opened += static_cast<std::size_t>(succeeded);
+    subject.kill();
+    subject.open();
+    EXPECT_EQ(subject.texts(), before) << "seed " << seed;
   }
   EXPECT_GT(opened, 50u);
 }
 
-TEST_F(Recovery, LeavesOtherFilesAlone) {
+TEST_F(Recovery, IgnoresUnrelatedFiles) {
   ASSERT_TRUE(disk->open("log/README", open_mode::create));
   append(1, "a");
   run();
@@ -162,7 +165,7 @@ TEST_F(Recovery, LeavesOtherFilesAlone) {
   EXPECT_TRUE(disk->open("log/README", open_mode::read));
 }
 
-TEST_F(Recovery, ReportsADiskThatCannotBeRead) {
+TEST_F(Recovery, ReportsAnUnreadableDisk) {
   append(1, "a");
   run();
   append(1, "b");
@@ -173,7 +176,7 @@ TEST_F(Recovery, ReportsADiskThatCannotBeRead) {
   EXPECT_EQ(opened.error().code, errc::io_failed);
 }
 
-TEST_F(Recovery, ReplaysOnlyWhatIsThere) {
+TEST_F(Recovery, ReplayReturnsNotFoundPastTheEnd) {
   auto ended = log->replay({1}, {1}, [](const log_entry&) {});
   ASSERT_FALSE(ended);
   EXPECT_EQ(ended.error().code, errc::not_found);

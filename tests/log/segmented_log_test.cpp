@@ -1,4 +1,5 @@
-// The segmented log's own: segments, failures of the disk, who may write to a directory.
+// Tests behavior that is specific to the segmented log, on a simulated disk: segment preallocation,
+// disk failures, and the fencing of an earlier log instance in the same directory.
 #include "tests/log/simulated_log.hpp"
 
 #include <gmock/gmock.h>
@@ -14,7 +15,7 @@ struct SegmentedLog : testing::Test, simulated_log {
   SegmentedLog() { open(); }
 };
 
-TEST_F(SegmentedLog, MakesTheNextSegmentBeforeTheCurrentOneIsFull) {
+TEST_F(SegmentedLog, PreallocatesTheNextSegment) {
   append(1, "a");
   run();
   EXPECT_THAT(files(), SizeIs(2));
@@ -42,14 +43,14 @@ TEST_F(SegmentedLog, WritesOnlyIntoReservedSpace) {
   EXPECT_EQ(image.used_bytes(), used);
 }
 
-TEST_F(SegmentedLog, AnswersOnlyAfterTheSync) {
+TEST_F(SegmentedLog, ReportsDurabilityOnlyAfterTheSync) {
   append(1, "a");
   jobs->run_one(lane::bulk);
   auto syncs = image.stats().syncs;
   jobs->run_job(lane::log);
   EXPECT_EQ(image.stats().syncs, syncs + 1);
   EXPECT_EQ(durable, 0u);
-  jobs->answer();
+  jobs->deliver_completion();
   EXPECT_EQ(durable, 1u);
 }
 
@@ -64,13 +65,13 @@ TEST_F(SegmentedLog, TruncatesAcrossSegments) {
   EXPECT_THAT(texts(), ElementsAre(std::string(1000, '0'), std::string(1000, '1'), "new"));
 }
 
-TEST_F(SegmentedLog, CarriesTheVoteIntoEachSegment) {
+TEST_F(SegmentedLog, CopiesTheVoteIntoEachSegment) {
   log->store_vote({{3}, {8}}, nullptr);
   append(3, "a");
   run();
   for (int i = 0; i < 10; ++i) append(3, std::string(1000, 'x'), 1);
   run();
-  // What compaction will do: the oldest segment goes.
+  // Delete the oldest segment, as compaction would.
   auto first = path(0);
   kill();
   ASSERT_TRUE(disk->remove(first));
@@ -83,7 +84,7 @@ TEST_F(SegmentedLog, CarriesTheVoteIntoEachSegment) {
   EXPECT_EQ(log->last_index().value, 11u);
 }
 
-TEST_F(SegmentedLog, FailsForGoodWhenASyncFails) {
+TEST_F(SegmentedLog, FailsPermanentlyWhenASyncFails) {
   append(1, "a");
   run();
   append(1, "b");
@@ -103,7 +104,7 @@ TEST_F(SegmentedLog, FailsForGoodWhenASyncFails) {
   EXPECT_THAT(failures, SizeIs(1));
 }
 
-TEST_F(SegmentedLog, FailsForGoodWhenAWriteFails) {
+TEST_F(SegmentedLog, FailsPermanentlyWhenAWriteFails) {
   append(1, "a");
   run();
   image.fail_writes();
@@ -116,19 +117,20 @@ TEST_F(SegmentedLog, FailsForGoodWhenAWriteFails) {
   EXPECT_THAT(failures, SizeIs(1));
 }
 
-TEST_F(SegmentedLog, TellsTheNextOwnerThatItFailed) {
+TEST_F(SegmentedLog, ReportsAnEarlierFailureToTheNextOwner) {
   image.fail_syncs();
   append(1, "a");
   run();
-  std::vector<failure> heard;
-  log->attach(new_owner(), {nullptr, [&](const failure& why) { heard.push_back(why); }});
-  EXPECT_THAT(heard, IsEmpty());
+  std::vector<failure> reported;
+  log->attach(new_owner(), {nullptr, [&](const failure& error) { reported.push_back(error); }});
+  EXPECT_THAT(reported, IsEmpty());
   run();
-  EXPECT_THAT(heard, SizeIs(1));
+  EXPECT_THAT(reported, SizeIs(1));
 }
 
-// fsync on Linux: after a failure the bytes stay readable, and a later sync succeeds without them.
-TEST_F(SegmentedLog, MakesWhatItReadsAfterAFailedSyncDurableBeforeItCounts) {
+// After a failed fsync on Linux, the data stays readable in the page cache, and a later fsync
+// succeeds without writing the data.
+TEST_F(SegmentedLog, RecoveryPersistsEntriesLeftByAFailedSync) {
   append(1, "a");
   run();
   append(1, "b");
@@ -143,11 +145,11 @@ TEST_F(SegmentedLog, MakesWhatItReadsAfterAFailedSyncDurableBeforeItCounts) {
   EXPECT_EQ(texts(), seen);
 }
 
-TEST_F(SegmentedLog, MakesWhatAKilledProcessWroteDurableBeforeItCounts) {
+TEST_F(SegmentedLog, RecoveryPersistsUnsyncedEntriesOfAKilledProcess) {
   append(1, "a");
   run();
   append(1, "b");
-  access->fail_after(1);  // the write, not its sync
+  access->fail_after(1);  // the write succeeds, but the sync does not run
   run();
   kill();
   open();
@@ -157,23 +159,23 @@ TEST_F(SegmentedLog, MakesWhatAKilledProcessWroteDurableBeforeItCounts) {
   EXPECT_THAT(texts(), ElementsAre("a", "b"));
 }
 
-TEST_F(SegmentedLog, StopsAFormerLogOfTheSameDirectory) {
+TEST_F(SegmentedLog, FencesAnEarlierInstanceInTheSameDirectory) {
   append(1, "a");
   run();
   append(1, "late");
   auto former = std::move(log);
-  std::vector<failure> heard = {};
-  former->attach(owner, {nullptr, [&](const failure& why) { heard.push_back(why); }});
-  open();  // while the former one's job is still queued
+  std::vector<failure> reported = {};
+  former->attach(owner, {nullptr, [&](const failure& error) { reported.push_back(error); }});
+  open();  // the earlier instance's write is still queued
   EXPECT_THAT(texts(), ElementsAre("a"));
   append(2, "new");
   run();
   EXPECT_THAT(texts(), ElementsAre("a", "new"));
-  ASSERT_THAT(heard, SizeIs(1));
-  EXPECT_EQ(heard[0].code, errc::wrong_owner);
+  ASSERT_THAT(reported, SizeIs(1));
+  EXPECT_EQ(reported[0].code, errc::wrong_owner);
 }
 
-TEST_F(SegmentedLog, DropsFromAReadWhatWasTruncatedMeanwhile) {
+TEST_F(SegmentedLog, ReadOmitsConcurrentlyTruncatedEntries) {
   for (int i = 0; i < 30; ++i) append(1, std::string(100, 'x'));
   run();
   result<std::vector<log_entry>> got = failure{};
@@ -185,7 +187,7 @@ TEST_F(SegmentedLog, DropsFromAReadWhatWasTruncatedMeanwhile) {
   EXPECT_THAT(*got, SizeIs(2));
 }
 
-TEST_F(SegmentedLog, ReportsADamagedEntryWhenItIsRead) {
+TEST_F(SegmentedLog, ReportsACorruptEntryOnRead) {
   for (int i = 0; i < 30; ++i) append(1, std::string(100, 'x'));
   run();
   ASSERT_TRUE(image.corrupt_byte(path(0), 96 + 60));

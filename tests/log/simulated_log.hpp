@@ -1,5 +1,6 @@
 #pragma once
-/// A segmented log on a simulated disk whose faults the test switches.
+/// A test helper that holds a segmented log on a simulated disk, into which a test can inject
+/// faults.
 
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/log/log_harness.hpp"
@@ -23,14 +24,14 @@ class simulated_log {
   }
   void attach() {
     log->attach(owner, {[this](log_index index) { durable = index.value; },
-                        [this](const failure& why) { failures.push_back(why); }});
+                        [this](const failure& error) { failures.push_back(error); }});
   }
   void append(std::uint64_t epoch, std::string text, std::uint64_t commit = 0) {
     log->append({log->last_index().next(), {epoch}, bytes_of(std::move(text))}, {commit});
   }
   void run() { jobs->run_all(); }
 
-  /// The process is killed: what was written stays readable.
+  /// Simulates a process crash. Unsynced writes stay readable.
   void kill() {
     log.reset();
     jobs->drop_all();

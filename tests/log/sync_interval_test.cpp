@@ -1,4 +1,5 @@
-// A log that tells its entries durable once they are written, and syncs them later.
+// Tests the segmented log with a sync interval, on a simulated disk. In this mode, the log reports
+// entries as durable once they are written, and syncs the entries periodically.
 #include "tests/log/simulated_log.hpp"
 
 #include <gmock/gmock.h>
@@ -14,17 +15,17 @@ struct SyncInterval : testing::Test, simulated_log {
   SyncInterval() {
     options.sync_interval = 100ms;
     open();
-    append(1, "first");  // with it the segment's header, which is synced
+    append(1, "first");  // this write includes the segment header and is therefore synced
     run();
   }
   std::uint64_t syncs() const { return image.stats().syncs; }
-  void come_back(unsynced_tail left) {
+  void reopen(unsynced_tail left) {
     options.tail_state = left;
     open();
   }
 };
 
-TEST_F(SyncInterval, TellsWhatIsWrittenAndSyncsItLater) {
+TEST_F(SyncInterval, ReportsWrittenEntriesAsDurableAndSyncsLater) {
   const auto before = syncs();
   append(1, "a");
   append(1, "b");
@@ -34,7 +35,7 @@ TEST_F(SyncInterval, TellsWhatIsWrittenAndSyncsItLater) {
   EXPECT_EQ(syncs(), before);
   time->advance(99ms);
   run();
-  EXPECT_EQ(syncs(), before) << "it is not time yet";
+  EXPECT_EQ(syncs(), before) << "the interval has not elapsed";
   time->advance(1ms);
   run();
   EXPECT_EQ(log->synced_index().value, 3u);
@@ -44,7 +45,7 @@ TEST_F(SyncInterval, TellsWhatIsWrittenAndSyncsItLater) {
   EXPECT_EQ(syncs(), before + 1) << "nothing new was written";
 }
 
-TEST_F(SyncInterval, SyncsWhileEntriesKeepComing) {
+TEST_F(SyncInterval, SyncsUnderContinuousAppends) {
   for (int i = 0; i < 25; ++i) {
     append(1, "x");
     run();
@@ -54,7 +55,7 @@ TEST_F(SyncInterval, SyncsWhileEntriesKeepComing) {
   }
 }
 
-TEST_F(SyncInterval, WritesOnWhileASyncIsOnItsWay) {
+TEST_F(SyncInterval, KeepsWritingWhileASyncIsInFlight) {
   append(1, "a");
   run();
   time->advance(100ms);
@@ -66,13 +67,14 @@ TEST_F(SyncInterval, WritesOnWhileASyncIsOnItsWay) {
   EXPECT_EQ(durable, 4u);
   EXPECT_EQ(log->synced_index().value, 1u);
   jobs->run_one(lane::sync);
-  EXPECT_EQ(log->synced_index().value, 2u) << "what was written when it began";
+  EXPECT_EQ(log->synced_index().value, 2u)
+      << "a sync covers only the entries written before its start";
   time->advance(100ms);
   run();
   EXPECT_EQ(log->synced_index().value, 4u);
 }
 
-TEST_F(SyncInterval, BeginsNoSyncWhileAGroupIsWritten) {
+TEST_F(SyncInterval, StartsNoSyncWhileAWriteIsInFlight) {
   append(1, "a");
   run();
   append(1, "b");
@@ -84,7 +86,7 @@ TEST_F(SyncInterval, BeginsNoSyncWhileAGroupIsWritten) {
   EXPECT_EQ(log->synced_index().value, 3u);
 }
 
-TEST_F(SyncInterval, CountsNothingAsSyncedThatWasCutMeanwhile) {
+TEST_F(SyncInterval, DoesNotCountConcurrentlyTruncatedEntriesAsSynced) {
   append(1, "a");
   append(1, "b");
   run();
@@ -100,7 +102,7 @@ TEST_F(SyncInterval, CountsNothingAsSyncedThatWasCutMeanwhile) {
   EXPECT_EQ(log->synced_index().value, 3u);
 }
 
-TEST_F(SyncInterval, TellsNothingDurableOnceASyncHasFailed) {
+TEST_F(SyncInterval, ReportsNothingAsDurableAfterASyncFails) {
   append(1, "a");
   run();
   image.fail_syncs();
@@ -113,7 +115,7 @@ TEST_F(SyncInterval, TellsNothingDurableOnceASyncHasFailed) {
   EXPECT_EQ(failures.size(), 1u);
 }
 
-TEST_F(SyncInterval, EndsForTheNextOwnerToo) {
+TEST_F(SyncInterval, CompletesAnInFlightSyncAfterAnOwnerChange) {
   append(1, "a");
   run();
   time->advance(100ms);
@@ -123,22 +125,22 @@ TEST_F(SyncInterval, EndsForTheNextOwnerToo) {
   EXPECT_EQ(log->synced_index().value, 2u);
 }
 
-TEST_F(SyncInterval, SyncsVotesBeforeTheyAreTold) {
+TEST_F(SyncInterval, SyncsAVoteBeforeAcknowledgingIt) {
   append(1, "a");
   run();
-  bool told = false;
+  bool acknowledged = false;
   log->store_vote({{2}, {7}}, [&] {
-    told = true;
-    EXPECT_EQ(log->synced_index().value, 2u) << "and with it what was written before";
+    acknowledged = true;
+    EXPECT_EQ(log->synced_index().value, 2u) << "the vote's sync also covers earlier entries";
   });
   run();
-  EXPECT_TRUE(told);
+  EXPECT_TRUE(acknowledged);
   lose_power();
-  come_back(unsynced_tail::lost);
+  reopen(unsynced_tail::lost);
   EXPECT_EQ(log->vote().candidate.value, 7u);
 }
 
-TEST_F(SyncInterval, SyncsForTheNextOwnerToo) {
+TEST_F(SyncInterval, KeepsTheSyncTimerAfterAnOwnerChange) {
   append(1, "a");
   run();
   owner = new_owner();
@@ -148,21 +150,22 @@ TEST_F(SyncInterval, SyncsForTheNextOwnerToo) {
   EXPECT_EQ(log->synced_index().value, 2u);
 }
 
-TEST_F(SyncInterval, KeepsEverythingWhenTheProcessDies) {
+TEST_F(SyncInterval, KeepsAllEntriesAfterAProcessCrash) {
   append(1, "a");
   append(1, "b");
   run();
   kill();
-  come_back(unsynced_tail::cached);
+  reopen(unsynced_tail::cached);
   EXPECT_THAT(texts(), ElementsAre("first", "a", "b"));
-  EXPECT_EQ(log->synced_index().value, 3u) << "opening has synced it";
+  EXPECT_EQ(log->synced_index().value, 3u) << "recovery syncs the tail";
   lose_power();
-  come_back(unsynced_tail::lost);
+  reopen(unsynced_tail::lost);
   EXPECT_THAT(texts(), ElementsAre("first", "a", "b"));
 }
 
-// A sync that failed leaves bytes that can be read and that no later sync makes durable.
-TEST_F(SyncInterval, WritesOnceMoreWhatASyncFailedFor) {
+// After a failed sync, the data stays readable in the page cache, but no later sync makes the data
+// durable.
+TEST_F(SyncInterval, RecoveryRewritesEntriesWhoseSyncFailed) {
   append(1, "a");
   run();
   append(1, "b");
@@ -173,71 +176,71 @@ TEST_F(SyncInterval, WritesOnceMoreWhatASyncFailedFor) {
   ASSERT_EQ(failures.size(), 1u);
   image.heal();
   kill();
-  come_back(unsynced_tail::cached);
+  reopen(unsynced_tail::cached);
   lose_power();
-  come_back(unsynced_tail::lost);
+  reopen(unsynced_tail::lost);
   EXPECT_THAT(texts(), ElementsAre("first", "a", "b"));
 }
 
-/// What the log holds is always a beginning of what was written, and no less than was synced.
-TEST(SyncIntervalPowerLoss, KeepsABeginningOfWhatWasWritten) {
+// The recovered log must be a prefix of the written entries and must include all synced entries.
+TEST(SyncIntervalPowerLoss, KeepsAPrefixThatIncludesAllSyncedEntries) {
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
-    simulated_log at{seed};
-    at.options.sync_interval = 100ms;
-    at.open();
+    simulated_log subject{seed};
+    subject.options.sync_interval = 100ms;
+    subject.open();
     std::vector<std::string> written;
     const auto write = [&](int count) {
       for (int i = 0; i < count; ++i) {
         written.push_back(std::to_string(written.size()) + std::string(700, 'x'));
-        at.append(1, written.back());
-        at.run();
+        subject.append(1, written.back());
+        subject.run();
       }
     };
-    write(7);  // over the end of a segment
-    at.time->advance(100ms);
-    at.run();
+    write(7);  // crosses a segment boundary
+    subject.time->advance(100ms);
+    subject.run();
     write(7);
-    const auto synced = at.log->synced_index().value;
+    const auto synced = subject.log->synced_index().value;
     ASSERT_GE(synced, 7u);
-    at.lose_power();
-    at.options.tail_state = unsynced_tail::lost;
-    at.open();
-    const auto found = at.texts();
+    subject.lose_power();
+    subject.options.tail_state = unsynced_tail::lost;
+    subject.open();
+    const auto found = subject.texts();
     ASSERT_GE(found.size(), synced) << "seed " << seed;
     ASSERT_LE(found.size(), written.size());
     ASSERT_TRUE(std::equal(found.begin(), found.end(), written.begin())) << "seed " << seed;
     written.resize(found.size());
     write(3);
-    at.time->advance(100ms);
-    at.run();
-    at.lose_power();
-    at.open();
-    EXPECT_EQ(at.texts(), written) << "seed " << seed;
+    subject.time->advance(100ms);
+    subject.run();
+    subject.lose_power();
+    subject.open();
+    EXPECT_EQ(subject.texts(), written) << "seed " << seed;
   }
 }
 
-TEST(SyncIntervalPowerLoss, IsNotBelievedWhenReadsDiffer) {
+TEST(SyncIntervalPowerLoss, TransientReadErrorsDoNotTruncateTheLog) {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
-    simulated_log at{seed};
-    at.options.sync_interval = 100ms;
-    at.open();
+    simulated_log subject{seed};
+    subject.options.sync_interval = 100ms;
+    subject.open();
     for (int i = 0; i < 5; ++i) {
-      at.append(1, std::to_string(i));
-      at.run();
+      subject.append(1, std::to_string(i));
+      subject.run();
     }
-    at.time->advance(100ms);
-    at.run();
-    at.lose_power();
-    at.options.tail_state = unsynced_tail::lost;
-    at.image.flip_bits_on_read(0.3);
-    auto opened = at.try_open();
-    at.image.heal();
-    if (!opened) continue;  // and cut nothing
+    subject.time->advance(100ms);
+    subject.run();
+    subject.lose_power();
+    subject.options.tail_state = unsynced_tail::lost;
+    subject.image.flip_bits_on_read(0.3);
+    auto opened = subject.try_open();
+    subject.image.heal();
+    if (!opened) continue;  // recovery may fail, but must not succeed with missing entries
     EXPECT_EQ((*opened)->last_index().value, 5u) << "seed " << seed;
   }
 }
 
-TEST_F(SyncInterval, CompactsOnlyWhatIsSynced) {
+TEST_F(SyncInterval, CompactsOnlySyncedEntries) {
   for (int i = 0; i < 4; ++i) {
     append(1, std::string(1000, 'x'));
     run();
@@ -249,7 +252,7 @@ TEST_F(SyncInterval, CompactsOnlyWhatIsSynced) {
   log->compact(log->synced_index(), {.bytes = 0});
   run();
   lose_power();
-  come_back(unsynced_tail::lost);
+  reopen(unsynced_tail::lost);
   EXPECT_THAT(failures, IsEmpty());
 }
 

@@ -1,5 +1,6 @@
-// The log and its jobs on threads that a thread sanitizer sees through: CAF's mailboxes, in a
-// library built without it, look like races. The owner is the test's own thread.
+// Tests the segmented log and its jobs on real threads, for ThreadSanitizer. These tests avoid
+// CAF's mailboxes, which cause false race reports because the CAF library is not instrumented. The
+// test's thread acts as the log's owner.
 #include "runtime/live/live_disk.hpp"
 #include "tests/log/log_harness.hpp"
 
@@ -14,7 +15,8 @@
 namespace understudy::test {
 namespace {
 
-/// One thread per lane; the answers wait until the owner's thread takes them.
+/// An executor with one thread per lane. Completion callbacks are queued until the test's thread
+/// runs them.
 class threaded_executor final : public executor {
  public:
   threaded_executor() {
@@ -35,13 +37,14 @@ class threaded_executor final : public executor {
     }
     changed_.notify_all();
   }
-  /// Runs the next answer in this thread. False: none came within the deadline.
-  bool answer() {
+  /// Runs the next completion callback on the calling thread. Returns false if no job completes
+  /// within 60 s.
+  bool deliver_completion() {
     std::unique_lock lock{mutex_};
-    auto came = [this] { return !answers_.empty(); };
+    auto came = [this] { return !completions_.empty(); };
     if (!changed_.wait_for(lock, std::chrono::seconds{60}, came)) return false;
-    auto next = std::move(answers_.front());
-    answers_.pop_front();
+    auto next = std::move(completions_.front());
+    completions_.pop_front();
     lock.unlock();
     next();
     return true;
@@ -65,16 +68,17 @@ class threaded_executor final : public executor {
       next.first();
       next.first = nullptr;
       lock.lock();
-      answers_.push_back(std::move(next.second));
+      completions_.push_back(std::move(next.second));
       changed_.notify_all();
     }
   }
 
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::deque<task> answers_;
+  std::deque<task> completions_;
   bool closed_ = false;
-  std::array<lane_state, lane_count> lanes_;  // last: the threads end before what they use
+  // Declared last, so that the threads are joined before the other members are destroyed.
+  std::array<lane_state, lane_count> lanes_;
 };
 
 class ThreadedLog : public testing::Test {
@@ -103,7 +107,8 @@ class ThreadedLog : public testing::Test {
     attach();
   }
   void attach() {
-    log_->attach(owner_, {[](log_index) {}, [](const failure& why) { ADD_FAILURE() << why.text; }});
+    log_->attach(owner_,
+                 {[](log_index) {}, [](const failure& error) { ADD_FAILURE() << error.text; }});
   }
   void append(int count) {
     for (int i = 0; i < count; ++i) {
@@ -113,7 +118,7 @@ class ThreadedLog : public testing::Test {
   }
   void wait_for(log_index durable) {
     while (log_->durable_index() < durable)
-      if (!jobs_->answer()) FAIL() << "no answer within 60 s";
+      if (!jobs_->deliver_completion()) FAIL() << "no answer within 60 s";
   }
 
   std::string directory_;
@@ -133,7 +138,7 @@ TEST_F(ThreadedLog, AppendsAndReadsWhileJobsRun) {
       ASSERT_TRUE(entries) << entries.error().text;
       read += entries->size();
     });
-    jobs_->answer();
+    jobs_->deliver_completion();
   }
   wait_for({700});
   EXPECT_GT(read, 0u);
@@ -145,19 +150,19 @@ TEST_F(ThreadedLog, ChangesOwnersWhileJobsRun) {
     append(5);
     if (i % 3 == 0) log_->truncate_after({log_->last_index().value - 2});
     attach();
-    jobs_->answer();
+    jobs_->deliver_completion();
   }
   wait_for(log_->last_index());
   EXPECT_TRUE(log_->is_idle() || log_->durable_index() == log_->last_index());
 }
 
-TEST_F(ThreadedLog, IsOpenedAnewWhileJobsOfTheFormerOneRun) {
+TEST_F(ThreadedLog, ReopensWhileJobsOfThePreviousInstanceRun) {
   std::uint64_t durable = 0;
   for (int i = 0; i < 50; ++i) {
     open();
     EXPECT_GE(log_->last_index().value, durable);
     append(20);
-    for (int answers = 0; answers < i % 4; ++answers) jobs_->answer();
+    for (int answers = 0; answers < i % 4; ++answers) jobs_->deliver_completion();
     durable = log_->durable_index().value;
     log_.reset();
   }

@@ -1,4 +1,5 @@
-// The files of a loss journal, on a real disk and on the simulated one.
+// Tests the files of the loss journal, which records lost writes, on a real disk and on the
+// simulated disk.
 #include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "tests/disk/disk_backends.hpp"
 #include "tests/loss/sample_losses.hpp"
@@ -14,8 +15,8 @@ using lines = std::vector<std::string>;
 constexpr std::uint64_t plenty = 1u << 20;
 
 struct LossFiles : testing::TestWithParam<disk_kind> {
-  std::unique_ptr<disk_world> world = make_disk(GetParam());
-  std::shared_ptr<disk> port{&world->port(), [](disk*) {}};
+  std::unique_ptr<disk_backend> backend = make_disk(GetParam());
+  std::shared_ptr<disk> port{&backend->port(), [](disk*) {}};
 
   loss_writer writer(std::uint64_t bytes_max = plenty,
                      loss_file_kind kind = loss_file_kind::losses) {
@@ -23,20 +24,20 @@ struct LossFiles : testing::TestWithParam<disk_kind> {
   }
   lines read() { return read_losses(*port, "kv/losses").lines; }
   lines names() { return *port->list("kv/losses"); }
-  static status append(loss_writer& to, const loss& what) {
-    const std::vector<std::string> entries{encode(what)};
+  static status append(loss_writer& to, const loss& lost_write) {
+    const std::vector<std::string> entries{encode(lost_write)};
     return to.append(entries);
   }
 };
 
-TEST_P(LossFiles, AreEmptyWhereThereAreNone) {
+TEST_P(LossFiles, AreNotCreatedWithoutALoss) {
   EXPECT_EQ(read(), lines{});
   auto nothing = writer();
   ASSERT_TRUE(nothing.append({}));
   EXPECT_EQ(names(), lines{}) << "no file without a loss";
 }
 
-TEST_P(LossFiles, HaveAListOfConflictsBesideThem) {
+TEST_P(LossFiles, ShareTheirDirectoryWithTheConflictList) {
   const auto list = [this] { return *read_conflict_list(*port, "kv/losses"); };
   EXPECT_TRUE(list().empty());
   ASSERT_TRUE(write_conflict_list(*port, "kv/losses", {1, {{"x", 7, true}, {"y", 2, false}}}));
@@ -50,8 +51,8 @@ TEST_P(LossFiles, HaveAListOfConflictsBesideThem) {
   EXPECT_EQ(names(), lines{});
 }
 
-// The busiest record of thousands that met once each.
-TEST(ConflictCounts, KnowTheRecordsWithTheMostConflicts) {
+// One key has many conflicts, and thousands of other keys have one conflict each.
+TEST(ConflictCounter, FindsTheRecordWithTheMostConflicts) {
   conflict_counter counts;
   for (int i = 0; i < 5000; ++i) {
     counts.add(std::to_string(i));
@@ -64,13 +65,13 @@ TEST(ConflictCounts, KnowTheRecordsWithTheMostConflicts) {
   EXPECT_GT(all.front().conflicts, 10u);
 }
 
-TEST_P(LossFiles, GiveBackEverythingOfALoss) {
+TEST_P(LossFiles, RoundTripEveryFieldOfALoss) {
   auto to = writer();
   ASSERT_TRUE(append(to, sample_loss(3, 9, 2)));
   std::vector<loss> found;
-  ASSERT_TRUE(read_loss_files(
-      *port, "kv/losses",
-      {[&](loss what) { found.push_back(std::move(what)); }, [](const loss_update&) {}}));
+  ASSERT_TRUE(read_loss_files(*port, "kv/losses",
+                              {[&](loss lost_write) { found.push_back(std::move(lost_write)); },
+                               [](const loss_update&) {}}));
   ASSERT_EQ(found.size(), 1u);
   const auto expected = sample_loss(3, 9, 2);
   EXPECT_EQ(found[0].key, expected.key);
@@ -88,7 +89,7 @@ TEST_P(LossFiles, GiveBackEverythingOfALoss) {
   EXPECT_EQ(found[0].body, expected.body);
 }
 
-TEST_P(LossFiles, EachRunWritesAFileOfItsOwn) {
+TEST_P(LossFiles, EachWriterCreatesItsOwnFile) {
   auto first = writer();
   ASSERT_TRUE(append(first, sample_loss(1, 1)));
   ASSERT_TRUE(append(first, sample_loss(1, 2)));
@@ -100,23 +101,25 @@ TEST_P(LossFiles, EachRunWritesAFileOfItsOwn) {
 
 TEST_P(LossFiles, ReplaysAreReadAfterTheLosses) {
   auto replays = writer(plenty, loss_file_kind::replays);
-  const std::vector<std::string> mark{encode(loss_update{{{1}, {1}, 0}, loss_state::REPLAYED, 5})};
-  ASSERT_TRUE(replays.append(mark));
+  const std::vector<std::string> update{
+      encode(loss_update{{{1}, {1}, 0}, loss_state::REPLAYED, 5})};
+  ASSERT_TRUE(replays.append(update));
   auto to = writer();
   ASSERT_TRUE(append(to, sample_loss(1, 1)));
   EXPECT_EQ(read(), (lines{"loss 1 1 0", "mark 1 1 replayed"}));
 }
 
-// The older copy lacks the newest replays: these requests would be submitted a second time.
-TEST_P(LossFiles, AnOlderCopyOfTheReplaysAloneIsNoticed) {
+// A restored backup of the replay file lacks the newest replays. If the restore went undetected,
+// those requests would be submitted a second time.
+TEST_P(LossFiles, DetectAReplayFileRestoredFromABackup) {
   auto to = writer();
   ASSERT_TRUE(append(to, sample_loss(1, 1)));
   ASSERT_TRUE(append(to, sample_loss(1, 2)));
   auto replays = writer(plenty, loss_file_kind::replays);
   const auto replayed = [&](std::uint64_t index) {
-    const std::vector<std::string> mark{
+    const std::vector<std::string> update{
         encode(loss_update{{{1}, {index}, 0}, loss_state::REPLAYED, 5})};
-    ASSERT_TRUE(replays.append(mark));
+    ASSERT_TRUE(replays.append(update));
   };
   replayed(1);
   std::string path;
@@ -140,7 +143,7 @@ TEST_P(LossFiles, AnOlderCopyOfTheReplaysAloneIsNoticed) {
   EXPECT_TRUE(seen.files.has_copied_file) << "loss 1 2 counts as uncertain";
 }
 
-TEST_P(LossFiles, CountWhatACrashLeftTornAndGoOnElsewhere) {
+TEST_P(LossFiles, CountATornTailAndContinueInAnotherFile) {
   auto first = writer();
   ASSERT_TRUE(append(first, sample_loss(1, 1)));
   ASSERT_TRUE(append(first, sample_loss(1, 2)));
@@ -156,7 +159,7 @@ TEST_P(LossFiles, CountWhatACrashLeftTornAndGoOnElsewhere) {
   EXPECT_GT(seen.files.unreadable_bytes, 0u);
 }
 
-TEST_P(LossFiles, AChangedByteIsNoticed) {
+TEST_P(LossFiles, DetectACorruptByte) {
   auto to = writer();
   ASSERT_TRUE(append(to, sample_loss(1, 1)));
   auto opened = port->open("kv/losses/" + names().at(0), open_mode::read_write);
@@ -168,10 +171,10 @@ TEST_P(LossFiles, AChangedByteIsNoticed) {
   ASSERT_TRUE((*opened)->write_at(size - 20, last));
   const auto seen = read_losses(*port, "kv/losses");
   EXPECT_EQ(seen.lines, lines{});
-  EXPECT_EQ(seen.files.unreadable_bytes, size - 48) << "all but the head";
+  EXPECT_EQ(seen.files.unreadable_bytes, size - 48) << "all bytes after the file header";
 }
 
-TEST_P(LossFiles, OfANewerFormatAreRefused) {
+TEST_P(LossFiles, RejectNewerFormats) {
   auto to = writer();
   ASSERT_TRUE(append(to, sample_loss(1, 1)));
   auto opened = port->open("kv/losses/" + names().at(0), open_mode::read_write);
@@ -185,8 +188,9 @@ TEST_P(LossFiles, OfANewerFormatAreRefused) {
       << seen.lines[0];
 }
 
-// Beyond the bound the oldest files are deleted, and the number of losses in them is kept.
-TEST_P(LossFiles, DropTheOldestBeyondTheBoundAndCountThem) {
+// When the files exceed the size limit, the writer deletes the oldest files and records how many
+// losses those files contained.
+TEST_P(LossFiles, DropAndCountTheOldestLossesAtTheSizeLimit) {
   constexpr std::uint64_t bytes_max = 8192;
   auto to = writer(bytes_max);
   constexpr std::uint64_t count = 200;
@@ -194,7 +198,8 @@ TEST_P(LossFiles, DropTheOldestBeyondTheBoundAndCountThem) {
   const auto seen = read_losses(*port, "kv/losses");
   EXPECT_EQ(seen.lines.back(), "loss 1 200 0");
   EXPECT_GT(seen.files.dropped, 0u);
-  EXPECT_EQ(seen.files.dropped + seen.lines.size(), count) << "none is missing without a word";
+  EXPECT_EQ(seen.files.dropped + seen.lines.size(), count)
+      << "every loss is either readable or counted as dropped";
   EXPECT_EQ(to.dropped(), seen.files.dropped);
   std::uint64_t bytes = 0;
   for (const auto& name : names()) {
@@ -208,25 +213,26 @@ TEST_P(LossFiles, DropTheOldestBeyondTheBoundAndCountThem) {
   EXPECT_GE(later.dropped(), seen.files.dropped);
 }
 
-TEST_P(LossFiles, AFullDiskIsReportedAndLosesNothingThatWasThere) {
-  std::string why_not;
-  auto small = make_small_disk(GetParam(), 64 << 10, why_not);
-  if (!small) GTEST_SKIP() << why_not;
+TEST_P(LossFiles, ReportAFullDiskAndKeepEarlierLosses) {
+  std::string skip_reason;
+  auto small = make_small_disk(GetParam(), 64 << 10, skip_reason);
+  if (!small) GTEST_SKIP() << skip_reason;
   std::shared_ptr<disk> where{&small->port(), [](disk*) {}};
   loss_writer to{where, "kv/losses", loss_file_kind::losses, plenty};
-  std::size_t noted = 0;
+  std::size_t journaled = 0;
   auto appended = append(to, sample_loss(1, 1));
-  for (; appended && noted < 10'000; appended = append(to, sample_loss(1, noted + 1))) ++noted;
+  for (; appended && journaled < 10'000; appended = append(to, sample_loss(1, journaled + 1)))
+    ++journaled;
   ASSERT_FALSE(appended);
   EXPECT_EQ(appended.error().code, errc::disk_full) << appended.error().text;
-  EXPECT_EQ(read_losses(*where, "kv/losses").lines.size(), noted);
+  EXPECT_EQ(read_losses(*where, "kv/losses").lines.size(), journaled);
 }
 
-// The caller tries all of them again: any that had been kept would be there twice.
-TEST_P(LossFiles, OfLossesThatFoundNoSpaceNoneIsThere) {
-  std::string why_not;
-  auto small = make_small_disk(GetParam(), 64 << 10, why_not);
-  if (!small) GTEST_SKIP() << why_not;
+// The caller retries the whole batch, so a partially written batch would cause duplicates.
+TEST_P(LossFiles, KeepNoPartOfABatchThatDidNotFit) {
+  std::string skip_reason;
+  auto small = make_small_disk(GetParam(), 64 << 10, skip_reason);
+  if (!small) GTEST_SKIP() << skip_reason;
   std::shared_ptr<disk> where{&small->port(), [](disk*) {}};
   loss_writer to{where, "kv/losses", loss_file_kind::losses, plenty};
   ASSERT_TRUE(append(to, sample_loss(1, 1)));

@@ -1,5 +1,5 @@
-// A loss journal notes each loss once, reports it only when it is on the disk, and knows what
-// became of the lost request.
+// Tests the loss journal on a simulated disk. The journal must record each lost write once, report
+// a loss only when the loss is durable, and track whether the lost request later took effect.
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/loss_journal/loss_journal.hpp"
 #include "tests/log/log_harness.hpp"
@@ -34,7 +34,7 @@ class Journal : public testing::Test {
       lost = now.lost_count(loss_kind::ACKNOWLEDGED);
     });
   }
-  /// The process loses power.
+  /// Simulates a power loss and reopens the journal.
   void crash() {
     journal.reset();
     jobs->drop_all();
@@ -45,12 +45,13 @@ class Journal : public testing::Test {
     open();
   }
   void add(std::vector<loss> losses) {
-    journal->add(std::move(losses), [this](const result<std::vector<loss>>& noted) {
-      ++answers;
-      if (noted) news += (*noted).size();
+    journal->add(std::move(losses), [this](const result<std::vector<loss>>& journaled) {
+      ++callbacks;
+      if (journaled) new_losses += (*journaled).size();
     });
   }
-  /// What a failed sync leaves is a matter of chance.
+  /// Adds losses while every sync fails. The simulated disk chooses randomly which of the data
+  /// persists.
   void add_and_fail_to_sync(std::vector<loss> losses) {
     image.fail_syncs(1);
     add(std::move(losses));
@@ -66,18 +67,18 @@ class Journal : public testing::Test {
   std::shared_ptr<manual_clock> clock = std::make_shared<manual_clock>();
   std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
   std::unique_ptr<loss_journal> journal;
-  int answers = 0;
-  std::size_t news = 0;
+  int callbacks = 0;
+  std::size_t new_losses = 0;
   std::size_t lost = 99;
 };
 
-TEST_F(Journal, TellsOnlyOnceItIsDurable) {
-  EXPECT_EQ(lost, 0u) << "told when it was attached";
+TEST_F(Journal, ReportsALossOnlyOnceItIsDurable) {
+  EXPECT_EQ(lost, 0u) << "attach() invokes the callback";
   add({sample_loss(1, 1), sample_loss(1, 2)});
   EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
-  EXPECT_EQ(answers, 0);
+  EXPECT_EQ(callbacks, 0);
   jobs->run_all();
-  EXPECT_EQ(answers, 1);
+  EXPECT_EQ(callbacks, 1);
   EXPECT_TRUE(journal->contains({{1}, {1}, 0}));
   EXPECT_EQ(lost, 2u);
   crash();
@@ -85,24 +86,25 @@ TEST_F(Journal, TellsOnlyOnceItIsDurable) {
   EXPECT_EQ(lost, 2u);
 }
 
-TEST_F(Journal, NotesTheSameLossOnce) {
+TEST_F(Journal, RecordsTheSameLossOnce) {
   add({sample_loss(1, 1)});
   jobs->run_all();
   add({sample_loss(1, 1), sample_loss(1, 2)});
   jobs->run_all();
-  EXPECT_EQ(news, 2u);
+  EXPECT_EQ(new_losses, 2u);
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "loss 1 2 0"}));
 }
 
-// The owner (a role of the replica) ends after the write was asked for and before its answer.
-TEST_F(Journal, WhatItsFormerOwnerAskedForIsNotedOnce) {
+// The journal's owner (a role actor of the replica) exits after requesting a write and before the
+// write completes.
+TEST_F(Journal, DeduplicatesAnInFlightLossOfTheFormerOwner) {
   add({sample_loss(1, 1)});
   journal->attach(new_owner(), {});
   add({sample_loss(1, 1), sample_loss(1, 2)});
   EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   jobs->run_all();
-  EXPECT_EQ(answers, 1) << "the former owner is not answered";
-  EXPECT_EQ(news, 2u) << "to the one that is";
+  EXPECT_EQ(callbacks, 1) << "the former owner's callback does not run";
+  EXPECT_EQ(new_losses, 2u) << "both losses are reported to the new owner";
   EXPECT_TRUE(journal->contains({{1}, {1}, 0}));
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "loss 1 2 0"}));
   EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 2u);
@@ -110,8 +112,9 @@ TEST_F(Journal, WhatItsFormerOwnerAskedForIsNotedOnce) {
   EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 2u);
 }
 
-// The next owner may note no losses, and commit the entry at once.
-TEST_F(Journal, AnEntryThatIsCommittedBeforeItIsNotedIsNotLost) {
+// The next owner may add no losses and commit the entry immediately, while the journal's write is
+// still in flight.
+TEST_F(Journal, EntryCommittedWhileBeingJournaledIsNotLost) {
   add({sample_loss(1, 1), sample_loss(1, 2)});
   ASSERT_TRUE(jobs->run_job(lane::log));
   journal->attach(new_owner(), {});
@@ -124,7 +127,7 @@ TEST_F(Journal, AnEntryThatIsCommittedBeforeItIsNotedIsNotLost) {
   EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 1u);
 }
 
-TEST_F(Journal, WhatTheDiskDidNotTakeOfItsFormerOwnerIsTold) {
+TEST_F(Journal, ReportsAFailedWriteOfTheFormerOwnerToTheNewOwner) {
   image.fail_writes(1);
   add({sample_loss(1, 1)});
   ASSERT_TRUE(jobs->run_job(lane::log));
@@ -132,8 +135,8 @@ TEST_F(Journal, WhatTheDiskDidNotTakeOfItsFormerOwnerIsTold) {
   journal->attach(new_owner(), {});
   add({sample_loss(1, 1), sample_loss(1, 2)});
   jobs->run_all();
-  EXPECT_EQ(answers, 1);
-  EXPECT_EQ(news, 0u) << "it has to ask anew";
+  EXPECT_EQ(callbacks, 1);
+  EXPECT_EQ(new_losses, 0u) << "the new owner must retry";
   EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   add({sample_loss(1, 1), sample_loss(1, 2)});
   jobs->run_all();
@@ -142,12 +145,12 @@ TEST_F(Journal, WhatTheDiskDidNotTakeOfItsFormerOwnerIsTold) {
   EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 2u);
 }
 
-TEST_F(Journal, ADiskThatFailsNotesNothing) {
+TEST_F(Journal, RecordsNothingWhenTheWriteFails) {
   image.fail_writes(1);
   add({sample_loss(1, 1)});
   jobs->run_all();
-  EXPECT_EQ(answers, 1);
-  EXPECT_EQ(news, 0u);
+  EXPECT_EQ(callbacks, 1);
+  EXPECT_EQ(new_losses, 0u);
   EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   image.fail_writes(0);
   add({sample_loss(1, 1)});
@@ -155,23 +158,24 @@ TEST_F(Journal, ADiskThatFailsNotesNothing) {
   EXPECT_EQ(on_disk(), lines{"loss 1 1 0"});
 }
 
-// A sync fails, so the replica is started again. It reads the losses from the system's cache and
-// relies on them: so they must be synced now.
-TEST_F(Journal, MakesDurableWhatAFailedSyncLeft) {
+// A sync fails, so the replica restarts. The reopened journal reads the losses from the page cache
+// and relies on them, so opening the journal must make the losses durable.
+TEST_F(Journal, OpeningPersistsLossesLeftByAFailedSync) {
   for (std::uint64_t i = 1; i <= 20; ++i) {
     add({sample_loss(1, 2 * i)});
     jobs->run_all();
     add_and_fail_to_sync({sample_loss(1, 2 * i + 1)});
     journal.reset();
     open();
-    ASSERT_TRUE(journal->contains({{1}, {2 * i + 1}, 0})) << "it is in the cache";
+    ASSERT_TRUE(journal->contains({{1}, {2 * i + 1}, 0})) << "the loss is in the page cache";
     crash();
     ASSERT_TRUE(journal->contains({{1}, {2 * i + 1}, 0})) << i;
   }
 }
 
-// After the failed sync the journal writes to another file: the earlier one must be synced, too.
-TEST_F(Journal, MakesDurableWhatAFailedSyncLeftBeforeItGoesOnElsewhere) {
+// After a failed sync, the journal switches to a new file. The earlier file must also become
+// durable.
+TEST_F(Journal, PersistsLossesOfAFailedSyncBeforeSwitchingFiles) {
   for (std::uint64_t i = 1; i <= 20; ++i) {
     add({sample_loss(1, 3 * i)});
     jobs->run_all();
@@ -183,7 +187,7 @@ TEST_F(Journal, MakesDurableWhatAFailedSyncLeftBeforeItGoesOnElsewhere) {
   }
 }
 
-TEST_F(Journal, AnEntryThatIsCommittedAfterAllIsNotLost) {
+TEST_F(Journal, EntryThatIsCommittedLaterIsNotLost) {
   auto rest = sample_loss(1, 4, rest_of_entry);
   rest.kind = loss_kind::UNACKNOWLEDGED;
   add({sample_loss(1, 4, 0), sample_loss(1, 4, 1), rest, sample_loss(2, 4), sample_loss(1, 5)});
@@ -195,24 +199,24 @@ TEST_F(Journal, AnEntryThatIsCommittedAfterAllIsNotLost) {
   jobs->run_all();
   EXPECT_TRUE(journal->is_idle());
   crash();
-  EXPECT_EQ(lost, 2u) << "the marks are durable";
+  EXPECT_EQ(lost, 2u) << "the state updates are durable";
 }
 
-TEST_F(Journal, ARequestThatIsExecutedAgainIsNotLost) {
+TEST_F(Journal, RequestThatIsExecutedAgainIsNotLost) {
   auto other = sample_loss(2, 8);
   other.sequence = {1};
   add({sample_loss(1, 1), other, sample_loss(1, 3)});
   jobs->run_all();
   journal->on_request_executed({7}, {1}, true);
-  EXPECT_EQ(lost, 1u) << "it was lost twice and is executed now";
+  EXPECT_EQ(lost, 1u) << "one execution resolves both losses of the request";
   journal->on_request_executed({7}, {1}, true);
   journal->on_request_executed({8}, {3}, true);
   EXPECT_EQ(lost, 1u);
   jobs->run_all();
-  EXPECT_EQ(on_disk().size(), 5u) << "three losses, two marks";
+  EXPECT_EQ(on_disk().size(), 5u) << "three losses, two state updates";
 }
 
-TEST_F(Journal, ARetryThatChangesNothingIsToldApart) {
+TEST_F(Journal, RecordsARetryWithoutEffectAsASeparateState) {
   add({sample_loss(1, 1)});
   jobs->run_all();
   journal->on_request_executed({7}, {1}, false);
@@ -220,24 +224,25 @@ TEST_F(Journal, ARetryThatChangesNothingIsToldApart) {
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "mark 1 1 executed again without effect"}));
 }
 
-TEST_F(Journal, SettlesOnlyWhatIsStillLost) {
+TEST_F(Journal, ReevaluatesOnlyLossesThatAreStillLost) {
   add({sample_loss(1, 1), sample_loss(1, 2), sample_loss(1, 3)});
   jobs->run_all();
   journal->on_entry_survived({1}, {1});
-  std::vector<std::uint64_t> asked;
+  std::vector<std::uint64_t> evaluated;
   journal->reevaluate([&](const loss_key& key, session_id, request_sequence) {
-    asked.push_back(key.index.value);
+    evaluated.push_back(key.index.value);
     return key.index == log_index{2} ? loss_state::UNCERTAIN : loss_state::LOST;
   });
-  EXPECT_EQ(asked, (std::vector<std::uint64_t>{2, 3}));
+  EXPECT_EQ(evaluated, (std::vector<std::uint64_t>{2, 3}));
   EXPECT_EQ(lost, 1u);
   jobs->run_all();
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "loss 1 2 0", "loss 1 3 0", "mark 1 1 survived",
                               "mark 1 2 uncertain"}));
 }
 
-// `losses --replay` runs beside the node, and its marks are the only word of it.
-TEST_F(Journal, HearsOfWhatAnotherProcessHasReplayed) {
+// `losses --replay` runs as a separate process. The node learns of a replay only from the state
+// updates in the replay files.
+TEST_F(Journal, ReadsTheReplaysOfAnotherProcess) {
   using namespace std::chrono_literals;
   add({sample_loss(1, 1), sample_loss(1, 2), sample_loss(1, 3)});
   jobs->run_all();
@@ -252,17 +257,17 @@ TEST_F(Journal, HearsOfWhatAnotherProcessHasReplayed) {
   put(1, loss_state::REPLAYED);
   clock->advance(5s);
   jobs->run_all();
-  EXPECT_EQ(lost, 0u) << "nothing certainly is, while a replay is under way";
+  EXPECT_EQ(lost, 0u) << "a loss does not count while its replay is in progress";
   for (std::uint64_t index = 2; index <= 3; ++index) put(index, loss_state::REPLAY_REJECTED);
   clock->advance(5s);
   jobs->run_all();
-  EXPECT_EQ(lost, 1u) << "2: its replay was refused; 3 was found to be there";
+  EXPECT_EQ(lost, 1u) << "the replay of 2 was rejected, and 3 survived";
   journal->on_request_executed({7}, {2}, true);
   EXPECT_EQ(lost, 0u);
 }
 
-struct JournalWithAMarkThatTheDiskDidNotTake : Journal {
-  JournalWithAMarkThatTheDiskDidNotTake() {
+struct JournalWithFailedUpdate : Journal {
+  JournalWithFailedUpdate() {
     add({sample_loss(1, 1)});
     jobs->run_all();
     image.fail_writes(1);
@@ -271,15 +276,16 @@ struct JournalWithAMarkThatTheDiskDidNotTake : Journal {
   }
 };
 
-// It must not wait for another event: while marks wait no snapshot is taken, and the log grows.
-TEST_F(JournalWithAMarkThatTheDiskDidNotTake, WritesItByItself) {
+// The journal must retry without waiting for another event. Pending state updates block snapshots,
+// so the change log would keep growing.
+TEST_F(JournalWithFailedUpdate, RetriesWithBackoff) {
   using namespace std::chrono_literals;
   for (int i = 0; i < 100; ++i) {
     clock->advance(1s);
     jobs->run_all();
   }
   EXPECT_FALSE(journal->is_idle());
-  EXPECT_LT(jobs->jobs_done(), 20u) << "less and less often";
+  EXPECT_LT(jobs->jobs_done(), 20u) << "the retries must back off";
   image.fail_writes(0);
   clock->advance(30s);
   jobs->run_all();
@@ -289,8 +295,8 @@ TEST_F(JournalWithAMarkThatTheDiskDidNotTake, WritesItByItself) {
   EXPECT_EQ(jobs->waiting(lane::log), 0u);
 }
 
-// The former owner's timer has ended with it, so the next owner must not rely on that timer.
-TEST_F(JournalWithAMarkThatTheDiskDidNotTake, WritesItForTheNextOwnerAtOnce) {
+// The retry timer ended with the former owner, so the journal must not wait for that timer.
+TEST_F(JournalWithFailedUpdate, RetriesImmediatelyWhenTheNextOwnerAttaches) {
   using namespace std::chrono_literals;
   image.fail_writes(0);
   journal->attach(new_owner(), {});
@@ -300,8 +306,9 @@ TEST_F(JournalWithAMarkThatTheDiskDidNotTake, WritesItForTheNextOwnerAtOnce) {
   EXPECT_EQ(jobs->waiting(lane::log), 0u);
 }
 
-// The power fails before a mark is written: whoever opens the journal makes it anew from the log.
-TEST_F(Journal, MarksThatACrashTookAreMadeAgain) {
+// The power fails before a state update is written. After the restart, the journal's owner derives
+// the update from the change log again.
+TEST_F(Journal, UpdatesLostInACrashCanBeRepeated) {
   add({sample_loss(1, 1)});
   jobs->run_all();
   journal->on_entry_survived({1}, {1});

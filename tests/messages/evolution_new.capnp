@@ -1,6 +1,6 @@
 @0xe7f10b6d2c8843b5;
-# The message of evolution_old.capnp as a later version has it: fields,
-# an enumerant and members of the listed struct were added at the end, one field was renamed.
+# A later version of the message in evolution_old.capnp. This version appends fields to Order and
+# Order.Line, appends an enumerant, and renames one field.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::test::later");

@@ -1,5 +1,5 @@
 @0xd1c9a4f07b3e5a21;
-# A message as the former version of a program knows it; see evolution_new.capnp.
+# An earlier version of the message in evolution_new.capnp.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::test::former");

@@ -1,4 +1,5 @@
-// Two versions of a schema work together: one program knows the former, one the later.
+// Unit tests for schema evolution. Programs with an old and a new version of a schema must be able
+// to read each other's messages.
 #include "messages/handlers.hpp"
 #include "tests/messages/frame_samples.hpp"
 
@@ -10,8 +11,8 @@
 namespace understudy::test {
 namespace {
 
-/// A frame with a body as one version writes it under the type id that the other one knows. (In one
-/// program two schemas cannot have the same id, as the versions of one schema have.)
+/// Builds a frame with a `Writer` body and the type id of `Reader`. Real versions of a schema share
+/// one id, but two schemas in one program cannot have the same id.
 template <class Writer, class Reader, class Fill>
 frame written_for(Fill fill) {
   auto head = sample_envelope();
@@ -21,7 +22,7 @@ frame written_for(Fill fill) {
   return builder.finish();
 }
 
-/// As if it had been sent: only bytes get across.
+/// Serializes the frame and parses the bytes again, as sending the frame would.
 frame over_the_wire(const frame& sent) {
   auto result = read_all(stream_of({sent}));
   EXPECT_EQ(result.frames.size(), 1u);
@@ -52,20 +53,20 @@ frame former_order() {
   });
 }
 
-TEST(SchemaEvolution, FormerReadsLater) {
+TEST(SchemaEvolution, OldSchemaReadsNewMessage) {
   bool read = false;
   dispatch_table table{{on<former::Order>([&](former::Order::Reader order, const sender&) {
     read = true;
     EXPECT_EQ(order.getAmount(), 3u);
     EXPECT_EQ(order.getItem(), "tea");
-    EXPECT_EQ(static_cast<int>(order.getState()), 2);  // an enumerant that it does not know
+    EXPECT_EQ(static_cast<int>(order.getState()), 2);  // unknown to the old schema
     EXPECT_EQ(order.getLines()[0].getText(), "black");
   })}};
   EXPECT_EQ(table.dispatch(over_the_wire(later_order())), dispatch_result::handled);
   EXPECT_TRUE(read);
 }
 
-TEST(SchemaEvolution, LaterReadsFormerWithDefaults) {
+TEST(SchemaEvolution, NewSchemaReadsOldMessageWithDefaults) {
   bool read = false;
   dispatch_table table{{on<later::Order>([&](later::Order::Reader order, const sender&) {
     read = true;
@@ -82,7 +83,7 @@ TEST(SchemaEvolution, LaterReadsFormerWithDefaults) {
   EXPECT_TRUE(read);
 }
 
-TEST(SchemaEvolution, FormerKeepsWhatItDoesNotKnowInCopies) {
+TEST(SchemaEvolution, OldSchemaPreservesUnknownFieldsInCopies) {
   const auto received = over_the_wire(later_order());
   opened_frame opened{received};
   capnp::MallocMessageBuilder copy;

@@ -1,3 +1,4 @@
+// Unit tests for flat_copy(), which copies a contiguous Cap'n Proto struct as one block of bytes.
 #include "messages/flat_copy.hpp"
 #include "tests/messages/frame_samples.hpp"
 
@@ -20,7 +21,8 @@ void fill_in_order(later::Order::Builder order) {
   order.initNotes(3).set(1, "fragile");
 }
 
-/// Empty: the body does not lie in one piece. Otherwise the copy has been compared with it.
+/// Returns the flat copy of the frame's body after checking that the copy equals the body. Returns
+/// an empty string if the body is not contiguous.
 std::string checked_copy(const frame& f) {
   opened_frame opened{f};
   const auto body = opened.body<capnp::AnyStruct>();
@@ -32,7 +34,7 @@ std::string checked_copy(const frame& f) {
   return copy;
 }
 
-TEST(FlatCopy, GivesTheBytesOfTheLibrarysCopy) {
+TEST(FlatCopy, MatchesTheCapnProtoCopyByteForByte) {
   capnp::MallocMessageBuilder alone;
   fill_in_order(alone.initRoot<later::Order>());
   const auto words = capnp::messageToFlatArray(alone);
@@ -40,7 +42,7 @@ TEST(FlatCopy, GivesTheBytesOfTheLibrarysCopy) {
             text_of(words.asBytes()));
 }
 
-TEST(FlatCopy, RefusesWhatLiesApart) {
+TEST(FlatCopy, RejectsANonContiguousBody) {
   const auto with_hole = make_frame<later::Order>(sample_envelope(), [](auto order) {
     order.setItem("tea");
     order.setItem("coffee");
@@ -50,13 +52,14 @@ TEST(FlatCopy, RefusesWhatLiesApart) {
       << "several segments";
 }
 
-TEST(FlatCopy, IsRightOrRefusedForEveryFrameThatIsAccepted) {
-  const auto sound = make_frame<later::Order>(sample_envelope(), fill_in_order);
+TEST(FlatCopy, CopiesCorruptFramesCorrectlyOrRejectsThem) {
+  const auto intact = make_frame<later::Order>(sample_envelope(), fill_in_order);
   std::mt19937_64 random{1};
   int copied = 0;
   for (int run = 0; run < 20'000; ++run) {
-    bytes damaged{sound.payload().begin(), sound.payload().end()};
-    constexpr std::size_t head = 80;  // the envelope stays, so that the body is a struct
+    bytes damaged{intact.payload().begin(), intact.payload().end()};
+    // Leave the envelope intact, so that the body remains a struct.
+    constexpr std::size_t head = 80;
     for (int i = 0; i < 2; ++i)
       damaged[head + random() % (damaged.size() - head)] ^= std::byte{1} << random() % 8;
     frame f;

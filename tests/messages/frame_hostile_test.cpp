@@ -1,4 +1,5 @@
-// What a peer with bad intent, or a broken one, may put under a valid checksum.
+// Unit tests for frame decoding with malformed payloads, which a hostile or broken peer can send
+// with a valid checksum.
 #include "tests/messages/frame_samples.hpp"
 
 #include <capnp/any.h>
@@ -9,13 +10,13 @@
 namespace understudy::test {
 namespace {
 
-/// A payload made word by word: segment table for one segment, then the words.
+/// Builds a single-segment payload: the segment table, followed by `words`.
 bytes payload_of(const std::vector<std::uint64_t>& words) {
   std::vector<std::uint64_t> all{static_cast<std::uint64_t>(words.size()) << 32};
   all.insert(all.end(), words.begin(), words.end());
-  bytes made(all.size() * 8);
-  std::memcpy(made.data(), all.data(), made.size());
-  return made;
+  bytes encoded(all.size() * 8);
+  std::memcpy(encoded.data(), all.data(), encoded.size());
+  return encoded;
 }
 
 constexpr std::uint64_t struct_pointer(std::uint64_t offset, std::uint64_t data,
@@ -26,7 +27,8 @@ constexpr std::uint64_t pointer_list(std::uint64_t offset, std::uint64_t count) 
   return 1 | (offset << 2) | (6ull << 32) | (count << 35);
 }
 
-/// Root pointer and envelope of a sound type; the body's pointer is `body`, more words follow.
+/// Builds a payload with a valid root pointer and envelope. `body` is the body pointer, and the
+/// words of `more` follow the envelope.
 bytes payload_with_body(std::uint64_t body, const std::vector<std::uint64_t>& more = {}) {
   std::vector<std::uint64_t> words{struct_pointer(0, 5, 1), 77, 11, 12, 13, 14, body};
   words.insert(words.end(), more.begin(), more.end());
@@ -42,7 +44,7 @@ bytes bytes_of(const frame& f) {
   return {f.payload().begin(), f.payload().end()};
 }
 
-TEST(HostileFrame, MustBeWholeWords) {
+TEST(HostileFrame, MustNotBeTruncated) {
   const auto whole = bytes_of(hello_frame("a"));
   EXPECT_EQ(decoded({}), frame_error::truncated);
   for (std::size_t cut = 1; cut < whole.size(); ++cut) {
@@ -51,7 +53,7 @@ TEST(HostileFrame, MustBeWholeWords) {
   }
 }
 
-TEST(HostileFrame, MustNotHaveBytesBehindIt) {
+TEST(HostileFrame, MustNotHaveTrailingBytes) {
   auto longer = bytes_of(hello_frame("a"));
   longer.resize(longer.size() + 8);
   EXPECT_EQ(decoded(longer), frame_error::malformed);
@@ -74,17 +76,17 @@ TEST(HostileFrame, MustHaveATypeAndABody) {
   EXPECT_EQ(decoded(untyped), frame_error::malformed);
 }
 
-TEST(HostileFrame, PointersMustStayInside) {
+TEST(HostileFrame, MustNotHaveOutOfBoundsPointers) {
   EXPECT_EQ(decoded(payload_with_body(struct_pointer(1000, 1, 0))), frame_error::malformed);
   EXPECT_EQ(decoded(payload_with_body(struct_pointer(0, 0xffff, 0xffff))), frame_error::malformed);
   EXPECT_EQ(decoded(payload_with_body(pointer_list(0, (1u << 29) - 1))), frame_error::malformed);
   EXPECT_EQ(decoded(payload_with_body(pointer_list((1u << 29), 1))), frame_error::malformed);
-  const std::uint64_t far = 2 | (4ull << 32);  // to segment 4, which is not there
+  const std::uint64_t far = 2 | (4ull << 32);  // a far pointer to segment 4, which does not exist
   EXPECT_EQ(decoded(payload_with_body(far)), frame_error::malformed);
 }
 
 TEST(HostileFrame, MustNotNestTooDeeply) {
-  const auto nested = [](int depth) {  // structs of one pointer, each to the next word
+  const auto nested = [](int depth) {  // a chain of structs, each pointing to the next word
     std::vector<std::uint64_t> words(static_cast<std::size_t>(depth - 1), struct_pointer(0, 0, 1));
     words.push_back(0);
     return payload_with_body(struct_pointer(0, 0, 1), words);
@@ -94,15 +96,15 @@ TEST(HostileFrame, MustNotNestTooDeeply) {
   EXPECT_EQ(decoded(nested(1'000'000)), frame_error::malformed);
 }
 
-TEST(HostileFrame, MustNotPointInCircles) {
+TEST(HostileFrame, MustNotHavePointerCycles) {
   // The body's only pointer points back at the body.
   const std::uint64_t back = struct_pointer((1ull << 30) - 1, 0, 1) & ~0x100000000ull;
   EXPECT_EQ(decoded(payload_with_body(struct_pointer(0, 0, 1), {back | (0ull << 32)})),
             frame_error::malformed);
 }
 
-TEST(HostileFrame, MustNotAmplify) {
-  // 2000 pointers, all to the same list of 8,000 bytes: 16 kB that read as 16 MB.
+TEST(HostileFrame, MustNotAmplifyReads) {
+  // 2000 pointers refer to the same list of 8,000 bytes, so 16 kB of pointers read as 16 MB.
   constexpr std::uint64_t count = 2000;
   std::vector<std::uint64_t> words;
   for (std::uint64_t i = 0; i < count; ++i)
@@ -111,8 +113,8 @@ TEST(HostileFrame, MustNotAmplify) {
   EXPECT_EQ(decoded(payload_with_body(pointer_list(0, count), words)), frame_error::malformed);
 }
 
-TEST(HostileFrame, WithAListOfNothingThrowsWhenRead) {
-  // SubmitBatch.requests as half a billion elements that take no space at all.
+TEST(HostileFrame, WithAHugeVoidListThrowsWhenRead) {
+  // SubmitBatch.requests claims half a billion elements of size zero.
   const std::uint64_t voids = 1 | (((1ull << 29) - 1) << 35);
   frame f;
   if (frame::decode(payload_with_body(struct_pointer(0, 0, 1), {voids}), {}, f) !=
@@ -122,7 +124,7 @@ TEST(HostileFrame, WithAListOfNothingThrowsWhenRead) {
   EXPECT_THROW((void)opened.body<message::SubmitBatch>().getRequests(), kj::Exception);
 }
 
-TEST(HostileFrame, MustNotHaveManySegments) {
+TEST(HostileFrame, MustNotHaveTooManySegments) {
   for (std::uint32_t count_less_one :
        {511u, 512u, 100'000u, 0x7fffffffu, 0xfffffffeu, 0xffffffffu}) {
     bytes table((std::size_t{count_less_one} & 0xfffff) / 2 * 8 + 64);
@@ -131,7 +133,7 @@ TEST(HostileFrame, MustNotHaveManySegments) {
   }
 }
 
-TEST(HostileFrame, WithACapabilityAsBodyHasNothingToRead) {
+TEST(HostileFrame, WithACapabilityAsBodyIsRejectedOrThrowsWhenRead) {
   frame f;
   ASSERT_NO_THROW((void)frame::decode(payload_with_body(3), {}, f));
   if (f.empty()) return;
@@ -139,7 +141,7 @@ TEST(HostileFrame, WithACapabilityAsBodyHasNothingToRead) {
   EXPECT_THROW((void)opened.body<message::Hello>(), kj::Exception);
 }
 
-TEST(HostileFrame, OfAnotherShapeThanItsTypeSaysThrowsWhenRead) {
+TEST(HostileFrame, WithABodyOfTheWrongShapeThrowsWhenRead) {
   const auto payload = payload_with_body(pointer_list(0, 1), {0});
   frame f;
   ASSERT_EQ(frame::decode(payload, {}, f), frame_error::none);
@@ -147,7 +149,7 @@ TEST(HostileFrame, OfAnotherShapeThanItsTypeSaysThrowsWhenRead) {
   EXPECT_THROW((void)opened.body<message::Hello>(), kj::Exception);
 }
 
-TEST(HostileFrame, OfRandomBytesIsRefusedOrHarmless) {
+TEST(HostileFrame, OfRandomBytesIsRejectedOrHarmless) {
   std::mt19937_64 random{20260725};
   for (int round = 0; round < 20'000; ++round) {
     std::vector<std::uint64_t> words(1 + random() % 40);
@@ -159,22 +161,22 @@ TEST(HostileFrame, OfRandomBytesIsRefusedOrHarmless) {
     opened_frame opened{f};
     try {
       for (auto entry : opened.body<message::AppendRequest>().getEntries()) (void)entry.size();
-    } catch (const kj::Exception&) {  // refused while it is read: as good
+    } catch (const kj::Exception&) {  // rejection during the read is also acceptable
     }
   }
 }
 
-TEST(HostileFrame, WithAnyBitFlippedIsRefusedOrHarmless) {
-  const auto sound = bytes_of(append_frame(3, 40));
-  for (std::size_t bit = 0; bit < sound.size() * 8; ++bit) {
-    auto damaged = sound;
+TEST(HostileFrame, WithAnyBitFlippedIsRejectedOrHarmless) {
+  const auto intact = bytes_of(append_frame(3, 40));
+  for (std::size_t bit = 0; bit < intact.size() * 8; ++bit) {
+    auto damaged = intact;
     damaged[bit / 8] ^= std::byte{1} << (bit % 8);
     frame f;
     if (frame::decode(damaged, {}, f) != frame_error::none) continue;
     opened_frame opened{f};
     try {
       for (auto entry : opened.body<message::AppendRequest>().getEntries()) (void)entry.size();
-    } catch (const kj::Exception&) {  // refused while it is read: as good
+    } catch (const kj::Exception&) {  // rejection during the read is also acceptable
     }
   }
 }

@@ -1,5 +1,5 @@
 #pragma once
-/// Frames of known content, and the bytes that they are on a stream.
+/// Sample frames for tests, and helpers that convert between frames and wire streams.
 
 #include "messages/frame.hpp"
 #include "messages/text.hpp"
@@ -29,7 +29,8 @@ inline frame hello_frame(const std::string& node) {
   });
 }
 
-/// With `count` entries of `size` bytes: more than one segment when large.
+/// Returns an AppendRequest with `count` entries of `size` bytes. A large frame has several
+/// segments.
 inline frame append_frame(unsigned count, std::size_t size, std::size_t words_hint = 64) {
   const std::string entry(size, 'e');
   return make_frame<message::AppendRequest>(
@@ -43,7 +44,7 @@ inline frame append_frame(unsigned count, std::size_t size, std::size_t words_hi
       words_hint);
 }
 
-/// As append_frame() with that entry, which stays where it lies.
+/// Returns an AppendRequest that references `entry` as external data instead of copying the entry.
 inline frame referring_frame(const std::shared_ptr<const std::string>& entry) {
   return make_frame<message::AppendRequest>(
       sample_envelope(),
@@ -68,43 +69,45 @@ inline bytes stream_of(const std::vector<frame>& frames) {
   return stream;
 }
 
-/// f in pieces of `size` bytes, and `between` behind each but the last.
-inline bytes in_pieces(const frame& f, std::size_t size, const frame& between) {
+/// Returns a stream with `f` in fragments of `size` bytes. The frame `between` follows each
+/// fragment except the last.
+inline bytes fragmented_stream(const frame& f, std::size_t size, const frame& between) {
   bytes stream;
   for (std::size_t at = 0; at < f.size();) {
-    std::vector<char> piece;
-    at = append_fragment(piece, f, at, size);
-    const auto made = std::as_bytes(std::span{piece});
-    stream.insert(stream.end(), made.begin(), made.end());
+    std::vector<char> fragment;
+    at = append_fragment(fragment, f, at, size);
+    const auto encoded = std::as_bytes(std::span{fragment});
+    stream.insert(stream.end(), encoded.begin(), encoded.end());
     if (at < f.size()) append_to(stream, between);
   }
   return stream;
 }
 
-/// Any payload under a header that fits it, as a peer with bad intent would send it.
-inline bytes sealed(std::span<const std::byte> payload) {
+/// Prepends a valid wire header to an arbitrary payload, as a hostile peer could.
+inline bytes with_wire_header(std::span<const std::byte> payload) {
   const auto header = wire_header(payload);
   bytes stream{header.begin(), header.end()};
   stream.insert(stream.end(), payload.begin(), payload.end());
   return stream;
 }
 
-/// What a reader made of a stream.
-struct reading {
+/// The frames and errors that a wire_reader produced from a stream.
+struct wire_read_result {
   std::vector<frame> frames;
   std::vector<frame_error> bad;
   frame_error ended = frame_error::none;
 };
 
-inline void feed(wire_reader& reader, std::span<const std::byte> part, reading& into) {
+inline void feed(wire_reader& reader, std::span<const std::byte> part, wire_read_result& into) {
   into.ended = reader.consume(
       part, [&](frame f) { into.frames.push_back(std::move(f)); },
       [&](frame_error error) { into.bad.push_back(error); });
 }
 
-inline reading read_all(std::span<const std::byte> stream, const frame_limits& limits = {}) {
+inline wire_read_result read_all(std::span<const std::byte> stream,
+                                 const frame_limits& limits = {}) {
   wire_reader reader{limits};
-  reading result;
+  wire_read_result result;
   feed(reader, stream, result);
   return result;
 }

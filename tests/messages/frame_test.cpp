@@ -1,3 +1,4 @@
+// Unit tests for building, decoding and reading frames.
 #include "tests/messages/frame_samples.hpp"
 
 #include <gtest/gtest.h>
@@ -20,8 +21,9 @@ TEST(Frame, CarriesItsEnvelopeAndBody) {
   EXPECT_EQ(opened.body<message::Hello>().getNode(), "a");
 }
 
-// As a handler does that asks for the list at each step of its loop.
-TEST(Frame, MayBeReadAsOftenAsAHandlerLikes) {
+// A handler may fetch the list again in each loop iteration. Those reads must not exhaust Cap'n
+// Proto's traversal limit.
+TEST(Frame, RepeatedReadsDoNotHitTheTraversalLimit) {
   constexpr unsigned count = 1000;
   const auto sent = make_frame<message::SubmitBatch>({}, [](message::SubmitBatch::Builder batch) {
     auto requests = batch.initRequests(count);
@@ -34,7 +36,7 @@ TEST(Frame, MayBeReadAsOftenAsAHandlerLikes) {
   for (unsigned i = 0; i < count; ++i) ASSERT_EQ(batch.getRequests()[i].getSequence(), i);
 }
 
-TEST(Frame, IsEmptyWhenMadeFromNothing) {
+TEST(Frame, IsEmptyWhenDefaultConstructed) {
   const frame nothing;
   EXPECT_TRUE(nothing.empty());
   EXPECT_EQ(nothing.size(), 0u);
@@ -43,13 +45,13 @@ TEST(Frame, IsEmptyWhenMadeFromNothing) {
   EXPECT_EQ(to_string(nothing), "frame()");
 }
 
-TEST(Frame, CopiesThePointerNotTheBytes) {
+TEST(Frame, CopiesShareThePayload) {
   const auto f = hello_frame("a");
   const auto copy = f;
   EXPECT_EQ(copy.payload().data(), f.payload().data());
 }
 
-TEST(Frame, PayloadIsAlignedForItsReaders) {
+TEST(Frame, PayloadIsWordAligned) {
   for (unsigned count : {0u, 1u, 7u, 100u}) {
     const auto f = append_frame(count, 13);
     EXPECT_EQ(reinterpret_cast<std::uintptr_t>(f.payload().data()) % 8, 0u);
@@ -57,7 +59,7 @@ TEST(Frame, PayloadIsAlignedForItsReaders) {
   }
 }
 
-TEST(Frame, DecodesToWhatWasBuilt) {
+TEST(Frame, RoundTripsThroughDecode) {
   const auto f = append_frame(3, 100);
   frame decoded;
   ASSERT_EQ(frame::decode(f.payload(), {}, decoded), frame_error::none);
@@ -80,7 +82,7 @@ TEST(Frame, DecodesFromUnalignedBytes) {
   EXPECT_EQ(opened.body<message::Hello>().getNode(), "a");
 }
 
-TEST(Frame, OfSeveralSegmentsIsOneStreamMessage) {
+TEST(Frame, RoundTripsWithSeveralSegments) {
   for (std::size_t hint : {0u, 1u, 64u, 4096u}) {
     const auto f = append_frame(200, 300, hint);
     frame decoded;
@@ -95,20 +97,20 @@ TEST(Frame, OfSeveralSegmentsIsOneStreamMessage) {
   }
 }
 
-TEST(Frame, WithAGoodHintIsOneSegment) {
+TEST(Frame, HasOneSegmentGivenASufficientSizeHint) {
   const auto f = append_frame(10, 80, 10 * 10 + 20);
   std::uint32_t segments_less_one = 1;
   std::memcpy(&segments_less_one, f.payload().data(), sizeof segments_less_one);
   EXPECT_EQ(segments_less_one, 0u);
 }
 
-TEST(Frame, WithAnEmptyBodyStructIsAFrame) {
+TEST(Frame, MayHaveAnEmptyBodyStruct) {
   const auto f = make_frame<message::TimeoutNow>(sample_envelope(), [](auto) {});
   frame decoded;
   EXPECT_EQ(frame::decode(f.payload(), {}, decoded), frame_error::none);
 }
 
-TEST(Frame, KeepsWhatItRefersToAndDoesNotCopyIt) {
+TEST(Frame, KeepsExternalDataAliveWithoutCopyingIt) {
   auto entry = std::make_shared<const std::string>(8000, 'e');
   const auto* bytes = entry->data();
   const auto f = referring_frame(entry);
@@ -123,7 +125,7 @@ TEST(Frame, KeepsWhatItRefersToAndDoesNotCopyIt) {
   EXPECT_EQ(text_of(request.getEntries()[0]), std::string(8000, 'e'));
 }
 
-TEST(Frame, IsReadByManyThreadsAtOnce) {
+TEST(Frame, SupportsConcurrentReaders) {
   const auto f = append_frame(50, 50);
   std::vector<std::thread> readers;
   for (int i = 0; i < 4; ++i)

@@ -1,3 +1,4 @@
+// Unit tests for dispatch_table, which routes a frame to the handlers for the frame's message type.
 #include "messages/handlers.hpp"
 #include "tests/messages/frame_samples.hpp"
 
@@ -8,38 +9,40 @@
 namespace understudy::test {
 namespace {
 
-TEST(DispatchTable, CallsTheHandlerOfTheType) {
-  std::string heard;
+TEST(DispatchTable, CallsTheHandlerForTheMessageType) {
+  std::string calls;
   dispatch_table table{{
-      on<message::Heartbeat>([&](message::Heartbeat::Reader, const sender&) { heard += "beat"; }),
+      on<message::Heartbeat>(
+          [&](message::Heartbeat::Reader, const sender&) { calls += "heartbeat"; }),
       on<message::Hello>([&](message::Hello::Reader hello, const sender& from) {
-        heard += std::string{hello.getNode().cStr()};
+        calls += std::string{hello.getNode().cStr()};
         EXPECT_EQ(from.reply_address(), (address{node_id{11}, actor_key{12}}));
         EXPECT_EQ(from.epoch, epoch{14});
       }),
   }};
   EXPECT_EQ(table.dispatch(hello_frame("a")), dispatch_result::handled);
-  EXPECT_EQ(heard, "a");
+  EXPECT_EQ(calls, "a");
 }
 
-// As several clients in one actor have them: each answer is for one of them.
-TEST(DispatchTable, CallsAllHandlersThatShare) {
-  std::string heard;
+// Several clients in one actor register shared handlers, because a reply may be for any of the
+// clients.
+TEST(DispatchTable, CallsAllSharedHandlers) {
+  std::string calls;
   dispatch_table table;
   for (const char* each : {"a", "b"})
-    table.add(on<message::Hello>([&heard, each](auto, const sender&) { heard += each; }));
-  auto shared = on<message::Heartbeat>([&](auto, const sender&) { heard += "x"; });
+    table.add(on<message::Hello>([&calls, each](auto, const sender&) { calls += each; }));
+  auto shared = on<message::Heartbeat>([&](auto, const sender&) { calls += "x"; });
   shared.is_shared = true;
   table.add(shared);
   table.add(shared);
   EXPECT_EQ(table.dispatch(hello_frame("a")), dispatch_result::handled);
-  EXPECT_EQ(heard, "a") << "these do not";
+  EXPECT_EQ(calls, "a") << "only the first unshared handler runs";
   EXPECT_EQ(table.dispatch(make_frame<message::Heartbeat>(sample_envelope(), [](auto) {})),
             dispatch_result::handled);
-  EXPECT_EQ(heard, "axx");
+  EXPECT_EQ(calls, "axx");
 }
 
-TEST(DispatchTable, HandsOverTheFrameItself) {
+TEST(DispatchTable, PassesTheFrameToAFrameHandlerWithoutCopying) {
   frame kept;
   dispatch_table table{
       {on_frame<message::Hello>([&](const frame& f, const sender&) { kept = f; })}};
@@ -48,12 +51,12 @@ TEST(DispatchTable, HandsOverTheFrameItself) {
   EXPECT_EQ(kept.payload().data(), sent.payload().data());
 }
 
-TEST(DispatchTable, KnowsWhatItDoesNotKnow) {
+TEST(DispatchTable, ReportsAnUnknownMessageType) {
   EXPECT_EQ(dispatch_table{}.dispatch(hello_frame("a")), dispatch_result::unknown_type);
 }
 
-TEST(DispatchTable, ReportsABodyOfAnotherShape) {
-  // A list where a struct is expected, under the type of Hello.
+TEST(DispatchTable, ReportsABodyOfTheWrongShapeAsMalformed) {
+  // The frame has the type id of Hello, but its body is a list instead of a struct.
   auto head = sample_envelope();
   head.type = capnp::typeId<message::Hello>();
   capnp::MallocMessageBuilder builder;
@@ -71,7 +74,7 @@ TEST(DispatchTable, ReportsABodyOfAnotherShape) {
   EXPECT_FALSE(called);
 }
 
-TEST(DispatchTable, LetsTheHandlersOwnExceptionsThrough) {
+TEST(DispatchTable, PropagatesExceptionsFromHandlers) {
   dispatch_table table{{on<message::Hello>(
       [](message::Hello::Reader, const sender&) { throw std::runtime_error{"boom"}; })}};
   EXPECT_THROW((void)table.dispatch(hello_frame("a")), std::runtime_error);

@@ -1,3 +1,4 @@
+// Unit tests for the strongly typed ids and for the hashes that derive ids from names.
 #include "messages/ids.hpp"
 
 #include <gtest/gtest.h>
@@ -8,7 +9,7 @@
 namespace understudy {
 namespace {
 
-TEST(Ids, OfNamesAreStableAcrossVersions) {
+TEST(Ids, DerivedFromNamesAreStableAcrossVersions) {
   EXPECT_EQ(node_id_of("a").value, 15201566949650179872ull);
   EXPECT_EQ(actor_key_of("a").value, 12281825131740780327ull);
 }
@@ -27,7 +28,7 @@ TEST(Ids, AreNeverNone) {
   EXPECT_FALSE(node_id_of("").is_none());
 }
 
-TEST(Ids, OfDifferentKindsDoNotMix) {
+TEST(Ids, OfDifferentTypesAreNotConvertible) {
   static_assert(!std::is_convertible_v<epoch, log_index>);
   static_assert(!std::is_convertible_v<std::uint64_t, epoch>);
   static_assert(!std::is_constructible_v<node_id, actor_key>);

@@ -1,3 +1,4 @@
+// Unit test for the memory pool behind pool_allocate() and pool_free().
 #include "messages/memory.hpp"
 
 #include <gtest/gtest.h>
@@ -7,8 +8,8 @@
 namespace understudy {
 namespace {
 
-// Blocks that are kept serve again, and nobody gets one that is in use.
-TEST(KeptMemory, IsGivenToOneAtATime) {
+// Later rounds reuse freed blocks. The pool must never return a block that is still in use.
+TEST(MemoryPool, NeverReturnsABlockThatIsInUse) {
   constexpr std::size_t sizes[] = {100, 5u << 20, 5u << 20, 40u << 20, 100u << 20, 200u << 20};
   for (int round = 0; round < 3; ++round) {
     std::vector<char*> taken;

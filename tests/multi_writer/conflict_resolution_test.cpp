@@ -55,7 +55,7 @@ TEST(Contests, WhoSettlesAConflictKeepsWhatItWasShown) {
 }
 
 // What was written after an erase is built on it, and so on what it erased.
-TEST(Contests, WritingAnewAfterAnEraseLosesNothing) {
+TEST(Contests, WritingAgainAfterAnEraseLosesNothing) {
   const std::vector all{write({a, 1}, 1, {}, {}),
                         write({a, 2}, 2, {a, 1}, {{a, 1}}, change_kind::erase),
                         write({a, 3}, 3, {}, {{a, 2}})};
@@ -126,7 +126,7 @@ TEST(Contests, OfARecordWithFieldsEachHasItsOwnWinner) {
   EXPECT_EQ(lost_in({of_part(a1, "author"), of_part(a1, "title"), of_part(b1, "title")}), places{1})
       << "told once, for the part that is gone";
   EXPECT_EQ(lost_in({of_part(a1, "title"), write({b, 1}, 7, {}, {})}), places{0})
-      << "the whole record was written anew";
+      << "the whole record was written again";
 }
 
 // -- against the rule as it reads, whatever it costs

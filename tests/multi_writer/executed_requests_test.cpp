@@ -46,7 +46,7 @@ TEST(RequestNotes, WithoutAReplyAreRead) {
   EXPECT_EQ(read->type, 7u);
   EXPECT_EQ(read->body, "body");
   EXPECT_FALSE(read->reply);
-  EXPECT_FALSE(decode_metadata("")) << "an upkeep notes nothing";
+  EXPECT_FALSE(decode_metadata("")) << "a periodic task has no request metadata";
   EXPECT_FALSE(decode_metadata(std::string_view{notes}.substr(0, 12)));
 }
 

@@ -169,7 +169,7 @@ TEST(Store, RefusesRecordsThatItDoesNotKnow) {
 }
 
 // Giving all records takes longer than writing as much as a log keeps: without what was written
-// meanwhile they would have to be given anew, for ever.
+// meanwhile they would have to be given again, for ever.
 TEST(Store, KeepsItsLogForWhoIsGivenTheRecords) {
   node a{"a"};
   a.put_many(50);

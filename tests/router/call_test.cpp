@@ -1,3 +1,5 @@
+// Unit tests for the pure rules that decide the router's next step for a call: send, hedge, retry,
+// resend, wait or expire.
 #include "actors/router/call.hpp"
 
 #include <gtest/gtest.h>
@@ -13,7 +15,7 @@ constexpr call_timing times{.attempt_timeout = 200ms,
                             .budget_poll_interval = 10ms,
                             .unsent_retry_interval = 50ms};
 
-call made(bool idempotent) {
+call make_call(bool idempotent) {
   call c;
   c.idempotent = idempotent;
   c.submitted_at = call_start;
@@ -22,21 +24,21 @@ call made(bool idempotent) {
 }
 
 call sent_to(std::size_t target, bool idempotent) {
-  auto c = made(idempotent);
+  auto c = make_call(idempotent);
   c.attempts.push_back({.target = target, .session = {1}, .sequence = {1}, .sent_at = call_start});
   return c;
 }
 
-TEST(Call, IsSentWhileNobodyHasIt) {
-  EXPECT_EQ(next_step(made(false), call_start, times), call_step::send);
-  EXPECT_EQ(next_step_at(made(false), call_start, times), call_start + 50ms);
-  auto refused = sent_to(0, false);
-  refused.attempts[0].rejected = true;
-  EXPECT_EQ(next_step(refused, call_start, times), call_step::send)
-      << "it was certainly not executed";
+TEST(Call, IsSentWhenNoAttemptIsOpen) {
+  EXPECT_EQ(next_step(make_call(false), call_start, times), call_step::send);
+  EXPECT_EQ(next_step_at(make_call(false), call_start, times), call_start + 50ms);
+  auto rejected_call = sent_to(0, false);
+  rejected_call.attempts[0].rejected = true;
+  EXPECT_EQ(next_step(rejected_call, call_start, times), call_step::send)
+      << "a rejected attempt was certainly not executed";
 }
 
-TEST(Call, ThatMayBeExecutedTwiceIsHedgedThenRetried) {
+TEST(Call, IsHedgedThenRetriedIfIdempotent) {
   auto c = sent_to(0, true);
   EXPECT_EQ(next_step(c, call_start + 4ms, times), call_step::wait);
   EXPECT_EQ(next_step_at(c, call_start, times), call_start + 5ms);
@@ -47,7 +49,7 @@ TEST(Call, ThatMayBeExecutedTwiceIsHedgedThenRetried) {
   EXPECT_EQ(next_step(c, call_start + 200ms, times), call_step::retry);
 }
 
-TEST(Call, IsNotHedgedWhenThatIsOff) {
+TEST(Call, IsNotHedgedWhenHedgingIsDisabled) {
   auto off = times;
   off.hedge_delay = 0ms;
   EXPECT_EQ(next_step(sent_to(0, true), call_start + 100ms, off), call_step::wait);
@@ -64,34 +66,34 @@ TEST(Call, WaitsForTheNewestAttemptBeforeTheNextRetry) {
   EXPECT_EQ(next_step(c, call_start + 400ms, times), call_step::retry);
 }
 
-TEST(Call, WhoseNodesAreAllLateIsRetriedAsSoonAsTheBudgetAllows) {
+TEST(Call, IsRetriedOnceBudgetAllowsIfAllAttemptsTimedOut) {
   auto c = sent_to(0, true);
   c.attempts[0].timed_out = true;
   EXPECT_EQ(next_step(c, call_start + 1ms, times), call_step::retry);
   EXPECT_EQ(next_step_at(c, call_start + 1ms, times), call_start + 11ms);
 }
 
-TEST(Call, ThatMustNotBeExecutedTwiceStaysWithItsNode) {
+TEST(Call, IsResentOnlyToSameNodeIfNotIdempotent) {
   auto c = sent_to(0, false);
   EXPECT_EQ(next_step(c, call_start + 199ms, times), call_step::wait);
   EXPECT_EQ(next_step(c, call_start + 200ms, times), call_step::resend);
   c.attempts[0].sent_at = call_start + 200ms;
   c.attempts[0].send_count = 2;
   EXPECT_EQ(next_step(c, call_start + 599ms, times), call_step::wait)
-      << "each time twice as patient";
+      << "the timeout doubles with each resend";
   EXPECT_EQ(next_step(c, call_start + 600ms, times), call_step::resend);
 }
 
-TEST(Call, EndsAtItsDeadline) {
+TEST(Call, ExpiresAtDeadline) {
   EXPECT_EQ(next_step(sent_to(0, true), call_start + 1s, times), call_step::expire);
-  EXPECT_EQ(next_step(made(false), call_start + 1s, times), call_step::expire);
+  EXPECT_EQ(next_step(make_call(false), call_start + 1s, times), call_step::expire);
   EXPECT_EQ(next_step_at(sent_to(0, false), call_start + 950ms, times), call_start + 960ms);
   EXPECT_EQ(next_step_at(sent_to(0, false), call_start + 995ms, times), call_start + 1s);
 }
 
-TEST(Call, IsOverdueAfterAQuarterOfItsTime) {
-  EXPECT_FALSE(is_overdue(made(true), call_start + 249ms));
-  EXPECT_TRUE(is_overdue(made(true), call_start + 250ms));
+TEST(Call, IsOverdueAfterQuarterOfTimeout) {
+  EXPECT_FALSE(is_overdue(make_call(true), call_start + 249ms));
+  EXPECT_TRUE(is_overdue(make_call(true), call_start + 250ms));
   auto c = sent_to(0, true);
   c.attempts.push_back(
       {.target = 1, .session = {2}, .sequence = {1}, .sent_at = call_start + 300ms});
@@ -99,13 +101,13 @@ TEST(Call, IsOverdueAfterAQuarterOfItsTime) {
   EXPECT_TRUE(is_overdue(c, call_start + 550ms));
 }
 
-TEST(Call, HasABoundOnItsAttempts) {
+TEST(Call, LimitsNumberOfAttempts) {
   auto c = sent_to(0, true);
   for (std::size_t i = 1; i < attempts_max; ++i) c.attempts.push_back(c.attempts[0]);
   EXPECT_EQ(next_step(c, call_start + 500ms, times), call_step::wait);
 }
 
-TEST(Call, KnowsWhomItWaitsFor) {
+TEST(Call, TracksTriedAndPendingTargets) {
   auto c = sent_to(0, true);
   c.attempts.push_back({.target = 1, .session = {2}, .sequence = {1}, .sent_at = call_start});
   c.attempts[0].timed_out = true;

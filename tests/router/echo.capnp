@@ -1,20 +1,20 @@
 @0xa7c3e5f10b2d4968;
-# Requests of the routers' test service, which keeps nothing.
+# Requests and replies of the stateless echo service that the router tests use.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::test");
 
-struct Echo {                # may be executed twice
+struct Echo {                # An idempotent request.
   number @0 :UInt64;
   text @1 :Text;
 }
-struct Charge {              # must not be
+struct Charge {              # A request that must be executed at most once.
   number @0 :UInt64;
 }
-struct Refuse {              # its handler throws
+struct Refuse {              # A request whose handler always throws `rejected`.
   number @0 :UInt64;
 }
 struct Echoed {
   number @0 :UInt64;
-  node @1 :Text;             # that executed it
+  node @1 :Text;             # The node that executed the request.
 }

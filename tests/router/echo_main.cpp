@@ -1,4 +1,4 @@
-// The routers' test service as a program of its own: a node that cluster tests stop and kill.
+// Runs the echo service as a separate program, so that router tests can pause, stop and kill nodes.
 #include <understudy/app.hpp>
 
 #include "tests/router/echo_service.hpp"

@@ -1,6 +1,6 @@
 #pragma once
-/// The routers' test service: answers with the name of the node that executed a request, and counts
-/// how often each was executed.
+/// A stateless service for router tests. The service replies with the name of the executing node
+/// and counts the executions of each request.
 
 #include <understudy/service.hpp>
 
@@ -12,7 +12,7 @@
 
 namespace understudy::test {
 
-using executions = std::map<std::uint64_t, int>;  ///< by the request's number
+using executions = std::map<std::uint64_t, int>;  ///< Execution counts by request number.
 
 inline service echo_service(const std::string& node, const std::shared_ptr<executions>& count) {
   service s{"echo"};
@@ -29,7 +29,7 @@ inline service echo_service(const std::string& node, const std::shared_ptr<execu
   });
   s.on<Refuse, Echoed>(
       [](Refuse::Reader, Echoed::Builder) { throw rejected{"refused on purpose"}; });
-  // Costs the service nothing but a line in the log.
+  // A failing periodic task must only produce a log line, and must not affect requests.
   s.every(std::chrono::milliseconds{50},
           [](records<Echo>&) { throw std::runtime_error{"fails on purpose"}; });
   return s;

@@ -26,8 +26,10 @@ const std::vector<std::string> names{"a", "b", "c"};
 class load_actor final : public node_actor {
  public:
   load_actor(caf::actor_config& config, node_ptr node, load_plan plan,
-             std::shared_ptr<std::promise<load_result>> into)
-      : node_actor(config, std::move(node)), plan_(std::move(plan)), into_(std::move(into)) {}
+             std::shared_ptr<std::promise<load_result>> result_promise)
+      : node_actor(config, std::move(node)),
+        plan_(std::move(plan)),
+        result_promise_(std::move(result_promise)) {}
 
   void on_exit() override {
     node_actor::on_exit();
@@ -37,13 +39,13 @@ class load_actor final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     register_as(actor_key_of("load"));
-    router::options how{.service = "echo"};
-    for (const auto& name : names) how.targets.push_back({node_id_of(name), name});
-    how.idempotent_types = idempotent_types(echo_service("", nullptr));
-    router_ = router::make(shared_node(), handle(), key(), how,
-                           [this](request_sequence id, const outcome& o) { ended(id, o); });
+    router::options settings{.service = "echo"};
+    for (const auto& name : names) settings.targets.push_back({node_id_of(name), name});
+    settings.idempotent_types = idempotent_types(echo_service("", nullptr));
+    router_ = router::make(shared_node(), handle(), key(), settings,
+                           [this](request_sequence id, const outcome& o) { on_outcome(id, o); });
     router_->watch_nodes();
-    begin();
+    start_when_healthy();
     return serve(dispatch_table{router_->handlers()}, {[this](const node_status_changed& change) {
                    router_->on_node_status_changed(change);
                  }});
@@ -55,17 +57,18 @@ class load_actor final : public node_actor {
     bool charge;
   };
 
-  void begin() {
-    if (router_->healthy_count() < names.size()) return after(5ms, [this] { begin(); });
+  void start_when_healthy() {
+    if (router_->healthy_count() < names.size())
+      return after(5ms, [this] { start_when_healthy(); });
     started_ = now();
-    if (plan_.act) after(plan_.act_at, [this] { plan_.act(); });
+    if (plan_.inject_fault) after(plan_.fault_at, [this] { plan_.inject_fault(); });
     next();
   }
 
   void next() {
     if (now() - started_ >= plan_.length) return finish_if_ended();
     const auto number = result_.sent++;
-    const bool charge = plan_.charges > 0 && number % plan_.charges == 0;
+    const bool charge = plan_.charge_every > 0 && number % plan_.charge_every == 0;
     const auto id = router_->submit(
         [&](message::Request::Builder request) {
           request.setType(charge ? capnp::typeId<Charge>() : capnp::typeId<Echo>());
@@ -76,10 +79,10 @@ class load_actor final : public node_actor {
         },
         {.timeout = plan_.timeout});
     open_.emplace(id, sent{now(), charge});
-    after(plan_.every, [this] { next(); });
+    after(plan_.interval, [this] { next(); });
   }
 
-  void ended(request_sequence id, const outcome& o) {
+  void on_outcome(request_sequence id, const outcome& o) {
     const auto at = open_.find(id);
     const auto took = std::chrono::duration_cast<milliseconds>(now() - at->second.at);
     result_.slowest = std::max(result_.slowest, took);
@@ -96,13 +99,13 @@ class load_actor final : public node_actor {
   }
 
   void finish_if_ended() {
-    if (!open_.empty() || !into_) return;
-    std::exchange(into_, nullptr)->set_value(result_);
+    if (!open_.empty() || !result_promise_) return;
+    std::exchange(result_promise_, nullptr)->set_value(result_);
     quit();
   }
 
   load_plan plan_;
-  std::shared_ptr<std::promise<load_result>> into_;
+  std::shared_ptr<std::promise<load_result>> result_promise_;
   std::shared_ptr<router> router_;
   std::unordered_map<request_sequence, sent> open_;
   time_point started_;
@@ -125,9 +128,9 @@ std::string config_text(const std::string& directory, std::vector<std::uint16_t>
 }
 
 template <class T>
-T value_of(result<T> made) {
-  if (!made) throw std::runtime_error{made.error().text};
-  return std::move(*made);
+T value_of(result<T> outcome_or_error) {
+  if (!outcome_or_error) throw std::runtime_error{outcome_or_error.error().text};
+  return std::move(*outcome_or_error);
 }
 
 }  // namespace
@@ -157,11 +160,12 @@ live_backends::~live_backends() {
 }
 
 load_result live_backends::run(const load_plan& plan) {
-  auto into = std::make_shared<std::promise<load_result>>();
-  auto future = into->get_future();
-  auto load = system_.actors().spawn<load_actor>(live_->node(), plan, std::move(into));
+  auto result_promise = std::make_shared<std::promise<load_result>>();
+  auto future = result_promise->get_future();
+  auto load = system_.actors().spawn<load_actor>(live_->node(), plan, std::move(result_promise));
   if (future.wait_for(plan.length + 60s) != std::future_status::ready)
-    throw std::runtime_error{"some requests never end, or not all processes answer"};
+    throw std::runtime_error{
+        "the load timed out: a request has no outcome, or a process is unreachable"};
   return future.get();
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-/// Real processes of the echo service, and a router to them in this process that sends a request
-/// every few milliseconds while one of them is killed, hung or stopped.
+/// Test fixture that runs the echo service in real processes. A router in the test process sends a
+/// request every few milliseconds while the test kills, pauses or stops one of the processes.
 
 #include "runtime/live/live_node.hpp"
 #include "tests/app/program.hpp"
@@ -16,11 +16,13 @@ namespace understudy::test {
 
 struct load_plan {
   std::chrono::milliseconds length{1800};
-  std::chrono::milliseconds every{5};
+  std::chrono::milliseconds interval{5};
   std::chrono::milliseconds timeout{500};
-  unsigned charges = 0;  ///< one of so many must not be executed twice; 0: none
-  std::chrono::milliseconds act_at{600};
-  std::function<void()> act;
+  /// Every n-th request is a non-idempotent Charge. 0 means that all requests are idempotent.
+  unsigned charge_every = 0;
+  std::chrono::milliseconds fault_at{600};
+  /// Injects the fault. Called once, `fault_at` after the start of the load.
+  std::function<void()> inject_fault;
 };
 
 struct load_result {
@@ -28,22 +30,23 @@ struct load_result {
   unsigned done = 0;
   unsigned rejected = 0;
   unsigned unknown = 0;
-  unsigned echoes_failed = 0;  ///< of those that may be executed twice
+  unsigned echoes_failed = 0;  ///< The number of idempotent requests that did not succeed.
   std::chrono::milliseconds slowest{0};
-  std::map<std::string, unsigned> answered_by;  ///< process id -> answers
+  std::map<std::string, unsigned> answered_by;  ///< Reply counts by process id.
 };
 
 class live_backends {
  public:
-  /// Starts nodes a, b and c as processes of `echo_program`, and waits until the router here is
-  /// answered by each of them.
+  /// Starts nodes a, b and c as processes of `echo_program`, and waits until all three report that
+  /// they are up.
   explicit live_backends(const std::string& echo_program);
   ~live_backends();
 
   ::test::program& process(const std::string& node) { return *processes_.at(node); }
-  /// Of a, b and c: where they take requests over HTTP.
+  /// Returns the HTTP ports of nodes a, b and c.
   const std::vector<std::uint16_t>& admin_ports() const { return admin_ports_; }
-  /// Sends requests as planned and waits until each has its outcome.
+  /// Waits until all nodes are healthy, sends the requests of `plan`, and returns once every
+  /// request has an outcome.
   load_result run(const load_plan& plan);
 
  private:

@@ -1,4 +1,5 @@
-// A router over three real processes while one of them hangs, dies or stops in order.
+// Tests the router against three real processes while one process hangs, is killed or shuts down
+// gracefully.
 #include "tests/router/live_load.hpp"
 
 #include <gtest/gtest.h>
@@ -10,9 +11,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Machines under load pause processes for a while; that is not what is tested.
-load_plan patient(std::function<void()> act) {
-  return {.length = 3s, .every = 5ms, .timeout = 20s, .charges = 4, .act = std::move(act)};
+/// Returns a plan with a long request timeout, so that scheduling pauses on a busy machine do not
+/// fail the test.
+load_plan plan_with_fault(std::function<void()> fault) {
+  return {.length = 3s,
+          .interval = 5ms,
+          .timeout = 20s,
+          .charge_every = 4,
+          .inject_fault = std::move(fault)};
 }
 
 class RouterOverProcesses : public testing::Test {
@@ -26,22 +32,22 @@ class RouterOverProcesses : public testing::Test {
   }
 };
 
-TEST_F(RouterOverProcesses, LosesNothingThatMayBeRetriedWhenOneHangs) {
+TEST_F(RouterOverProcesses, IdempotentRequestsSucceedWhenNodeHangs) {
   auto& hung = backends.process("a");
-  const auto result = backends.run(patient([&] { hung.signal(SIGSTOP); }));
+  const auto result = backends.run(plan_with_fault([&] { hung.signal(SIGSTOP); }));
   hung.signal(SIGCONT);
   expect_answered(result);
   EXPECT_EQ(result.answered_by.size(), 3u);
 }
 
-TEST_F(RouterOverProcesses, LosesNothingThatMayBeRetriedWhenOneDies) {
-  const auto result = backends.run(patient([&] { backends.process("a").signal(SIGKILL); }));
+TEST_F(RouterOverProcesses, IdempotentRequestsSucceedWhenNodeIsKilled) {
+  const auto result = backends.run(plan_with_fault([&] { backends.process("a").signal(SIGKILL); }));
   expect_answered(result);
   EXPECT_EQ(result.answered_by.size(), 3u);
 }
 
-TEST_F(RouterOverProcesses, LosesNothingAtAllWhenOneStopsInOrder) {
-  const auto result = backends.run(patient([&] { backends.process("a").signal(SIGTERM); }));
+TEST_F(RouterOverProcesses, AllRequestsSucceedWhenNodeShutsDownGracefully) {
+  const auto result = backends.run(plan_with_fault([&] { backends.process("a").signal(SIGTERM); }));
   expect_answered(result);
   EXPECT_EQ(result.done, result.sent);
   EXPECT_EQ(backends.process("a").wait(), 0);

@@ -14,26 +14,27 @@ using namespace std::chrono_literals;
 
 class routed_client final : public node_actor {
  public:
-  routed_client(caf::actor_config& config, node_ptr node, router::options how,
-                std::shared_ptr<routed_load> load, std::shared_ptr<std::shared_ptr<router>> shown)
+  routed_client(caf::actor_config& config, node_ptr node, router::options options,
+                std::shared_ptr<routed_load> load,
+                std::shared_ptr<std::shared_ptr<router>> shared_router)
       : node_actor(config, std::move(node)),
-        how_(std::move(how)),
+        options_(std::move(options)),
         load_(std::move(load)),
-        shown_(std::move(shown)) {}
+        shared_router_(std::move(shared_router)) {}
 
   void on_exit() override {
     node_actor::on_exit();
     router_.reset();
-    shown_->reset();
+    shared_router_->reset();
   }
 
  protected:
   caf::behavior make_behavior() override {
     register_as(actor_key_of("client"));
-    router_ = router::make(shared_node(), handle(), key(), how_,
-                           [this](request_sequence id, const outcome& o) { ended(id, o); });
+    router_ = router::make(shared_node(), handle(), key(), options_,
+                           [this](request_sequence id, const outcome& o) { on_outcome(id, o); });
     router_->watch_nodes();
-    *shown_ = router_;
+    *shared_router_ = router_;
     next();
     return serve(dispatch_table{router_->handlers()}, {[this](const node_status_changed& change) {
                    router_->on_node_status_changed(change);
@@ -50,7 +51,7 @@ class routed_client final : public node_actor {
 
   void submit() {
     const auto number = load_->requests.size();
-    const bool charge = load_->charges > 0 && number % load_->charges == 0;
+    const bool charge = load_->charge_every > 0 && number % load_->charge_every == 0;
     load_->requests.push_back({.number = number,
                                .idempotent = !charge,
                                .submitted = load_->now(),
@@ -67,26 +68,28 @@ class routed_client final : public node_actor {
     };
     const auto key = std::to_string(number % 64);
     const auto id = router_->submit(fill, {.key = key});
-    if (id.value != number + 1) throw std::logic_error{"the router numbers requests otherwise"};
+    if (id.value != number + 1)
+      throw std::logic_error{"the router assigned an unexpected sequence number"};
   }
 
-  void ended(request_sequence id, const outcome& o) {
+  void on_outcome(request_sequence id, const outcome& o) {
     auto& r = load_->requests.at(id.value - 1);
     if (!r.open) throw std::logic_error{"a second outcome of " + std::to_string(r.number)};
     r.open = false;
-    r.ended = load_->now();
+    r.completed = load_->now();
     r.kind = o.kind;
     r.text = o.text;
     if (o.kind != outcome_kind::done) return;
     capnp::FlatArrayMessageReader reader{as_words(o.reply)};
     auto echoed = reader.getRoot<Echoed>();
-    if (echoed.getNumber() != r.number) throw std::logic_error{"an answer to another request"};
+    if (echoed.getNumber() != r.number)
+      throw std::logic_error{"the reply belongs to another request"};
     r.node = echoed.getNode().cStr();
   }
 
-  router::options how_;
+  router::options options_;
   std::shared_ptr<routed_load> load_;
-  std::shared_ptr<std::shared_ptr<router>> shown_;
+  std::shared_ptr<std::shared_ptr<router>> shared_router_;
   std::shared_ptr<router> router_;
 };
 
@@ -97,8 +100,8 @@ const std::vector<std::string>& routed_cluster::backends() {
   return names;
 }
 
-routed_cluster::routed_cluster(std::uint64_t seed, router::options how)
-    : how_(std::move(how)),
+routed_cluster::routed_cluster(std::uint64_t seed, router::options options)
+    : options_(std::move(options)),
       sim_(
           {.nodes = {"a", "b", "c", "client"},
            .seed = seed,
@@ -106,27 +109,29 @@ routed_cluster::routed_cluster(std::uint64_t seed, router::options how)
            .restart_delay = 200ms},
           [this](caf::actor_system& system, const node_ptr& node) { return start(system, node); }) {
   load_->now = [this] { return sim_.now(); };
-  for (const auto& name : backends()) how_.targets.push_back({node_id_of(name), name});
-  how_.idempotent_types = idempotent_types(echo_service("", nullptr));
+  for (const auto& name : backends()) options_.targets.push_back({node_id_of(name), name});
+  options_.idempotent_types = idempotent_types(echo_service("", nullptr));
   for (const auto& name : sim_.nodes()) sim_.node(name).start();
 }
 
 caf::actor routed_cluster::start(caf::actor_system& system, const node_ptr& node) {
   supervisor_spec spec;
   spec.name = "node " + node->name;
-  spec.children.push_back({.name = "heartbeat monitor", .start = [node](auto& with) {
-                             return spawn_heartbeat_monitor(with, node, nullptr);
+  spec.children.push_back({.name = "heartbeat monitor", .start = [node](auto& child_system) {
+                             return spawn_heartbeat_monitor(child_system, node, nullptr);
                            }});
   if (node->name == "client")
-    spec.children.push_back(
-        {.name = "client", .start = [node, how = how_, load = load_, shown = router_](auto& with) {
-           return with.template spawn<routed_client>(node, how, load, shown);
-         }});
-  else
-    spec.children.push_back({.name = "seat", .start = [node, count = executions_](auto& with) {
-                               return spawn_stateless_worker(with, node,
-                                                             echo_service(node->name, count));
+    spec.children.push_back({.name = "client",
+                             .start = [node, options = options_, load = load_,
+                                       shared_router = router_](auto& child_system) {
+                               return child_system.template spawn<routed_client>(
+                                   node, options, load, shared_router);
                              }});
+  else
+    spec.children.push_back(
+        {.name = "worker", .start = [node, count = executions_](auto& child_system) {
+           return spawn_stateless_worker(child_system, node, echo_service(node->name, count));
+         }});
   return spawn_supervisor(system, node, std::move(spec)).root;
 }
 
@@ -136,15 +141,16 @@ void routed_cluster::finish() {
     return std::none_of(load_->requests.begin(), load_->requests.end(),
                         [](const request_record& r) { return r.open; });
   };
-  if (!sim_.run_until(ended, 10s)) sim_.fail("some requests never end");
+  if (!sim_.run_until(ended, 10s)) sim_.fail("some requests have no outcome after 10 s");
   for (const auto& r : load_->requests) {
     const auto times = (*executions_)[r.number];
-    const auto what = "request " + std::to_string(r.number);
+    const auto label = "request " + std::to_string(r.number);
     if (!r.idempotent && times > 1)
-      sim_.fail(what + " was executed " + std::to_string(times) + " times");
-    if (r.kind == outcome_kind::done && times == 0) sim_.fail(what + " was answered by nobody");
+      sim_.fail(label + " was executed " + std::to_string(times) + " times");
+    if (r.kind == outcome_kind::done && times == 0)
+      sim_.fail(label + " is done, but was never executed");
     if (r.kind == outcome_kind::rejected && times > 0)
-      sim_.fail(what + " was rejected and executed");
+      sim_.fail(label + " was rejected and executed");
   }
 }
 
@@ -166,7 +172,7 @@ duration routed_cluster::slowest(duration since) const {
   duration most{0};
   for (const auto& r : load_->requests)
     if (!r.open && r.idempotent && r.submitted >= since)
-      most = std::max(most, r.ended - r.submitted);
+      most = std::max(most, r.completed - r.submitted);
   return most;
 }
 

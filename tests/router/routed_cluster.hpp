@@ -1,6 +1,7 @@
 #pragma once
-/// Three simulated nodes of a service that keeps nothing, and a fourth whose router sends it
-/// requests all the time: what became of each, and how often it was executed.
+/// Test fixture with three simulated nodes that run the stateless echo service, and a fourth node
+/// whose router sends requests continuously. The fixture records the outcome and the execution
+/// count of each request.
 
 #include <understudy/actor.hpp>
 
@@ -18,37 +19,39 @@ struct request_record {
   std::uint64_t number = 0;
   bool idempotent = false;
   duration submitted{0};
-  duration ended{0};
+  duration completed{0};
   bool open = true;
   outcome_kind kind = outcome_kind::unknown;
   std::string text;
-  std::string node;  ///< that executed it, when done
+  std::string node;  ///< The node that executed the request. Set only if the outcome is done.
 };
 
-/// Shared by the client and the test.
+/// Load settings and request records, shared by the client actor and the test.
 struct routed_load {
   std::vector<request_record> requests;
   std::function<duration()> now;
   duration interval = std::chrono::milliseconds{2};
-  unsigned charges = 4;  ///< one of so many must not be executed twice
+  unsigned charge_every = 4;  ///< Every n-th request is a non-idempotent Charge.
   bool stopped = false;
 };
 
 class routed_cluster {
  public:
-  explicit routed_cluster(std::uint64_t seed, router::options how = {.service = "echo"});
+  explicit routed_cluster(std::uint64_t seed, router::options options = {.service = "echo"});
 
   simulation& sim() { return sim_; }
   routed_load& load() { return *load_; }
   std::shared_ptr<router> client() const { return *router_; }
 
-  /// Lets every request end, then fails the run when one was executed twice, or was executed though
-  /// it was rejected, or has an answer that nobody gave.
+  /// Stops the load and waits for all outcomes. Fails the run if a non-idempotent request was
+  /// executed twice, a rejected request was executed, or a successful request was never executed.
   void finish();
-  /// Requests that were not answered; those that may be executed twice, or all.
+  /// Returns the completed idempotent requests that did not succeed. If `all` is true, also
+  /// includes non-idempotent requests.
   std::vector<request_record> failed(bool all = false) const;
-  /// How many each node answered since then.
+  /// Returns the number of successful replies per node, for requests submitted at or after `since`.
   std::map<std::string, int> answered_by(duration since) const;
+  /// Returns the highest latency of the idempotent requests submitted at or after `since`.
   duration slowest(duration since) const;
 
   static const std::vector<std::string>& backends();
@@ -59,7 +62,7 @@ class routed_cluster {
   std::shared_ptr<executions> executions_ = std::make_shared<executions>();
   std::shared_ptr<routed_load> load_ = std::make_shared<routed_load>();
   std::shared_ptr<std::shared_ptr<router>> router_ = std::make_shared<std::shared_ptr<router>>();
-  router::options how_;
+  router::options options_;
   simulation sim_;
 };
 

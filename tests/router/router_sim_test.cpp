@@ -1,4 +1,5 @@
-// A router over three nodes when one of them dies, hangs, is cut off, slow, or stops in order.
+// Tests the router in the simulator against three nodes that crash, hang, are partitioned, are slow
+// or shut down gracefully.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/router/routed_cluster.hpp"
 
@@ -13,7 +14,7 @@ class RouterOverThreeNodes : public testing::Test {
  protected:
   routed_cluster cluster{test_seed()};
   simulation& sim = cluster.sim();
-  timeline_on_failure shown{sim, 60};
+  timeline_on_failure failure_timeline{sim, 60};
 
   void expect_answers(bool charges_too) {
     cluster.finish();
@@ -30,20 +31,20 @@ TEST_F(RouterOverThreeNodes, SpreadsTheLoad) {
   expect_answers(true);
 }
 
-// {client} -> a, b, c; a is killed.
-TEST_F(RouterOverThreeNodes, LosesNothingThatMayBeRetriedWhenANodeDies) {
+// Node a is killed and later restarted.
+TEST_F(RouterOverThreeNodes, IdempotentRequestsSucceedWhenNodeIsKilled) {
   sim.run_for(1s);
   sim.node("a").kill();
   sim.run_for(2s);
-  EXPECT_LE(cluster.failed(true).size(), 2u) << "what was under way at that moment";
+  EXPECT_LE(cluster.failed(true).size(), 2u) << "only requests in flight at the kill may fail";
   sim.node("a").start();
   sim.run_for(3s);
   EXPECT_GT(cluster.answered_by(sim.now() - 500ms)["a"], 20);
   expect_answers(false);
 }
 
-// a hangs as after SIGSTOP: its link stands and takes frames, and it never answers.
-TEST_F(RouterOverThreeNodes, LosesNothingThatMayBeRetriedWhenANodeHangs) {
+// Node a hangs as after SIGSTOP: the link stays connected and accepts frames, but a never replies.
+TEST_F(RouterOverThreeNodes, IdempotentRequestsSucceedWhenNodeHangs) {
   sim.run_for(1s);
   sim.node("a").pause();
   sim.run_for(2s);
@@ -55,7 +56,7 @@ TEST_F(RouterOverThreeNodes, LosesNothingThatMayBeRetriedWhenANodeHangs) {
   expect_answers(false);
 }
 
-TEST_F(RouterOverThreeNodes, IsAnsweredByTheLastThatLives) {
+TEST_F(RouterOverThreeNodes, UsesLastHealthyNode) {
   sim.run_for(1s);
   sim.node("a").pause();
   sim.node("b").kill();
@@ -63,8 +64,8 @@ TEST_F(RouterOverThreeNodes, IsAnsweredByTheLastThatLives) {
   expect_answers(false);
 }
 
-// {client, c} | {a, b}
-TEST_F(RouterOverThreeNodes, GoesOnWithThoseOnItsSideOfAPartition) {
+// A network partition separates the client and c from a and b.
+TEST_F(RouterOverThreeNodes, UsesReachableNodesDuringPartition) {
   sim.run_for(1s);
   sim.network().split({"client", "c"}, {"a", "b"});
   sim.run_for(2s);
@@ -73,8 +74,8 @@ TEST_F(RouterOverThreeNodes, GoesOnWithThoseOnItsSideOfAPartition) {
   expect_answers(false);
 }
 
-// The answers of a are lost, what is sent to it arrives.
-TEST_F(RouterOverThreeNodes, NeverExecutesTwiceWhatANodeExecutedUnheard) {
+// Asymmetric partition: requests reach a, but the replies of a are lost.
+TEST_F(RouterOverThreeNodes, DoesNotExecuteTwiceWhenRepliesAreLost) {
   sim.run_for(1s);
   sim.network().cut("a", "client");
   sim.run_for(1s);
@@ -83,7 +84,7 @@ TEST_F(RouterOverThreeNodes, NeverExecutesTwiceWhatANodeExecutedUnheard) {
   expect_answers(false);
 }
 
-TEST_F(RouterOverThreeNodes, AsksAnotherWhenOneIsSlow) {
+TEST_F(RouterOverThreeNodes, HedgesWhenNodeIsSlow) {
   sim.run_for(1s);
   sim.network().rules_for("a", "client").delay_min = 150ms;
   sim.network().rules_for("a", "client").delay_max = 160ms;
@@ -93,14 +94,14 @@ TEST_F(RouterOverThreeNodes, AsksAnotherWhenOneIsSlow) {
   expect_answers(true);
 }
 
-// All three are slower than the time after which another is asked, and yet in time.
-TEST_F(RouterOverThreeNodes, TakesALateAnswer) {
+// All three nodes reply after the attempt timeout, but before the request's deadline.
+TEST_F(RouterOverThreeNodes, AcceptsLateReply) {
   sim.network().set_delay(250ms, 300ms);
   sim.run_for(4s);
   expect_answers(true);
 }
 
-TEST_F(RouterOverThreeNodes, LosesNothingAtAllWhenANodeStopsInOrder) {
+TEST_F(RouterOverThreeNodes, AllRequestsSucceedWhenNodeShutsDownGracefully) {
   sim.run_for(1s);
   ASSERT_TRUE(sim.node("a").stop(2s));
   sim.run_for(1s);
@@ -111,7 +112,7 @@ TEST_F(RouterOverThreeNodes, LosesNothingAtAllWhenANodeStopsInOrder) {
   expect_answers(true);
 }
 
-TEST_F(RouterOverThreeNodes, WaitsForOneToComeBackWhenNobodyIsThere) {
+TEST_F(RouterOverThreeNodes, WaitsForRestartWhenAllNodesAreDown) {
   sim.run_for(1s);
   for (const auto& name : routed_cluster::backends()) ASSERT_TRUE(sim.node(name).stop(2s));
   sim.run_for(1s);
@@ -120,7 +121,7 @@ TEST_F(RouterOverThreeNodes, WaitsForOneToComeBackWhenNobodyIsThere) {
   expect_answers(false);
 }
 
-TEST_F(RouterOverThreeNodes, RejectsWhatNobodyTookAndNothingElse) {
+TEST_F(RouterOverThreeNodes, RejectsRequestsThatNoNodeAccepted) {
   sim.run_for(1s);
   for (const auto& name : routed_cluster::backends()) sim.node(name).kill();
   sim.run_for(100ms);
@@ -133,8 +134,8 @@ TEST_F(RouterOverThreeNodes, RejectsWhatNobodyTookAndNothingElse) {
   cluster.finish();
 }
 
-// The client itself is not scheduled for a while: it blames nobody for that.
-TEST_F(RouterOverThreeNodes, BlamesNobodyForItsOwnPause) {
+// The client node is paused. The router must not count the local pause as a failure of the targets.
+TEST_F(RouterOverThreeNodes, KeepsTargetsHealthyAfterLocalPause) {
   sim.run_for(1s);
   sim.node("client").pause();
   sim.run_for(2s);
@@ -144,7 +145,7 @@ TEST_F(RouterOverThreeNodes, BlamesNobodyForItsOwnPause) {
   expect_answers(false);
 }
 
-TEST(RouterStrategies, AllAnswerAndSpread) {
+TEST(RouterStrategies, AllStrategiesSucceedAndSpreadLoad) {
   for (auto strategy : {balancing_strategy::round_robin, balancing_strategy::least_in_flight,
                         balancing_strategy::two_choices, balancing_strategy::consistent_hash}) {
     routed_cluster cluster{test_seed(), {.service = "echo", .balancing = {.strategy = strategy}}};
@@ -156,7 +157,7 @@ TEST(RouterStrategies, AllAnswerAndSpread) {
   }
 }
 
-TEST(RouterStrategies, ConsistentHashingKeepsAKeyAtItsNode) {
+TEST(RouterStrategies, ConsistentHashingKeepsKeyOnOneNode) {
   routed_cluster cluster{
       test_seed(),
       {.service = "echo",
@@ -164,11 +165,11 @@ TEST(RouterStrategies, ConsistentHashingKeepsAKeyAtItsNode) {
        .hedging = {.enabled = false}}};
   cluster.sim().run_for(2s);
   cluster.finish();
-  std::map<std::uint64_t, std::string> owners;
+  std::map<std::uint64_t, std::string> node_by_key;
   for (const auto& r : cluster.load().requests) {
     if (r.submitted < 100ms) continue;
-    auto [owner, added] = owners.emplace(r.number % 64, r.node);
-    EXPECT_EQ(owner->second, r.node) << "key " << r.number % 64;
+    auto [entry, added] = node_by_key.emplace(r.number % 64, r.node);
+    EXPECT_EQ(entry->second, r.node) << "key " << r.number % 64;
   }
 }
 

@@ -1,6 +1,7 @@
-// Two hundred seeds of faults at two of three nodes, and on every link: what may be executed twice
-// is always answered, by the third if by nobody else; what must not be never is. UNDERSTUDY_SEED is
-// the first seed, UNDERSTUDY_SEEDS how many.
+// Seed sweep of the router in the simulator, with random faults on two of three nodes and on all
+// links. Idempotent requests always succeed, because the third node stays up. Non-idempotent
+// requests are never executed twice. UNDERSTUDY_SEED sets the first seed, and UNDERSTUDY_SEEDS sets
+// the number of seeds.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/router/routed_cluster.hpp"
 
@@ -13,7 +14,7 @@ using namespace std::chrono_literals;
 
 class RouterSweep : public testing::TestWithParam<intensity> {};
 
-TEST_P(RouterSweep, AnswersWhileOneNodeIsWellAndNeverExecutesTwice) {
+TEST_P(RouterSweep, SucceedsWithOneHealthyNodeAndNeverExecutesTwice) {
   for_each_seed(1, 100, [](std::uint64_t seed) {
     routed_cluster cluster{seed};
     auto& sim = cluster.sim();
@@ -22,7 +23,7 @@ TEST_P(RouterSweep, AnswersWhileOneNodeIsWellAndNeverExecutesTwice) {
     sim.play(make_fault_plan(seed, {"a", "b"}, GetParam(), 4s));
     sim.run_for(4s);
     sim.heal_all();
-    sim.run_for(10s);  // the longest ejection that four seconds of faults can have made, and more
+    sim.run_for(10s);  // Outlasts the longest ejection that 4 s of faults can cause.
     cluster.finish();
     for (const auto& r : cluster.failed())
       ADD_FAILURE() << "request " << r.number << ": " << r.text;

@@ -1,3 +1,5 @@
+// Unit tests for `target_table`, which selects the router's target by health, ejection and drain
+// state.
 #include "actors/router/targets.hpp"
 
 #include <gtest/gtest.h>
@@ -12,7 +14,7 @@ using tier = target_table::tier;
 
 constexpr time_point targets_start{1h};
 
-class counting final : public random_source {
+class deterministic_random final : public random_source {
  public:
   std::uint64_t next() override { return (value_ += 0x9e3779b97f4a7c15) >> 7; }
 
@@ -24,7 +26,7 @@ class Targets : public testing::Test {
  protected:
   health_options health{.failures_max = 2};
   target_table table{{{{1}, "a"}, {{2}, "b"}, {{3}, "c"}}, {}, health};
-  counting random;
+  deterministic_random random;
 
   Targets() {
     for (std::size_t i = 0; i < table.size(); ++i) {
@@ -33,28 +35,28 @@ class Targets : public testing::Test {
     }
   }
 
-  std::set<std::size_t> chosen(const target_table::exclusion_filter& not_these = {},
+  std::set<std::size_t> chosen(const target_table::exclusion_filter& excluded = {},
                                tier least = tier::any) {
     std::set<std::size_t> all;
     for (int i = 0; i < 50; ++i)
-      if (auto at = table.choose(0, targets_start, random, not_these, least)) all.insert(*at);
+      if (auto at = table.choose(0, targets_start, random, excluded, least)) all.insert(*at);
     return all;
   }
   using set = std::set<std::size_t>;
 };
 
-TEST_F(Targets, AreAllChosenWhenWell) {
+TEST_F(Targets, AreAllChosenWhenHealthy) {
   EXPECT_EQ(chosen(), (set{0, 1, 2}));
 }
 
-TEST_F(Targets, ThatAreDownOrEjectedOrDrainAreNot) {
+TEST_F(Targets, AreSkippedWhenDownOrDraining) {
   table[0].health.suspect();
   EXPECT_EQ(chosen(), (set{1, 2}));
   table[1].draining = true;
   EXPECT_EQ(chosen(), (set{2}));
 }
 
-TEST_F(Targets, AreEjectedAfterFailuresInARowButNeverTooMany) {
+TEST_F(Targets, AreEjectedAfterConsecutiveFailuresUpToLimit) {
   EXPECT_FALSE(table.record_failure(0, targets_start));
   EXPECT_TRUE(table.record_failure(0, targets_start));
   EXPECT_EQ(chosen(), (set{1, 2}));
@@ -63,7 +65,7 @@ TEST_F(Targets, AreEjectedAfterFailuresInARowButNeverTooMany) {
   EXPECT_EQ(chosen(), (set{1, 2}));
 }
 
-TEST_F(Targets, AreAllUsedWhenNoneIsWell) {
+TEST_F(Targets, AreAllUsedWhenNoneIsHealthy) {
   for (std::size_t i = 0; i < 3; ++i) table[i].health.suspect();
   EXPECT_EQ(chosen(), (set{0, 1, 2}));
   EXPECT_EQ(chosen({}, tier::healthy), (set{}));
@@ -71,14 +73,15 @@ TEST_F(Targets, AreAllUsedWhenNoneIsWell) {
   EXPECT_EQ(chosen(not_first), (set{1, 2}));
 }
 
-// The second choice excludes everybody: nothing of the first one may remain.
-TEST_F(Targets, OfAnEarlierChoiceAreForgotten) {
+// The second selection excludes all targets, so no candidate of the first selection may be
+// returned.
+TEST_F(Targets, AreNotCarriedOverFromPreviousSelection) {
   EXPECT_EQ(chosen(), (set{0, 1, 2}));
   for (std::size_t i = 0; i < 3; ++i) table[i].health.suspect();
   EXPECT_EQ(chosen([](std::size_t) { return true; }), (set{}));
 }
 
-TEST_F(Targets, ThatDrainAreTheLastResort) {
+TEST_F(Targets, AreLastResortWhenDraining) {
   for (std::size_t i = 0; i < 3; ++i) table[i].draining = true;
   EXPECT_EQ(chosen(), (set{0, 1, 2}));
   table[0].draining = false;
@@ -86,12 +89,12 @@ TEST_F(Targets, ThatDrainAreTheLastResort) {
   EXPECT_EQ(chosen(), (set{0}));
 }
 
-TEST_F(Targets, WithoutASessionCannotBeSentTo) {
+TEST_F(Targets, AreSkippedWithoutSession) {
   for (std::size_t i = 0; i < 3; ++i) table[i].session = {};
   EXPECT_EQ(chosen(), (set{}));
 }
 
-TEST_F(Targets, AreFoundByTheirNode) {
+TEST_F(Targets, AreFoundByNodeId) {
   EXPECT_EQ(table.find({2}), 1u);
   EXPECT_EQ(table.find({9}), std::nullopt);
 }

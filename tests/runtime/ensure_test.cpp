@@ -1,3 +1,4 @@
+// Unit tests for `ensure()`, `result` and the timing profiles.
 #include <understudy/error.hpp>
 
 #include "runtime/ensure.hpp"
@@ -9,15 +10,15 @@
 namespace understudy {
 namespace {
 
-TEST(Ensure, SaysNothingWhileItHolds) {
+TEST(Ensure, DoesNotThrowWhenConditionHolds) {
   EXPECT_NO_THROW(ensure(1 + 1 == 2));
 }
 
-TEST(Ensure, NamesConditionPlaceAndOperands) {
+TEST(Ensure, ReportsConditionLocationAndOperands) {
   const int left = 3;
   try {
     ensure(left == 4, left, "text");
-    FAIL() << "it did not throw";
+    FAIL() << "ensure() did not throw";
   } catch (const invariant_violation& e) {
     EXPECT_THAT(e.what(), testing::HasSubstr("ensure_test.cpp"));
     EXPECT_THAT(e.what(), testing::HasSubstr("ensure(left == 4) failed [3] [text]"));
@@ -33,7 +34,7 @@ TEST(Result, IsAValueOrAFailure) {
   EXPECT_EQ(none.error().code, errc::not_found);
 }
 
-TEST(TimingProfiles, KeepTheirTimesInProportion) {
+TEST(TimingProfiles, KeepSafeRatiosBetweenTimeouts) {
   for (const auto* name : {"fast", "local", "lan", "wan"}) {
     const auto timing = timing::profile(name);
     ASSERT_TRUE(timing) << name;

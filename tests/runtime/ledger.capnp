@@ -1,5 +1,5 @@
 @0xa3e95b1c6f0d7284;
-# Accounts and what is done to them: a service for tests.
+# Records and requests of a bank account service for tests.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::test::ledger");
@@ -24,7 +24,7 @@ struct Balance {
   amount @0 :Int64;
 }
 
-struct Holder {            # another kind of record
+struct Holder {            # A second record type, for tests of services with several record kinds.
   name @0 :Text;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
-/// Records in a map, as a pattern would give them to a handler; counts what is done to them.
+/// A `record_view` over a `std::map`, for testing request handlers without replication. Counts the
+/// calls of `get()` and `put()`.
 
 #include <understudy/record.hpp>
 

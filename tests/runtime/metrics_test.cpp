@@ -1,3 +1,4 @@
+// Unit tests for the metrics registry and the Prometheus text format.
 #include "runtime/metrics.hpp"
 
 #include <gmock/gmock.h>
@@ -10,7 +11,7 @@ namespace {
 
 using testing::HasSubstr;
 
-TEST(Metrics, WithTheSameNameAndLabelsAreOne) {
+TEST(Metrics, WithSameNameAndLabelsShareOneValue) {
   metrics all;
   all.make_counter("c_total", "help", {{"k", "v"}}).add(2);
   auto again = all.make_counter("c_total", "help", {{"k", "v"}});
@@ -29,13 +30,13 @@ TEST(Metrics, AreExposedAsText) {
   EXPECT_THAT(text, HasSubstr("g 1.5\n"));
 }
 
-TEST(Metrics, EscapeWhatLabelsHold) {
+TEST(Metrics, EscapeLabelValues) {
   metrics all;
   all.make_counter("c_total", "", {{"k", "a\"b\\c\nd"}}).add();
   EXPECT_THAT(all.text(), HasSubstr(R"(c_total{k="a\"b\\c\nd"} 1)"));
 }
 
-TEST(Metrics, ThatWereNeverMadeIgnoreUpdates) {
+TEST(Metrics, IgnoreUpdatesWhenDefaultConstructed) {
   metrics::counter counter;
   counter.add();
   EXPECT_EQ(counter.value(), 0);
@@ -43,7 +44,7 @@ TEST(Metrics, ThatWereNeverMadeIgnoreUpdates) {
   gauge.set(3);
 }
 
-TEST(Metrics, CountFromManyThreads) {
+TEST(Metrics, CountCorrectlyFromManyThreads) {
   metrics all;
   std::vector<std::thread> threads;
   for (int i = 0; i < 4; ++i)

@@ -1,3 +1,5 @@
+// Tests `node_actor` and `node_context` with a manual clock: frame dispatch, timers, exceptions and
+// registration.
 #include <understudy/actor.hpp>
 
 #include "tests/support/manual_node.hpp"
@@ -19,18 +21,18 @@ namespace {
 
 constexpr actor_key node_key{7};
 
-/// Notes what it hears; throws at Goodbye; answers Heartbeat after 10 ms.
+/// Appends each Hello to a trace, throws on Leave, and replies to a Heartbeat after 10 ms.
 class listener final : public node_actor {
  public:
-  listener(caf::actor_config& config, node_ptr node, std::string& story)
-      : node_actor(config, std::move(node)), story_(story) {}
+  listener(caf::actor_config& config, node_ptr node, std::string& trace)
+      : node_actor(config, std::move(node)), trace_(trace) {}
 
   caf::behavior make_behavior() override {
     register_as(understudy::test::node_key);
     return serve(dispatch_table{{
         on<message::Hello>([this](message::Hello::Reader hello, const understudy::sender&) {
-          story_ += std::string{hello.getCluster().cStr()} + hello.getNode().cStr();
-          defer([this] { story_ += "."; });
+          trace_ += std::string{hello.getCluster().cStr()} + hello.getNode().cStr();
+          defer([this] { trace_ += "."; });
         }),
         on<message::Heartbeat>([this](auto, const understudy::sender& from) {
           after(std::chrono::milliseconds{10}, [this, to = from.reply_address()] {
@@ -43,35 +45,35 @@ class listener final : public node_actor {
   }
 
  private:
-  std::string& story_;
+  std::string& trace_;
 };
 
-/// Ends serving at the first Hello, as a role does that retires.
-class hears_once final : public node_actor {
+/// Replaces its behavior while handling the first Hello, like a role actor that steps down.
+class self_replacing_actor final : public node_actor {
  public:
-  hears_once(caf::actor_config& config, node_ptr node, bool& handler_lives)
-      : node_actor(config, std::move(node)), handler_lives_(handler_lives) {}
+  self_replacing_actor(caf::actor_config& config, node_ptr node, bool& handler_alive)
+      : node_actor(config, std::move(node)), handler_alive_(handler_alive) {}
 
   caf::behavior make_behavior() override {
     register_as(understudy::test::node_key);
     return serve(dispatch_table{{on<message::Hello>(
         [this, part = std::make_shared<int>()](auto, const understudy::sender&) {
-          auto& lives = handler_lives_;
+          auto& alive = handler_alive_;
           const std::weak_ptr<int> part_of_handler{part};
           become(serve({}));
-          lives = !part_of_handler.expired();
+          alive = !part_of_handler.expired();
         })}});
   }
 
  private:
-  bool& handler_lives_;
+  bool& handler_alive_;
 };
 
 class NodeActor : public testing::Test {
  protected:
   NodeActor() {
-    tested = world.system().spawn<listener>(world.node(), story);
-    tested->attach_functor([this](const caf::error& reason) { ended = reason; });
+    tested = world.system().spawn<listener>(world.node(), trace);
+    tested->attach_functor([this](const caf::error& reason) { exit_reason = reason; });
     world.run();
   }
   ~NodeActor() override {
@@ -90,30 +92,30 @@ class NodeActor : public testing::Test {
   }
 
   manual_node world;
-  std::string story;
+  std::string trace;
   caf::actor tested;
-  std::optional<caf::error> ended;
+  std::optional<caf::error> exit_reason;
 };
 
-TEST_F(NodeActor, HandlesFramesByTypeAndEndsItsTurnAfterTheBatch) {
+TEST_F(NodeActor, DispatchesByTypeAndRunsDeferredWorkAfterBatch) {
   for (const auto* name : {"a", "b"})
     EXPECT_TRUE(deliver<message::Hello>([&](auto hello) { hello.setNode(name); }));
   world.run();
-  EXPECT_EQ(story, "ab..");
+  EXPECT_EQ(trace, "ab..");
 }
 
-TEST_F(NodeActor, KeepsTheHandlerThatReplacesItselfUntilItHasRun) {
-  bool lives = false;
-  auto replaced = world.system().spawn<hears_once>(world.node(), lives);
+TEST_F(NodeActor, KeepsReplacedHandlerAliveUntilItReturns) {
+  bool alive = false;
+  auto replaced = world.system().spawn<self_replacing_actor>(world.node(), alive);
   world.run();
   deliver<message::Hello>([](auto) {});
   world.run();
-  EXPECT_TRUE(lives);
+  EXPECT_TRUE(alive);
   caf::anon_send_exit(replaced, caf::exit_reason::kill);
   world.run();
 }
 
-TEST_F(NodeActor, SendsUnderItsOwnKeyWhenItsTimerComes) {
+TEST_F(NodeActor, SendsFromOwnKeyWhenTimerFires) {
   deliver<message::Heartbeat>([](auto) {});
   world.advance(std::chrono::milliseconds{9});
   EXPECT_TRUE(world.network().sent.empty());
@@ -126,37 +128,38 @@ TEST_F(NodeActor, SendsUnderItsOwnKeyWhenItsTimerComes) {
   EXPECT_EQ(sent.head().epoch, epoch{3});
 }
 
-TEST_F(NodeActor, CountsAndLogsWhatItDoesNotKnowAndGoesOn) {
+TEST_F(NodeActor, DropsCountsAndLogsUnknownFrameType) {
   deliver<message::OpenSession>([](auto) {});
   world.run();
   EXPECT_EQ(dropped("unknown_type"), 1);
   const auto lines = world.log().matching("frame_dropped");
   ASSERT_EQ(lines.size(), 1u);
   EXPECT_EQ(lines[0].fields.at("from"), "b");
-  EXPECT_FALSE(ended);
+  EXPECT_FALSE(exit_reason);
 }
 
-TEST_F(NodeActor, CountsAndLogsAMalformedBodyAndGoesOn) {
+TEST_F(NodeActor, DropsAndCountsMalformedFrame) {
   frame_builder builder{{capnp::typeId<message::Hello>(), {node_id_of("c"), {}}, node_key, {}}};
-  builder.body<message::SubmitBatch>().initRequests(1);  // a list where Hello has text
+  // Puts a list where Hello has a text field.
+  builder.body<message::SubmitBatch>().initRequests(1);
   world.node()->registry->deliver(builder.finish());
   world.run();
   EXPECT_EQ(dropped("malformed"), 1);
-  EXPECT_FALSE(ended);
+  EXPECT_FALSE(exit_reason);
 }
 
-TEST_F(NodeActor, EndsWithTheTextOfAnExceptionAndLeavesTheDirectory) {
+TEST_F(NodeActor, ExitsWithExceptionTextAndUnregisters) {
   deliver<message::Leave>([](auto) {});
   world.run();
-  ASSERT_TRUE(ended);
-  EXPECT_THAT(world.system().render(*ended), testing::HasSubstr("bye"));
+  ASSERT_TRUE(exit_reason);
+  EXPECT_THAT(world.system().render(*exit_reason), testing::HasSubstr("bye"));
   EXPECT_EQ(world.log().matching("actor_failed").size(), 1u);
   EXPECT_FALSE(world.node()->registry->find(node_key));
   EXPECT_FALSE(deliver<message::Hello>([](auto) {}));
 }
 
-TEST_F(NodeActor, LeavesItsSuccessorInTheDirectory) {
-  auto successor = world.system().spawn<listener>(world.node(), story);
+TEST_F(NodeActor, DoesNotUnregisterItsSuccessor) {
+  auto successor = world.system().spawn<listener>(world.node(), trace);
   world.run();
   caf::anon_send_exit(tested, caf::exit_reason::kill);
   world.run();
@@ -166,33 +169,33 @@ TEST_F(NodeActor, LeavesItsSuccessorInTheDirectory) {
   EXPECT_FALSE(world.node()->registry->find(node_key));
 }
 
-// A replica's seat diverts its frames to its role actor in this way.
-TEST_F(NodeActor, GetsNoFramesWhileTheyAreDivertedToAnother) {
-  auto& directory = *world.node()->registry;
-  std::string others;
-  auto other = world.system().spawn<listener>(world.node(), others);
+// A role supervisor uses this redirection to route a replica's frames to the current role actor.
+TEST_F(NodeActor, ReceivesNoFramesWhileRedirected) {
+  auto& registry = *world.node()->registry;
+  std::string other_trace;
+  auto other = world.system().spawn<listener>(world.node(), other_trace);
   world.run();
-  directory.add(node_key, tested);
-  const auto say = [&](const char* what) {
-    EXPECT_TRUE(deliver<message::Hello>([&](auto hello) { hello.setNode(what); }));
+  registry.add(node_key, tested);
+  const auto send_hello = [&](const char* name) {
+    EXPECT_TRUE(deliver<message::Hello>([&](auto hello) { hello.setNode(name); }));
     world.run();
   };
-  directory.redirect(node_key, other);
-  EXPECT_EQ(directory.find(node_key), tested) << "it is listed still";
-  directory.cancel_redirect(node_key, tested);  // not the one they are diverted to
-  say("a");
-  directory.cancel_redirect(node_key, other);
-  say("b");
-  EXPECT_EQ(others.front(), 'a');
-  EXPECT_EQ(story.front(), 'b');
-  EXPECT_EQ(others.find('b'), std::string::npos);
-  directory.redirect(actor_key{77}, other);
-  EXPECT_FALSE(directory.find(actor_key{77})) << "nobody is listed there";
+  registry.redirect(node_key, other);
+  EXPECT_EQ(registry.find(node_key), tested) << "the original actor must stay registered";
+  registry.cancel_redirect(node_key, tested);  // No effect: the redirect target is `other`.
+  send_hello("a");
+  registry.cancel_redirect(node_key, other);
+  send_hello("b");
+  EXPECT_EQ(other_trace.front(), 'a');
+  EXPECT_EQ(trace.front(), 'b');
+  EXPECT_EQ(other_trace.find('b'), std::string::npos);
+  registry.redirect(actor_key{77}, other);
+  EXPECT_FALSE(registry.find(actor_key{77})) << "a redirect must not register an actor";
   caf::anon_send_exit(other, caf::exit_reason::kill);
   world.run();
 }
 
-TEST_F(NodeActor, DropsTimersThatComeAfterItsEnd) {
+TEST_F(NodeActor, DropsTimersAfterExit) {
   deliver<message::Heartbeat>([](auto) {});
   world.run();
   caf::anon_send_exit(tested, caf::exit_reason::kill);
@@ -200,7 +203,7 @@ TEST_F(NodeActor, DropsTimersThatComeAfterItsEnd) {
   EXPECT_TRUE(world.network().sent.empty());
 }
 
-TEST(NodeContext, NamesItsMembersAndOthersByNumber) {
+TEST(NodeContext, NamesKnownNodesAndPrintsUnknownIdsInHex) {
   manual_node world;
   EXPECT_EQ(world.node()->name_of(node_id_of("b")), "b");
   EXPECT_EQ(world.node()->name_of(node_id{0xab}), "00000000000000ab");

@@ -1,4 +1,5 @@
-// Where keys lie is on disks: these values never change.
+// Unit tests for the mapping of keys and requests to partitions. Stored data depends on the
+// mapping, so the expected partition numbers must never change.
 #include <understudy/service.hpp>
 
 #include "runtime/service/partition.hpp"
@@ -13,7 +14,7 @@
 namespace understudy {
 namespace {
 
-TEST(Partition, OfAKeyIsFixedForEver) {
+TEST(Partition, MappingOfKeysIsStable) {
   const std::map<std::string, std::pair<std::uint32_t, std::uint32_t>> of_8_and_4096{
       {"", {6, 3574}},          {"a", {3, 1930}},
       {"visitors", {2, 1207}},  {std::string("\0\xff", 2), {1, 744}},
@@ -26,7 +27,7 @@ TEST(Partition, OfAKeyIsFixedForEver) {
   }
 }
 
-TEST(Partition, TakesItsShareOfTheKeys) {
+TEST(Partition, DistributesKeysEvenly) {
   for (const std::uint32_t count : {2u, 3u, 8u, 32u}) {
     std::vector<int> keys(count, 0);
     for (int i = 0; i < 32'000; ++i) ++keys.at(partition_of("key-" + std::to_string(i), count));
@@ -37,7 +38,7 @@ TEST(Partition, TakesItsShareOfTheKeys) {
   }
 }
 
-TEST(Partition, OfSeveralKeysIsTheirCommonOne) {
+TEST(Partition, KeysOfOneRequestMustSharePartition) {
   std::string other = "a";
   while (partition_of(other, 8) == partition_of("a", 8)) other += "x";
   std::string same = "b";
@@ -45,16 +46,16 @@ TEST(Partition, OfSeveralKeysIsTheirCommonOne) {
   const std::vector<std::string_view> together{"a", same}, apart{"a", other};
   EXPECT_EQ(route_keys(together, 8).partition, partition_of("a", 8));
   EXPECT_EQ(route_keys(together, 8).error, "");
-  EXPECT_EQ(route_keys(apart, 8).error, "its keys are in different partitions");
+  EXPECT_EQ(route_keys(apart, 8).error, "the request's keys are in different partitions");
   EXPECT_EQ(route_keys(apart, 1).error, "");
 }
 
-TEST(Partition, NamesItsGroupUnlessItIsTheOnlyOne) {
+TEST(Partition, GroupNameHasIndexOnlyWithSeveralPartitions) {
   EXPECT_EQ(group_name("kv", {0, 1}), "kv");
   EXPECT_EQ(group_name("kv", {5, 8}), "kv/5");
 }
 
-TEST(ServicePlaces, ARequestAboutARecordLiesWhereTheRecordDoes) {
+TEST(ServiceRouting, RoutesSingleRecordRequestByItsKey) {
   service s{"ledger"};
   s.on<test::ledger::Deposit, test::ledger::Account>(
       [](test::ledger::Deposit::Reader deposit) { return deposit.getAccount(); },
@@ -67,11 +68,11 @@ TEST(ServicePlaces, ARequestAboutARecordLiesWhereTheRecordDoes) {
   const auto type = capnp::typeId<test::ledger::Deposit>();
   EXPECT_EQ(s.route(type, body, 8).partition, partition_of("ann", 8));
   EXPECT_EQ(s.route(1, body, 8).error, "service ledger has no such request");
-  EXPECT_EQ(s.route(1, body, 1).error, "") << "the only one answers it";
+  EXPECT_EQ(s.route(1, body, 1).error, "") << "a single partition receives every request";
   EXPECT_EQ(make_partitioning(s, 8).route(type, body).partition, partition_of("ann", 8));
 }
 
-TEST(ServicePlaces, ARequestAboutSeveralRecordsHasToSayWhere) {
+TEST(ServiceRouting, MultiRecordRequestMustDeclareKeys) {
   service s{"ledger"};
   s.on<test::ledger::Deposit, test::ledger::Account>([](records<test::ledger::Account>&,
                                                         test::ledger::Deposit::Reader,
@@ -82,7 +83,7 @@ TEST(ServicePlaces, ARequestAboutSeveralRecordsHasToSayWhere) {
   memory.initRoot<test::ledger::Deposit>().setAccount("ann");
   const auto body = memory.getRoot<capnp::AnyPointer>().asReader();
   EXPECT_EQ(s.route(capnp::typeId<test::ledger::Deposit>(), body, 8).error,
-            "it does not say which records it touches");
+            "the request type does not declare its keys");
   s.declare_keys<test::ledger::Deposit>([](test::ledger::Deposit::Reader deposit) {
     return key_set{.keys = {std::string{deposit.getAccount().begin(), 1}}};
   });
@@ -94,7 +95,7 @@ TEST(ServicePlaces, ARequestAboutSeveralRecordsHasToSayWhere) {
                std::logic_error);
 }
 
-TEST(ServicePlaces, RepliesOfAllPartitionsBecomeOne) {
+TEST(ServiceRouting, MergesRepliesOfAllPartitions) {
   const auto all = all_partitions<test::ledger::Account>(
       [](const std::vector<test::ledger::Account::Reader>& each,
          test::ledger::Account::Builder sum) {

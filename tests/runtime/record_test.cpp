@@ -1,3 +1,4 @@
+// Unit tests for `record` and `records`, the typed access of request handlers to stored records.
 #include <understudy/record.hpp>
 
 #include "tests/runtime/map_view.hpp"
@@ -14,10 +15,10 @@ using ledger::Account;
 class Record : public testing::Test {
  protected:
   void store(const std::string& key, std::int64_t balance, const std::string& owner = "") {
-    record<Account> made{view, key};
-    made.edit().setBalance(balance);
-    if (!owner.empty()) made.edit().setOwner(owner);
-    made.flush();
+    record<Account> account{view, key};
+    account.edit().setBalance(balance);
+    if (!owner.empty()) account.edit().setOwner(owner);
+    account.flush();
     view.gets = view.puts = 0;
   }
   std::int64_t stored(const std::string& key) {
@@ -28,7 +29,7 @@ class Record : public testing::Test {
   map_view view;
 };
 
-TEST_F(Record, NeverWrittenReadsAsDefaultsAndDoesNotExist) {
+TEST_F(Record, MissingRecordReadsAsDefaults) {
   record<Account> r{view, "a"};
   EXPECT_FALSE(r.exists());
   EXPECT_EQ(r.read().getBalance(), 0);
@@ -36,7 +37,7 @@ TEST_F(Record, NeverWrittenReadsAsDefaultsAndDoesNotExist) {
   EXPECT_EQ(r.now_ms(), 1234);
 }
 
-TEST_F(Record, OnlyReadStoresNothing) {
+TEST_F(Record, ReadingWritesNothing) {
   store("a", 5);
   record<Account> r{view, "a"};
   EXPECT_EQ(r.read().getBalance(), 5);
@@ -46,13 +47,13 @@ TEST_F(Record, OnlyReadStoresNothing) {
   EXPECT_EQ(view.gets, 1);
 }
 
-TEST_F(Record, EditStartsFromWhatIsStored) {
+TEST_F(Record, EditStartsFromStoredValue) {
   store("a", 5, "ada");
   record<Account> r{view, "a"};
   r.edit().setBalance(6);
   EXPECT_EQ(r.read().getBalance(), 6);
   EXPECT_EQ(r.read().getOwner(), "ada");
-  EXPECT_EQ(stored("a"), 5) << "not before store()";
+  EXPECT_EQ(stored("a"), 5) << "the edit must not be stored before flush()";
   r.flush();
   EXPECT_EQ(stored("a"), 6);
 }
@@ -66,7 +67,7 @@ TEST_F(Record, EditTwiceKeepsBothChanges) {
   EXPECT_EQ(view.puts, 1);
 }
 
-TEST_F(Record, EditMakesItExist) {
+TEST_F(Record, EditCreatesRecord) {
   record<Account> r{view, "a"};
   r.edit();
   EXPECT_TRUE(r.exists());
@@ -74,7 +75,7 @@ TEST_F(Record, EditMakesItExist) {
   EXPECT_EQ(stored("a"), 0);
 }
 
-TEST_F(Record, ResetKeepsNothingOfTheOld) {
+TEST_F(Record, ResetDiscardsStoredValue) {
   store("a", 5, "ada");
   record<Account> r{view, "a"};
   r.reset().setBalance(7);
@@ -84,13 +85,13 @@ TEST_F(Record, ResetKeepsNothingOfTheOld) {
   EXPECT_EQ(record<Account>(view, "a").read().getOwner(), "");
 }
 
-TEST_F(Record, ResetAfterEditForgetsTheEdit) {
+TEST_F(Record, ResetDiscardsEarlierEdit) {
   record<Account> r{view, "a"};
   r.edit().setOwner("ada");
   EXPECT_FALSE(r.reset().hasOwner());
 }
 
-TEST_F(Record, EraseRemovesItAndWhatWasEdited) {
+TEST_F(Record, EraseRemovesRecordAndPendingEdit) {
   store("a", 5);
   record<Account> r{view, "a"};
   r.edit().setBalance(6);
@@ -110,7 +111,7 @@ TEST_F(Record, EditAfterEraseStartsFromDefaults) {
   EXPECT_EQ(stored("a"), 0);
 }
 
-TEST_F(Record, GoesOnAfterItWasStored) {
+TEST_F(Record, RemainsUsableAfterFlush) {
   record<Account> r{view, "a"};
   r.edit().setBalance(1);
   r.flush();
@@ -120,7 +121,7 @@ TEST_F(Record, GoesOnAfterItWasStored) {
   EXPECT_EQ(stored("a"), 2);
 }
 
-TEST_F(Record, OfALargeValueIsReadAsOftenAsItsHandlerLikes) {
+TEST_F(Record, RepeatedReadsOfLargeValueHitNoTraversalLimit) {
   store("a", 1, std::string(1u << 20, 'o'));
   record<Account> r{view, "a"};
   std::size_t sum = 0;
@@ -128,7 +129,7 @@ TEST_F(Record, OfALargeValueIsReadAsOftenAsItsHandlerLikes) {
   EXPECT_EQ(sum, 200u << 20);
 }
 
-TEST_F(Record, ThatIsDamagedThrows) {
+TEST_F(Record, ReadingCorruptValueThrows) {
   view.records["a"] = std::string(64, '\x5a');
   record<Account> r{view, "a"};
   EXPECT_THROW((void)r.read(), kj::Exception);
@@ -136,19 +137,19 @@ TEST_F(Record, ThatIsDamagedThrows) {
 
 class Records : public Record {};
 
-TEST_F(Records, GiveTheSameObjectForTheSameKey) {
+TEST_F(Records, ReturnSameObjectForSameKey) {
   records<Account> all{view};
   all["a"].edit().setBalance(1);
   EXPECT_EQ(&all["a"], &all["a"]);
   EXPECT_EQ(all["a"].read().getBalance(), 1);
 }
 
-TEST_F(Records, PutReplacesWhatIsOpen) {
+TEST_F(Records, PutReplacesOpenRecord) {
   store("a", 5, "ada");
   records<Account> all{view};
   all["a"].edit().setBalance(6);
   const std::string owner(5000, 'o');
-  all.put("a", 1, [&](Account::Builder fresh) {  // it takes more words than that
+  all.put("a", 1, [&](Account::Builder fresh) {  // The value exceeds the size hint of 1 word.
     fresh.setBalance(7);
     fresh.setOwner(owner);
   });
@@ -160,7 +161,7 @@ TEST_F(Records, PutReplacesWhatIsOpen) {
   EXPECT_FALSE(record<Account>(view, "a").read().hasOwner());
 }
 
-TEST_F(Records, CountWhatThisRequestChanged) {
+TEST_F(Records, SizeIncludesUnflushedChanges) {
   store("a", 1);
   records<Account> all{view};
   all["b"].edit().setBalance(2);
@@ -169,19 +170,19 @@ TEST_F(Records, CountWhatThisRequestChanged) {
   EXPECT_EQ(all.size(), 1u);
 }
 
-TEST_F(Records, WalkWhatThisRequestChanged) {
+TEST_F(Records, ScanIncludesUnflushedChanges) {
   store("a", 1);
   records<Account> all{view};
   all["a"].edit().setBalance(10);
   all["b"].edit().setBalance(20);
-  std::string walked;
+  std::string scanned;
   all.scan(0, [&](std::string_view key, Account::Reader account) {
-    walked += std::string{key} + std::to_string(account.getBalance());
+    scanned += std::string{key} + std::to_string(account.getBalance());
   });
-  EXPECT_EQ(walked, "a10b20");
+  EXPECT_EQ(scanned, "a10b20");
 }
 
-TEST_F(Records, MayBeEditedAfterAWalk) {
+TEST_F(Records, RemainEditableAfterSize) {
   records<Account> all{view};
   auto& a = all["a"];
   a.edit().setBalance(1);
@@ -191,7 +192,7 @@ TEST_F(Records, MayBeEditedAfterAWalk) {
   EXPECT_EQ(stored("a"), 2);
 }
 
-TEST_F(Records, KeepABuilderGoodWhileTheyAreCountedAndWalked) {
+TEST_F(Records, BuilderStaysValidAcrossSizeAndScan) {
   records<Account> all{view};
   auto a = all["a"].edit();
   a.setBalance(1);
@@ -203,7 +204,7 @@ TEST_F(Records, KeepABuilderGoodWhileTheyAreCountedAndWalked) {
   EXPECT_EQ(record<Account>(view, "a").read().getOwner(), "ada");
 }
 
-TEST_F(Records, ClearLeavesNothingAndKeepsReferencesGood) {
+TEST_F(Records, ClearRemovesAllAndKeepsReferencesValid) {
   store("a", 1, "ada");
   records<Account> all{view};
   auto& a = all["a"];

@@ -1,3 +1,5 @@
+// Unit tests for `service`: handler lookup, atomic execution of requests, periodic tasks, record
+// kinds and validation.
 #include <understudy/service.hpp>
 
 #include "tests/runtime/map_view.hpp"
@@ -71,7 +73,7 @@ class Service : public testing::Test {
   map_view view;
 };
 
-TEST_F(Service, FindsItsRequestsByTypeAndName) {
+TEST_F(Service, FindsRequestsByTypeAndName) {
   ASSERT_NE(tested.find("Deposit"), nullptr);
   EXPECT_EQ(tested.find("Deposit")->id, capnp::typeId<Deposit>());
   EXPECT_EQ(tested.find("Deposits"), nullptr);
@@ -107,13 +109,13 @@ TEST_F(Service, StoresNoneOfSeveralRecordsWhenItsHandlerThrows) {
   EXPECT_EQ(view.records, before);
 }
 
-TEST_F(Service, SeesOneRecordUnderOneKeyTwice) {
+TEST_F(Service, SameKeyTwiceRefersToOneRecord) {
   deposit("a", 5);
   EXPECT_EQ(transfer("a", "a", 4), 5);
   EXPECT_EQ(balance("a"), 5);
 }
 
-TEST_F(Service, RefusesABodyOfAnotherShape) {
+TEST_F(Service, RejectsBodyOfWrongType) {
   capnp::MallocMessageBuilder request;
   request.initRoot<capnp::AnyPointer>().initAs<capnp::List<std::uint64_t>>(3);
   capnp::MallocMessageBuilder reply;
@@ -123,18 +125,19 @@ TEST_F(Service, RefusesABodyOfAnotherShape) {
   EXPECT_TRUE(view.records.empty());
 }
 
-TEST_F(Service, RunsItsUpkeepOverAllRecords) {
+TEST_F(Service, RunsPeriodicTaskOverAllRecords) {
   tested.every(std::chrono::milliseconds{100}, [](records<Account>& all) {
     all["interest"].edit().setBalance(static_cast<std::int64_t>(all.size()));
   });
   deposit("a", 1);
   tested.periodic_tasks().at(0).run(view);
-  EXPECT_EQ(balance("interest"), 2) << "itself is counted: it was edited before";
+  EXPECT_EQ(balance("interest"), 2)
+      << "the size includes the new record, because edit() runs first";
 }
 
-// What a beginner would make of on(), each of which went wrong in silence.
+// The following tests cover common misuses of on() that once failed silently.
 
-/// Balances, and who holds them, by the same names.
+/// Returns a service that stores Account records and Holder records under the same keys.
 service bank_with_holders() {
   auto s = bank();
   s.on<Register, Registered>(
@@ -160,15 +163,15 @@ struct SeveralKinds : Service {
   }
 };
 
-TEST_F(SeveralKinds, HaveKeysOfTheirOwn) {
+TEST_F(SeveralKinds, HaveSeparateKeySpaces) {
   deposit("a", 3);
   EXPECT_EQ(former_holder("a", "ann"), "");
   EXPECT_EQ(former_holder("a", ""), "ann");
   EXPECT_EQ(deposit("a", 4), 7);
-  EXPECT_EQ(balance("a"), 7) << "the kind without a name is where it was when it was the only one";
+  EXPECT_EQ(balance("a"), 7) << "the keys of the unnamed kind must stay unchanged";
 }
 
-TEST_F(SeveralKinds, AreCountedWalkedAndClearedApart) {
+TEST_F(SeveralKinds, AreCountedScannedAndClearedSeparately) {
   deposit("a", 3);
   deposit("b", 3);
   (void)former_holder("a", "ann");
@@ -188,23 +191,24 @@ TEST_F(SeveralKinds, AreCountedWalkedAndClearedApart) {
   EXPECT_EQ(holders, std::vector<std::string>{"a"});
 }
 
-TEST_F(SeveralKinds, WithoutNamesAreRefusedWithWhatToDo) {
+TEST_F(SeveralKinds, FailValidationWithoutDistinctNames) {
   EXPECT_EQ(tested.validate(), "");
   EXPECT_THAT(bank_with_holders().validate(),
               testing::AllOf(testing::HasSubstr("Account and Holder have the same keys"),
                              testing::HasSubstr("kind<Holder>(")));
-  EXPECT_EQ(bank_with_holders().kind<Holder>("").validate(), "") << "the handlers keep them apart";
+  EXPECT_EQ(bank_with_holders().kind<Holder>("").validate(), "")
+      << "an empty name leaves the separation of keys to the handlers";
   EXPECT_THAT(bank_with_holders().kind<Holder>("x").kind<Account>("x").validate(),
               testing::HasSubstr("both named"));
 }
 
-TEST_F(Service, HasOneHandlerForARequest) {
+TEST_F(Service, RejectsTwoHandlersForOneRequest) {
   EXPECT_EQ(tested.validate(), "");
   tested.on<Deposit, Balance>([](records<Account>&, Deposit::Reader, Balance::Builder) {});
   EXPECT_EQ(tested.validate(), "service bank has two handlers for Deposit: remove one");
 }
 
-TEST(KeyOfParts, IsNeverThatOfOtherParts) {
+TEST(CompositeKey, DiffersForDifferentComponents) {
   EXPECT_EQ(composite_key("ann", std::string{"shoes"}, 7), "ann/shoes/7");
   EXPECT_NE(composite_key("a/b", "c"), composite_key("a", "b/c"));
   EXPECT_NE(composite_key("a\\", "b"), composite_key("a", "\\b"));

@@ -1,4 +1,5 @@
-// Whose clock is wrong, and what the middle one shows.
+// Unit tests for `wall_clocks`, which estimates each node's wall clock offset from the median of
+// the other nodes' clocks.
 #include "runtime/node/wall_clocks.hpp"
 #include "tests/support/fake_clock.hpp"
 
@@ -17,53 +18,54 @@ constexpr node_id c{3};
 
 class WallClocks : public ::testing::Test {
  protected:
-  void hear(node_id node, std::int64_t ahead_ms) {
-    all.record(node, own.true_time_ms() + ahead_ms, own.now());
+  void record_reading(node_id node, std::int64_t ahead_ms) {
+    clocks.record(node, local_clock.true_time_ms() + ahead_ms, local_clock.now());
   }
-  std::int64_t ahead(node_id node) const { return all.offset_ms(node, own); }
+  std::int64_t offset_of(node_id node) const { return clocks.offset_ms(node, local_clock); }
 
-  test::fake_clock own;
-  wall_clocks all;
+  test::fake_clock local_clock;
+  wall_clocks clocks;
 };
 
-TEST_F(WallClocks, TellWhoseClockIsAheadOfTheOthers) {
-  hear(b, 0);
-  hear(c, 60'000);
-  EXPECT_EQ(ahead(self), 0);
-  EXPECT_EQ(ahead(b), 0);
-  EXPECT_EQ(ahead(c), 60'000);
-  own.offset_ms = -5'000;
-  EXPECT_EQ(ahead(self), -5'000);
+TEST_F(WallClocks, IdentifyClockThatIsAheadOfOthers) {
+  record_reading(b, 0);
+  record_reading(c, 60'000);
+  EXPECT_EQ(offset_of(self), 0);
+  EXPECT_EQ(offset_of(b), 0);
+  EXPECT_EQ(offset_of(c), 60'000);
+  local_clock.offset_ms = -5'000;
+  EXPECT_EQ(offset_of(self), -5'000);
 }
 
-TEST_F(WallClocks, OfTwoThatDisagreeBothAreOff) {
-  hear(b, 60'000);
-  EXPECT_EQ(ahead(self), -60'000);
-  EXPECT_EQ(ahead(b), 60'000);
-  EXPECT_EQ(ahead(c), 0) << "it was never heard";
+TEST_F(WallClocks, ReportOffsetForBothOfTwoDisagreeingNodes) {
+  record_reading(b, 60'000);
+  EXPECT_EQ(offset_of(self), -60'000);
+  EXPECT_EQ(offset_of(b), 60'000);
+  EXPECT_EQ(offset_of(c), 0) << "there is no reading from c";
 }
 
-TEST_F(WallClocks, GoOnWhileNothingIsHeard) {
-  hear(b, 7);
-  own.uptime += 1h;
-  EXPECT_THAT(all.readings(own), UnorderedElementsAre(own.true_time_ms(), own.true_time_ms() + 7));
+TEST_F(WallClocks, ExtrapolateReadingsBetweenMessages) {
+  record_reading(b, 7);
+  local_clock.uptime += 1h;
+  EXPECT_THAT(clocks.readings(local_clock),
+              UnorderedElementsAre(local_clock.true_time_ms(), local_clock.true_time_ms() + 7));
 }
 
-TEST_F(WallClocks, AMessageThatCameLateIsNotAClockThatIsBehind) {
-  hear(b, 0);
-  hear(b, -4'000);
-  EXPECT_EQ(ahead(b), 0);
-  for (int i = 0; i < 11; ++i) {  // all of them late: it was set back
-    own.uptime += 1s;
-    hear(b, -4'000);
+TEST_F(WallClocks, DistinguishDelayedMessageFromClockThatIsBehind) {
+  record_reading(b, 0);
+  record_reading(b, -4'000);
+  EXPECT_EQ(offset_of(b), 0);
+  for (int i = 0; i < 11; ++i) {  // If all readings are behind, the clock was set back.
+    local_clock.uptime += 1s;
+    record_reading(b, -4'000);
   }
-  EXPECT_EQ(ahead(b), -4'000);
+  EXPECT_EQ(offset_of(b), -4'000);
 }
 
-TEST_F(WallClocks, IgnoreWhatNoClockShows) {
-  for (const std::int64_t shown : {INT64_MIN, std::int64_t{0}, INT64_MAX})
-    all.record(b, shown, own.now());
-  EXPECT_EQ(all.readings(own).size(), 1u);
+TEST_F(WallClocks, IgnoreImplausibleReadings) {
+  for (const std::int64_t reading : {INT64_MIN, std::int64_t{0}, INT64_MAX})
+    clocks.record(b, reading, local_clock.now());
+  EXPECT_EQ(clocks.readings(local_clock).size(), 1u);
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
-// The cluster's id: everybody finds the same one, whatever fails meanwhile, and strangers never
-// learn it. Nodes that do nothing else.
+// Tests the cluster id in simulation, with nodes that run only the cluster id actor. All nodes
+// agree on one id despite faults, and foreign nodes never learn the id.
 #include "runtime/cluster/cluster_id_actor.hpp"
 #include "runtime/simulation/ports/sim_network.hpp"
 #include "runtime/simulation/sim_node.hpp"
@@ -19,11 +19,11 @@ struct ClusterId : testing::Test {
   std::unique_ptr<simulation> sim = with_seed(1);
 
   static std::unique_ptr<simulation> with_seed(std::uint64_t seed) {
-    simulation_options how;
-    how.nodes = {"a", "b", "c"};
-    how.seed = seed;
-    how.restart_delay = 100ms;
-    return std::make_unique<simulation>(how, spawn_cluster_id_actor);
+    simulation_options options;
+    options.nodes = {"a", "b", "c"};
+    options.seed = seed;
+    options.restart_delay = 100ms;
+    return std::make_unique<simulation>(options, spawn_cluster_id_actor);
   }
   cluster_id id_of(std::string_view node) {
     const auto context = sim->node(node).context();
@@ -33,7 +33,7 @@ struct ClusterId : testing::Test {
   bool agree() { return ids().size() == 1 && !ids().begin()->is_none(); }
 };
 
-TEST_F(ClusterId, IsOneForAllNodesWhateverFailsWhenTheyFirstStart) {
+TEST_F(ClusterId, AllNodesAgreeDespiteFaultsDuringTheFirstStart) {
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     SCOPED_TRACE(seed);
     sim = with_seed(seed);
@@ -45,8 +45,8 @@ TEST_F(ClusterId, IsOneForAllNodesWhateverFailsWhenTheyFirstStart) {
   }
 }
 
-// The first node might have told it to the one that is away.
-TEST_F(ClusterId, IsNotMadeWhileANodeIsMissing) {
+// The unreachable node might already hold an id from the first node.
+TEST_F(ClusterId, IsNotGeneratedWhileANodeIsUnreachable) {
   sim->node("c").pause();
   sim->run_for(5s);
   EXPECT_TRUE(id_of("a").is_none());
@@ -54,7 +54,7 @@ TEST_F(ClusterId, IsNotMadeWhileANodeIsMissing) {
   EXPECT_TRUE(sim->run_until([&] { return agree(); }, 5s));
 }
 
-TEST_F(ClusterId, OutlivesARestartOfAllAndIsLearntByWhoLostItsDisk) {
+TEST_F(ClusterId, SurvivesAFullRestartAndIsRelearnedAfterDiskLoss) {
   ASSERT_TRUE(sim->run_until([&] { return agree(); }, 5s));
   const auto first = ids();
   for (const auto& name : sim->nodes()) sim->node(name).crash();
@@ -65,8 +65,8 @@ TEST_F(ClusterId, OutlivesARestartOfAllAndIsLearntByWhoLostItsDisk) {
   EXPECT_EQ(ids(), first);
 }
 
-// {a, b, c} | {a, b} of a test system whose configuration file has this c.
-TEST_F(ClusterId, IsNotLearntByStrangers) {
+// The nodes a and b of a foreign cluster list this cluster's node c in their configuration file.
+TEST_F(ClusterId, IsNotLearnedByForeignNodes) {
   ASSERT_TRUE(sim->run_until([&] { return agree(); }, 5s));
   const auto first = ids();
   sim->play({{{0s, 5s, fault_kind::foreign_cluster, {"c"}}}, 5s});
@@ -74,7 +74,7 @@ TEST_F(ClusterId, IsNotLearntByStrangers) {
   EXPECT_TRUE(id_of("strange-a-to-c").is_none());
   EXPECT_EQ(sim->network().stats("strange-a-to-c", "c").delivered, 0u);
   sim->node("a").restart_empty();
-  EXPECT_TRUE(sim->run_until([&] { return agree(); }, 5s)) << "the members go on";
+  EXPECT_TRUE(sim->run_until([&] { return agree(); }, 5s)) << "the cluster's own nodes still agree";
   EXPECT_EQ(ids(), first);
 }
 

@@ -1,4 +1,5 @@
-/// The seed decides everything: equal seeds run equally, and nothing else comes in.
+/// Tests that the seed alone determines a simulation run, and that the simulator detects failed
+/// checks, broken invariants and livelocks.
 
 #include "runtime/ensure.hpp"
 #include "runtime/simulation/gtest.hpp"
@@ -15,22 +16,22 @@ struct run_result {
   std::string timeline;
 };
 
-run_result run_toy(std::uint64_t seed, intensity how) {
-  auto seen = std::make_shared<toy::record>();
+run_result run_toy(std::uint64_t seed, intensity level) {
+  auto seen = std::make_shared<toy::observations>();
   simulation sim{{.nodes = {"a", "b", "c", "d", "e"}, .seed = seed, .restart_delay = 500ms},
-                 toy::beating(seen, 20ms, true)};
-  (void)sim.run_with_faults(how, 5s);
+                 toy::heartbeat_program(seen, 20ms, true)};
+  (void)sim.run_with_faults(level, 5s);
   sim.run_for(1s);
   return {sim.trace_hash(), sim.event_count(), sim.timeline().text(1000)};
 }
 
-TEST(Determinism, TheSameSeedGivesTheSameRunByteForByte) {
+TEST(Determinism, SameSeedGivesAnIdenticalRun) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
-    for (auto how : {intensity::calm, intensity::rough, intensity::brutal}) {
-      const auto first = run_toy(seed, how);
-      const auto second = run_toy(seed, how);
+    for (auto level : {intensity::calm, intensity::rough, intensity::brutal}) {
+      const auto first = run_toy(seed, level);
+      const auto second = run_toy(seed, level);
       testing::Test::RecordProperty(
-          "hash_" + std::to_string(seed) + "_" + std::to_string(static_cast<int>(how)),
+          "hash_" + std::to_string(seed) + "_" + std::to_string(static_cast<int>(level)),
           std::to_string(first.hash));
       EXPECT_EQ(first.hash, second.hash);
       EXPECT_EQ(first.events, second.events);
@@ -39,18 +40,19 @@ TEST(Determinism, TheSameSeedGivesTheSameRunByteForByte) {
   });
 }
 
-TEST(Determinism, AnotherSeedGivesAnotherRun) {
+TEST(Determinism, DifferentSeedGivesADifferentRun) {
   EXPECT_NE(run_toy(1, intensity::rough).hash, run_toy(2, intensity::rough).hash);
 }
 
-TEST(Determinism, SimulationsSideBySideDoNotDisturbEachOther) {
+TEST(Determinism, InterleavedSimulationsAreIndependent) {
   auto run = [](simulation& sim) {
     sim.run_for(100ms);
     return sim.trace_hash();
   };
   auto make = [] {
-    return std::make_unique<simulation>(simulation_options{.seed = 7},
-                                        toy::beating(std::make_shared<toy::record>()));
+    return std::make_unique<simulation>(
+        simulation_options{.seed = 7},
+        toy::heartbeat_program(std::make_shared<toy::observations>()));
   };
   auto alone = make();
   run(*alone);
@@ -63,13 +65,13 @@ TEST(Determinism, SimulationsSideBySideDoNotDisturbEachOther) {
   EXPECT_EQ(run(*other), expected);
 }
 
-// Each link has random numbers of its own: another node's draws do not change its losses.
-TEST(Determinism, AFurtherNodeShiftsNoOtherLinksChance) {
+// Each link has a separate random stream, so an additional node does not change the link's losses.
+TEST(Determinism, AddingANodeDoesNotChangeOtherLinks) {
   auto losses = [](bool further) {
-    auto seen = std::make_shared<toy::record>();
-    simulation sim{{.nodes = {"a", "b"}, .seed = 3}, toy::beating(seen)};
+    auto seen = std::make_shared<toy::observations>();
+    simulation sim{{.nodes = {"a", "b"}, .seed = 3}, toy::heartbeat_program(seen)};
     sim.network().set_loss(0.5);
-    if (further) sim.add_node("c", toy::beating(seen), false).start();
+    if (further) sim.add_node("c", toy::heartbeat_program(seen), false).start();
     sim.run_for(10s);
     return sim.network().stats("a", "b").lost;
   };
@@ -78,7 +80,8 @@ TEST(Determinism, AFurtherNodeShiftsNoOtherLinksChance) {
 
 TEST(Determinism, IncarnationsComeFromTheSeed) {
   auto incarnations = [](std::uint64_t seed) {
-    simulation sim{{.nodes = {"a"}, .seed = seed}, toy::beating(std::make_shared<toy::record>())};
+    simulation sim{{.nodes = {"a"}, .seed = seed},
+                   toy::heartbeat_program(std::make_shared<toy::observations>())};
     const auto first = sim.node("a").context()->incarnation;
     sim.node("a").restart();
     return std::make_pair(first, sim.node("a").context()->incarnation);
@@ -93,16 +96,17 @@ TEST(Seeds, StreamsOfOneTreeDiffer) {
   EXPECT_NE(tree.stream("x").next(), tree.stream("y").next());
   EXPECT_EQ(tree.stream("x").next(), tree.stream("x").next());
   EXPECT_NE(tree.branch("x").stream("x").next(), tree.stream("x").next());
-  // xoshiro256** seeded by splitmix64: the published sequence must never change between builds.
+  // The generator is xoshiro256**, seeded by splitmix64. The sequence must not change between
+  // builds.
   EXPECT_EQ(sim::random_stream{1}.next(), sim::random_stream{1}.next());
 }
 
-TEST(Simulation, FailsWithItsSeedAndTimelineWhenACheckDoesNotHold) {
-  auto seen = std::make_shared<toy::record>();
-  simulation sim{{.seed = 99}, toy::beating(seen)};
-  sim.add_check("few beats", [&]() -> std::optional<std::string> {
-    if (seen->heartbeats_heard["a"] < 10) return std::nullopt;
-    return "a heard ten";
+TEST(Simulation, ReportsSeedAndTimelineWhenACheckFails) {
+  auto seen = std::make_shared<toy::observations>();
+  simulation sim{{.seed = 99}, toy::heartbeat_program(seen)};
+  sim.add_check("few heartbeats", [&]() -> std::optional<std::string> {
+    if (seen->heartbeats_received["a"] < 10) return std::nullopt;
+    return "a received ten";
   });
   try {
     sim.run_for(10s);
@@ -110,20 +114,20 @@ TEST(Simulation, FailsWithItsSeedAndTimelineWhenACheckDoesNotHold) {
   } catch (const simulation_failure& e) {
     const std::string text = e.what();
     EXPECT_NE(text.find("seed 99"), std::string::npos) << text;
-    EXPECT_NE(text.find("few beats: a heard ten"), std::string::npos) << text;
+    EXPECT_NE(text.find("few heartbeats: a received ten"), std::string::npos) << text;
     EXPECT_NE(text.find("start a"), std::string::npos) << text;
   }
 }
 
 TEST(Simulation, FailsWhenAnActorBreaksAnInvariant) {
-  simulation sim{{.nodes = {"a"}}, toy::running([](toy::scripted& self) {
+  simulation sim{{.nodes = {"a"}}, toy::scripted_program([](toy::scripted& self) {
                    self.after(10ms, [] { ensure(1 + 1 == 3); });
                  })};
   EXPECT_THROW(sim.run_for(1s), simulation_failure);
 }
 
-TEST(Simulation, FailsWhenActorsNeverComeToRest) {
-  simulation sim{{.nodes = {"a"}}, toy::running([](toy::scripted& self) {
+TEST(Simulation, FailsWhenActorsNeverBecomeIdle) {
+  simulation sim{{.nodes = {"a"}}, toy::scripted_program([](toy::scripted& self) {
                    self.after(10ms, [&self] {
                      auto again = std::make_shared<std::function<void()>>();
                      *again = [&self, weak = std::weak_ptr{again}] {
@@ -135,25 +139,26 @@ TEST(Simulation, FailsWhenActorsNeverComeToRest) {
   EXPECT_THROW(sim.run_for(1s), simulation_failure);
 }
 
-TEST(Simulation, FailsWhenAnActorCallsIntoIt) {
+TEST(Simulation, FailsWhenAnActorCallsIntoTheSimulation) {
   simulation* self_made = nullptr;
-  simulation sim{{.nodes = {"a"}}, toy::running([&](toy::scripted& self) {
+  simulation sim{{.nodes = {"a"}}, toy::scripted_program([&](toy::scripted& self) {
                    self.after(10ms, [&] { self_made->node("a").call([] {}); });
                  })};
   self_made = &sim;
   EXPECT_THROW(sim.run_for(1s), simulation_failure);
 }
 
-TEST(Simulation, FailsWhenTimersWithoutDelayHoldTimeUp) {
-  simulation sim{{.nodes = {"a"}}, toy::beating(std::make_shared<toy::record>(), 0ms)};
+TEST(Simulation, FailsWhenZeroDelayTimersBlockVirtualTime) {
+  simulation sim{{.nodes = {"a"}},
+                 toy::heartbeat_program(std::make_shared<toy::observations>(), 0ms)};
   EXPECT_THROW(sim.run_for(1s), simulation_failure);
 }
 
-TEST(Simulation, RunUntilStopsAtTheEventThatMakesItTrueOrAtTheLimit) {
-  auto seen = std::make_shared<toy::record>();
-  simulation sim{{}, toy::beating(seen)};
-  EXPECT_TRUE(sim.run_until([&] { return seen->heartbeats_heard["a"] >= 10; }, 1s));
-  EXPECT_EQ(seen->heartbeats_heard["a"], 10u);
+TEST(Simulation, RunUntilStopsAtTheConditionOrAtTheLimit) {
+  auto seen = std::make_shared<toy::observations>();
+  simulation sim{{}, toy::heartbeat_program(seen)};
+  EXPECT_TRUE(sim.run_until([&] { return seen->heartbeats_received["a"] >= 10; }, 1s));
+  EXPECT_EQ(seen->heartbeats_received["a"], 10u);
   const auto before = sim.now();
   EXPECT_FALSE(sim.run_until([] { return false; }, 250ms));
   EXPECT_EQ(sim.now() - before, 250ms);

@@ -1,5 +1,5 @@
-/// The simulated disk loses what was not synced and nothing else, and fails when told to;
-/// tests/disk has the contract that it shares with the real one.
+/// Tests the crash semantics and the fault injection of the simulated disk. A power loss affects
+/// only unsynced data. tests/disk tests the contract that the simulated and the real disk share.
 
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -20,7 +20,7 @@ struct SimulatedDisk : testing::Test {
   std::shared_ptr<sim::disk_access> access = std::make_shared<sim::disk_access>(image);
   std::shared_ptr<disk> port = sim::make_disk_port(access);
 
-  /// A power loss and a start: files opened before are dead.
+  /// Simulates a power loss and a restart. Files that were opened earlier become unusable.
   void crash() {
     access->close();
     image.lose_unsynced();
@@ -47,26 +47,26 @@ struct SimulatedDisk : testing::Test {
   }
 };
 
-TEST_F(SimulatedDisk, IsInAnotherRunAfterAPowerLoss) {
+TEST_F(SimulatedDisk, ChangesBootIdAfterAPowerLoss) {
   const auto before = port->boot_id();
   crash();
   EXPECT_NE(port->boot_id(), before);
 }
 
-TEST_F(SimulatedDisk, NeverLosesWhatWasSynced) {
+TEST_F(SimulatedDisk, NeverLosesSyncedData) {
   for (int i = 0; i < 200; ++i) {
     auto f = make_durable("x");
     const auto text = std::string(3000, static_cast<char>('a' + i % 26));
     ASSERT_TRUE(f->write_at(0, bytes_of(text)));
     ASSERT_TRUE(f->sync());
-    // Written after the sync, elsewhere in the file: may go, and takes nothing along.
+    // An unsynced write to another range may be lost, but must not damage the synced range.
     ASSERT_TRUE(f->write_at(3000, bytes_of("later")));
     crash();
     ASSERT_EQ(content("x").substr(0, 3000), text);
   }
 }
 
-TEST_F(SimulatedDisk, LosesKeepsOrTearsWhatWasNotSynced) {
+TEST_F(SimulatedDisk, LosesKeepsOrTearsUnsyncedWrites) {
   int lost = 0, kept = 0, torn = 0;
   for (int i = 0; i < 300; ++i) {
     auto f = make_durable("x");
@@ -87,7 +87,7 @@ TEST_F(SimulatedDisk, LosesKeepsOrTearsWhatWasNotSynced) {
   EXPECT_GT(image.stats().torn_writes, 0u);
 }
 
-TEST_F(SimulatedDisk, LosesAFileWhoseDirectoryWasNotSynced) {
+TEST_F(SimulatedDisk, MayLoseAFileWhoseDirectoryWasNotSynced) {
   int there = 0;
   for (int i = 0; i < 100; ++i) {
     image.wipe();
@@ -126,7 +126,7 @@ TEST_F(SimulatedDisk, RenamesAtomicallyAndDurablyOnceTheDirectoryIsSynced) {
   EXPECT_GT(new_seen, 50);
 }
 
-TEST_F(SimulatedDisk, BringsARemovedFileBackUnlessTheDirectoryWasSynced) {
+TEST_F(SimulatedDisk, MayRestoreARemovedFileUnlessTheDirectoryWasSynced) {
   int back = 0;
   for (int i = 0; i < 100; ++i) {
     const auto sync = i % 2 == 0;
@@ -144,7 +144,7 @@ TEST_F(SimulatedDisk, BringsARemovedFileBackUnlessTheDirectoryWasSynced) {
   EXPECT_GT(back, 0);
 }
 
-TEST_F(SimulatedDisk, LosesWhatLiesInADirectoryThatWasItselfNotDurable) {
+TEST_F(SimulatedDisk, LosesFilesTogetherWithAnUnsyncedDirectory) {
   for (int i = 0; i < 50; ++i) {
     image.wipe();
     ASSERT_TRUE(port->make_directory("log"));
@@ -157,7 +157,7 @@ TEST_F(SimulatedDisk, LosesWhatLiesInADirectoryThatWasItselfNotDurable) {
   }
 }
 
-TEST_F(SimulatedDisk, IsFullAtItsCapacity) {
+TEST_F(SimulatedDisk, ReportsDiskFullAtCapacity) {
   image.capacity(1000);
   auto f = make("x");
   ASSERT_TRUE(f->write_at(0, bytes_of(std::string(900, 'x'))));
@@ -177,11 +177,12 @@ TEST_F(SimulatedDisk, FreesTheSpaceOfAFileThatARenameReplaces) {
   ASSERT_TRUE(g->write_at(0, bytes_of(std::string(700, 'y'))));
   ASSERT_TRUE(port->rename("y", "x"));
   EXPECT_EQ(image.used_bytes(), 700u);
-  EXPECT_TRUE(f->write_at(0, bytes_of(std::string(5000, 'z')))) << "nameless: counts no more";
+  EXPECT_TRUE(f->write_at(0, bytes_of(std::string(5000, 'z'))))
+      << "an unlinked file does not count towards the capacity";
   EXPECT_EQ(image.used_bytes(), 700u);
 }
 
-TEST_F(SimulatedDisk, FailsWritesWhenTold) {
+TEST_F(SimulatedDisk, InjectsWriteFailures) {
   auto f = make("x");
   image.fail_writes();
   EXPECT_EQ(f->write_at(0, bytes_of("hello")).error().code, errc::io_failed);
@@ -189,9 +190,9 @@ TEST_F(SimulatedDisk, FailsWritesWhenTold) {
   EXPECT_TRUE(f->write_at(0, bytes_of("hello")));
 }
 
-// What a failed fsync covered may be gone even though a later one succeeds (Linux; PostgreSQL
-// 2018).
-TEST_F(SimulatedDisk, MakesNoLaterSyncGoodForAFailedOne) {
+// Data that a failed fsync covered may be lost even if a later fsync succeeds. Linux behaves this
+// way (PostgreSQL's "fsyncgate", 2018).
+TEST_F(SimulatedDisk, LaterSyncDoesNotRepairAFailedSync) {
   int gone = 0;
   for (int i = 0; i < 100; ++i) {
     auto f = make_durable("x");
@@ -221,7 +222,7 @@ TEST_F(SimulatedDisk, FlipsABitOnReadButNotOnTheDisk) {
   EXPECT_NE(content("x"), "hello");
 }
 
-TEST_F(SimulatedDisk, IsDeadForFilesOfAnEndedIncarnation) {
+TEST_F(SimulatedDisk, RejectsFileHandlesOfAPreviousIncarnation) {
   auto f = make_durable("x");
   ASSERT_TRUE(f->write_at(0, bytes_of("hello")));
   ASSERT_TRUE(f->sync());
@@ -231,7 +232,7 @@ TEST_F(SimulatedDisk, IsDeadForFilesOfAnEndedIncarnation) {
   EXPECT_EQ(content("x"), "hello");
 }
 
-TEST_F(SimulatedDisk, CostsNoMemoryForAPreallocatedSegment) {
+TEST_F(SimulatedDisk, UsesNoMemoryForAPreallocatedSegment) {
   auto f = make("x");
   ASSERT_TRUE(f->truncate(std::uint64_t{1} << 30));
   EXPECT_EQ(*f->size(), std::uint64_t{1} << 30);

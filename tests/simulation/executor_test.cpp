@@ -1,4 +1,5 @@
-/// Jobs take virtual time, one after another per lane, and a crash cuts one off in its middle.
+/// Tests the simulated executor. Jobs take virtual time and run sequentially within a lane, and a
+/// crash can interrupt a running job.
 
 #include "runtime/simulation/gtest.hpp"
 #include "tests/simulation/toy.hpp"
@@ -9,7 +10,7 @@ namespace {
 using namespace std::chrono_literals;
 
 struct SimulatedExecutor : testing::Test {
-  simulation sim{{.nodes = {"a"}, .seed = test_seed()}, toy::running({})};
+  simulation sim{{.nodes = {"a"}, .seed = test_seed()}, toy::scripted_program({})};
 
   node_ptr a() { return sim.node("a").context(); }
   void run(
@@ -18,13 +19,13 @@ struct SimulatedExecutor : testing::Test {
   }
 };
 
-TEST_F(SimulatedExecutor, RunsTheJobsOfALaneInOrderAndTakesTimeForEach) {
+TEST_F(SimulatedExecutor, RunsJobsOfALaneInOrderAndInVirtualTime) {
   std::vector<int> order;
   std::vector<duration> ends;
   for (int i = 0; i < 20; ++i)
     run(
         lane::log, [&, i] { order.push_back(i); }, [&] { ends.push_back(sim.now()); });
-  EXPECT_TRUE(order.empty()) << "a job runs when it ends";
+  EXPECT_TRUE(order.empty()) << "a job executes at its virtual completion time";
   sim.run_for(1s);
   ASSERT_EQ(order.size(), 20u);
   EXPECT_TRUE(std::is_sorted(order.begin(), order.end()));
@@ -32,7 +33,7 @@ TEST_F(SimulatedExecutor, RunsTheJobsOfALaneInOrderAndTakesTimeForEach) {
   for (std::size_t i = 1; i < ends.size(); ++i) EXPECT_GE(ends[i] - ends[i - 1], 100us);
 }
 
-TEST_F(SimulatedExecutor, RunsLanesBesideEachOther) {
+TEST_F(SimulatedExecutor, RunsLanesConcurrently) {
   std::vector<char> order;
   run(lane::bulk, [&] { order.push_back('b'); });
   for (int i = 0; i < 500; ++i) run(lane::log, [&] { order.push_back('l'); });
@@ -42,7 +43,7 @@ TEST_F(SimulatedExecutor, RunsLanesBesideEachOther) {
   EXPECT_NE(std::find(order.begin(), order.begin() + 100, 'b'), order.begin() + 100);
 }
 
-TEST_F(SimulatedExecutor, TakesLongerOnASlowDiskAndNeverEndsOnAHangingOne) {
+TEST_F(SimulatedExecutor, IsDelayedByASlowDiskAndBlockedByAHungDisk) {
   auto done = false;
   sim.node("a").disk().set_slowdown(1000);
   run(
@@ -62,7 +63,7 @@ TEST_F(SimulatedExecutor, TakesLongerOnASlowDiskAndNeverEndsOnAHangingOne) {
   EXPECT_TRUE(done);
 }
 
-TEST_F(SimulatedExecutor, EndsSomeBriefJobsAtOnceButNoneBehindAnotherOrOnAHangingDisk) {
+TEST_F(SimulatedExecutor, RunsSomeJobsInlineUnlessTheLaneIsBusyOrTheDiskHangs) {
   auto answered = 0;
   const auto ends_at_once = [&] {
     auto ran = std::make_shared<bool>(false);
@@ -85,7 +86,7 @@ TEST_F(SimulatedExecutor, EndsSomeBriefJobsAtOnceButNoneBehindAnotherOrOnAHangin
   for (int i = 0; i < 20; ++i) EXPECT_FALSE(ends_at_once());
 }
 
-TEST_F(SimulatedExecutor, CutsAJobOffInItsMiddleAtACrash) {
+TEST_F(SimulatedExecutor, CrashInterruptsARunningJob) {
   std::map<int, int> operations_done;
   auto completed = 0;
   for (int round = 0; round < 200; ++round) {
@@ -103,13 +104,13 @@ TEST_F(SimulatedExecutor, CutsAJobOffInItsMiddleAtACrash) {
     ++operations_done[*done];
   }
   sim.run_for(1s);
-  EXPECT_EQ(completed, 0) << "nobody hears of a job that a crash cut off";
+  EXPECT_EQ(completed, 0) << "an interrupted job must not report completion";
   EXPECT_GT(operations_done[0], 0);
   EXPECT_GT(operations_done[8], 0);
   EXPECT_GT(operations_done.size(), 4u);
 }
 
-TEST_F(SimulatedExecutor, NeverRunsWhatWasStillQueuedAtACrash) {
+TEST_F(SimulatedExecutor, CrashDiscardsQueuedJobs) {
   auto ran = 0;
   for (int i = 0; i < 5; ++i) run(lane::bulk, [&] { ++ran; });
   sim.node("a").crash();
@@ -117,11 +118,13 @@ TEST_F(SimulatedExecutor, NeverRunsWhatWasStillQueuedAtACrash) {
   EXPECT_LE(ran, 1);
 }
 
-// Bytes that were reported as synced are in the file, whichever jobs the crashes cut off.
-TEST(ExecutorAndDisk, KeepWhatWasReportedDurableOverManyCrashes) {
+// Bytes that were reported as synced stay in the file, regardless of which jobs the crashes
+// interrupt.
+TEST(ExecutorAndDisk, KeepSyncedDataAcrossManyCrashes) {
   for_each_seed(1, 20, [](std::uint64_t seed) {
-    auto seen = std::make_shared<toy::record>();
-    simulation sim{{.nodes = {"a", "b", "c"}, .seed = seed}, toy::beating(seen, 2ms, true)};
+    auto seen = std::make_shared<toy::observations>();
+    simulation sim{{.nodes = {"a", "b", "c"}, .seed = seed},
+                   toy::heartbeat_program(seen, 2ms, true)};
     for (int i = 0; i < 20; ++i) {
       sim.run_for(sim.random().between(1ms, 100ms));
       sim.node("b").crash();

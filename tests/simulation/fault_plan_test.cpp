@@ -1,4 +1,4 @@
-/// Fault plans: made from a seed, played, and undone.
+/// Tests how fault plans are generated from a seed, played in a simulation and healed.
 
 #include "runtime/simulation/gtest.hpp"
 #include "tests/simulation/toy.hpp"
@@ -13,15 +13,15 @@ using namespace std::chrono_literals;
 const std::vector<std::string> five{"a", "b", "c", "d", "e"};
 
 TEST(FaultPlan, IsTheSameForTheSameSeed) {
-  for (auto how : {intensity::calm, intensity::rough, intensity::brutal}) {
-    EXPECT_EQ(to_string(make_fault_plan(1, five, how, 60s)),
-              to_string(make_fault_plan(1, five, how, 60s)));
-    EXPECT_NE(to_string(make_fault_plan(1, five, how, 60s)),
-              to_string(make_fault_plan(2, five, how, 60s)));
+  for (auto level : {intensity::calm, intensity::rough, intensity::brutal}) {
+    EXPECT_EQ(to_string(make_fault_plan(1, five, level, 60s)),
+              to_string(make_fault_plan(1, five, level, 60s)));
+    EXPECT_NE(to_string(make_fault_plan(1, five, level, 60s)),
+              to_string(make_fault_plan(2, five, level, 60s)));
   }
 }
 
-TEST(FaultPlan, GrowsWithIntensityAndHasEveryKind) {
+TEST(FaultPlan, GrowsWithIntensityAndCoversEveryWeightedKind) {
   const auto calm = make_fault_plan(1, five, intensity::calm, 600s);
   const auto rough = make_fault_plan(1, five, intensity::rough, 600s);
   const auto brutal = make_fault_plan(1, five, intensity::brutal, 600s);
@@ -33,7 +33,7 @@ TEST(FaultPlan, GrowsWithIntensityAndHasEveryKind) {
     EXPECT_EQ(kinds.contains(kind.kind), kind.weight > 0) << kind.name;
 }
 
-TEST(FaultPlan, FollowsTheWeightsOfItsRecipe) {
+TEST(FaultPlan, FollowsTheGeneratorWeights) {
   generator_options recipe{.level = intensity::calm, .length = 60s, .gap_max = 10ms};
   for (const auto& kind : all_fault_kinds()) recipe.weights[kind.kind] = 0;
   EXPECT_TRUE(make_fault_plan(1, five, recipe).faults.empty());
@@ -53,14 +53,14 @@ TEST(FaultPlan, WorksForOneAndTwoNodes) {
   EXPECT_TRUE(make_fault_plan(1, {}, intensity::brutal, 60s).faults.empty());
 }
 
-TEST(FaultPlan, ReadsAsASentence) {
+TEST(FaultPlan, FormatsAFaultAsText) {
   EXPECT_EQ(to_string(fault{1250ms, 300ms, fault_kind::partition, {"a", "b"}}),
             "at 1.250 s for 0.300 s: partition a b");
 }
 
-TEST(FaultPlan, IsPlayedAndUndone) {
-  auto seen = std::make_shared<toy::record>();
-  simulation sim{{.seed = test_seed()}, toy::beating(seen, 1ms)};
+TEST(FaultPlan, InjectsAndHealsEachFaultOnSchedule) {
+  auto seen = std::make_shared<toy::observations>();
+  simulation sim{{.seed = test_seed()}, toy::heartbeat_program(seen, 1ms)};
   sim.play({{{100ms, 200ms, fault_kind::crash, {"a"}},
              {500ms, 200ms, fault_kind::pause, {"b"}},
              {1000ms, 200ms, fault_kind::partition, {"c"}},
@@ -74,26 +74,26 @@ TEST(FaultPlan, IsPlayedAndUndone) {
   EXPECT_TRUE(sim.node("b").paused());
   sim.run_for(200ms);
   EXPECT_FALSE(sim.node("b").paused());
-  auto heard_during = [&](duration length, const std::string& from, const std::string& to) {
+  auto received_during = [&](duration length, const std::string& from, const std::string& to) {
     const auto before = seen->heartbeats_from[{from, to}];
     sim.run_for(length);
     return seen->heartbeats_from[{from, to}] - before;
   };
   sim.run_for(250ms);
-  EXPECT_EQ(heard_during(100ms, "a", "c"), 0u);
+  EXPECT_EQ(received_during(100ms, "a", "c"), 0u);
   sim.run_for(400ms);
-  EXPECT_EQ(heard_during(50ms, "a", "b"), 0u);
-  EXPECT_GT(heard_during(50ms, "b", "a"), 45u);
+  EXPECT_EQ(received_during(50ms, "a", "b"), 0u);
+  EXPECT_GT(received_during(50ms, "b", "a"), 45u);
   sim.run_for(400ms);
-  EXPECT_EQ(heard_during(100ms, "b", "c"), 0u);
+  EXPECT_EQ(received_during(100ms, "b", "c"), 0u);
   sim.run_for(200ms);
-  EXPECT_GT(heard_during(100ms, "b", "c"), 95u);
+  EXPECT_GT(received_during(100ms, "b", "c"), 95u);
 }
 
 TEST(FaultPlan, LeavesEverythingHealed) {
   for_each_seed(1, 20, [](std::uint64_t seed) {
-    auto seen = std::make_shared<toy::record>();
-    simulation sim{{.nodes = five, .seed = seed}, toy::beating(seen, 10ms, true)};
+    auto seen = std::make_shared<toy::observations>();
+    simulation sim{{.nodes = five, .seed = seed}, toy::heartbeat_program(seen, 10ms, true)};
     const auto plan = sim.run_with_faults(intensity::brutal, 3s);
     SCOPED_TRACE(to_string(plan));
     const auto lost = sim.network().stats();
@@ -102,7 +102,7 @@ TEST(FaultPlan, LeavesEverythingHealed) {
     sim.run_for(1s);
     for (const auto& name : five) {
       EXPECT_TRUE(sim.node(name).running());
-      EXPECT_GE(seen->heartbeats_heard[name], 390u) << name;
+      EXPECT_GE(seen->heartbeats_received[name], 390u) << name;
     }
     const auto after = sim.network().stats();
     EXPECT_EQ(after.lost, lost.lost);

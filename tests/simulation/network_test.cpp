@@ -1,4 +1,5 @@
-/// The simulated network does what it is told: delay, loss, duplication, order, cuts, damage.
+/// Tests the fault injection of the simulated network: delay, loss, duplication, reordering,
+/// partitions, corruption and bandwidth limits.
 
 #include "runtime/simulation/gtest.hpp"
 #include "tests/simulation/toy.hpp"
@@ -11,52 +12,53 @@ namespace {
 using namespace std::chrono_literals;
 
 struct SimulatedNetwork : testing::Test {
-  std::shared_ptr<toy::record> seen = std::make_shared<toy::record>();
-  simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()}, toy::beating(seen, 1ms)};
+  std::shared_ptr<toy::observations> seen = std::make_shared<toy::observations>();
+  simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()},
+                 toy::heartbeat_program(seen, 1ms)};
 
-  std::uint64_t heard(const std::string& from, const std::string& to) {
+  std::uint64_t received(const std::string& from, const std::string& to) {
     return seen->heartbeats_from[{from, to}];
   }
-  /// Frames heard during `length` from now on.
-  std::uint64_t heard_in(duration length, const std::string& from, const std::string& to) {
-    const auto before = heard(from, to);
+  /// Runs for `length` and returns the number of frames delivered during that time.
+  std::uint64_t received_during(duration length, const std::string& from, const std::string& to) {
+    const auto before = received(from, to);
     sim.run_for(length);
-    return heard(from, to) - before;
+    return received(from, to) - before;
   }
 };
 
-TEST_F(SimulatedNetwork, DeliversEverythingInOrderWhenNothingIsWrong) {
+TEST_F(SimulatedNetwork, DeliversAllFramesInOrderWithoutFaults) {
   sim.run_for(2s);
   const auto& order = seen->order[{"a", "b"}];
   ASSERT_GT(order.size(), 1990u);
   EXPECT_TRUE(std::is_sorted(order.begin(), order.end()));
   const auto counts = sim.network().stats();
   EXPECT_EQ(counts.lost + counts.cut + counts.duplicated + counts.corrupted, 0u);
-  EXPECT_LE(counts.rejected, 3u) << "only while the nodes start, one after another";
+  EXPECT_LE(counts.rejected, 3u) << "sends are rejected only while the nodes start";
 }
 
-TEST_F(SimulatedNetwork, LosesTheShareItWasAskedTo) {
+TEST_F(SimulatedNetwork, DropsTheConfiguredFractionOfFrames) {
   sim.network().set_loss(0.1);
   sim.run_for(10s);
   const auto counts = sim.network().stats("a", "b");
   EXPECT_NEAR(static_cast<double>(counts.lost) / static_cast<double>(counts.sent), 0.1, 0.02);
   sim.network().heal();
-  EXPECT_GE(heard_in(1s, "a", "b"), 999u);
+  EXPECT_GE(received_during(1s, "a", "b"), 999u);
 }
 
-TEST_F(SimulatedNetwork, TakesTheTimeItWasGiven) {
+TEST_F(SimulatedNetwork, AppliesTheConfiguredDelay) {
   sim.network().set_delay(30ms, 50ms);
   sim.run_for(100ms);
-  const auto before = heard("a", "b");
+  const auto before = received("a", "b");
   sim.network().isolate({"b"});
-  EXPECT_EQ(heard_in(100ms, "a", "b"), 0u) << "a cut loses what is on its way";
+  EXPECT_EQ(received_during(100ms, "a", "b"), 0u) << "a partition drops the frames in flight";
   sim.network().heal();
-  EXPECT_EQ(heard_in(29ms, "a", "b"), 0u);
-  EXPECT_GT(heard_in(40ms, "a", "b"), 0u);
+  EXPECT_EQ(received_during(29ms, "a", "b"), 0u);
+  EXPECT_GT(received_during(40ms, "a", "b"), 0u);
   EXPECT_GT(before, 0u);
 }
 
-TEST_F(SimulatedNetwork, KeepsOrderUnderAnyDelayUntilToldToReorder) {
+TEST_F(SimulatedNetwork, PreservesOrderUnlessReorderingIsEnabled) {
   sim.network().set_delay(0ms, 20ms);
   sim.run_for(1s);
   auto& order = seen->order[{"a", "b"}];
@@ -66,7 +68,7 @@ TEST_F(SimulatedNetwork, KeepsOrderUnderAnyDelayUntilToldToReorder) {
   EXPECT_FALSE(std::is_sorted(order.begin(), order.end()));
 }
 
-TEST_F(SimulatedNetwork, DuplicatesTheShareItWasAskedTo) {
+TEST_F(SimulatedNetwork, DuplicatesTheConfiguredFractionOfFrames) {
   sim.network().set_duplication(0.25);
   sim.run_for(4s);
   const auto counts = sim.network().stats("a", "b");
@@ -81,35 +83,36 @@ TEST_F(SimulatedNetwork, DuplicatesTheShareItWasAskedTo) {
 TEST_F(SimulatedNetwork, SplitsBothWaysAndHeals) {
   sim.run_for(100ms);
   sim.network().split({"a"}, {"b", "c"});
-  EXPECT_EQ(heard_in(500ms, "a", "b"), 0u);
-  EXPECT_EQ(heard_in(500ms, "c", "a"), 0u);
-  EXPECT_GT(heard_in(500ms, "b", "c"), 490u);
+  EXPECT_EQ(received_during(500ms, "a", "b"), 0u);
+  EXPECT_EQ(received_during(500ms, "c", "a"), 0u);
+  EXPECT_GT(received_during(500ms, "b", "c"), 490u);
   sim.network().heal();
-  EXPECT_GT(heard_in(500ms, "a", "b"), 490u);
+  EXPECT_GT(received_during(500ms, "a", "b"), 490u);
 }
 
 // a -/-> b, b -> a
 TEST_F(SimulatedNetwork, CutsOneWay) {
   sim.network().cut("a", "b");
   sim.run_for(1s);
-  EXPECT_EQ(heard("a", "b"), 0u);
-  EXPECT_GT(heard("b", "a"), 990u);
+  EXPECT_EQ(received("a", "b"), 0u);
+  EXPECT_GT(received("b", "a"), 990u);
   sim.network().heal_link("a", "b");
-  EXPECT_GT(heard_in(500ms, "a", "b"), 490u);
+  EXPECT_GT(received_during(500ms, "a", "b"), 490u);
 }
 
 TEST_F(SimulatedNetwork, HoldsFramesOfACloggedLinkAndThenDeliversThemInOrder) {
   sim.run_for(10ms);
   sim.network().clog("a", "b", 300ms);
-  const auto before = heard("a", "b");
-  EXPECT_LE(heard_in(299ms, "a", "b"), 1u) << "only what was on its way";
+  const auto before = received("a", "b");
+  EXPECT_LE(received_during(299ms, "a", "b"), 1u)
+      << "only a frame that was already in flight arrives";
   sim.run_for(2ms);
-  EXPECT_GT(heard("a", "b"), before + 290);
+  EXPECT_GT(received("a", "b"), before + 290);
   const auto& order = seen->order[{"a", "b"}];
   EXPECT_TRUE(std::is_sorted(order.begin(), order.end()));
 }
 
-TEST_F(SimulatedNetwork, CatchesDamagedFramesByTheirChecksum) {
+TEST_F(SimulatedNetwork, DetectsCorruptedFramesByChecksum) {
   sim.network().set_corruption(0.5);
   sim.run_for(4s);
   const auto counts = sim.network().stats();
@@ -118,27 +121,27 @@ TEST_F(SimulatedNetwork, CatchesDamagedFramesByTheirChecksum) {
   EXPECT_GT(sim.timeline().count("frame_dropped reason=corrupted"), 0u);
 }
 
-TEST_F(SimulatedNetwork, PassesNoMoreThanItsBandwidth) {
+TEST_F(SimulatedNetwork, EnforcesTheBandwidthLimit) {
   sim.network().heal();
   auto context = sim.node("a").context();
   const auto to = sim.node("b").id();
   std::size_t size = 0;
-  auto f = make_frame<message::Heartbeat>({0, {context->id, {}}, toy::beater_key(), {}},
+  auto f = make_frame<message::Heartbeat>({0, {context->id, {}}, toy::heartbeat_actor_key(), {}},
                                           [](message::Heartbeat::Builder) {});
   size = f.size();
   sim.network().rules_for("a", "b").bytes_per_second = size * 100;
   sim.run_for(1s);
-  EXPECT_NEAR(static_cast<double>(heard("a", "b")), 100, 3);
-  // What does not fit waits; beyond the bound in flight it is refused.
+  EXPECT_NEAR(static_cast<double>(received("a", "b")), 100, 3);
+  // Frames beyond the bandwidth are queued. Beyond the in-flight limit, send() fails.
   errc answer = errc::none;
   for (std::size_t i = 0; i < (80u << 20) / size && answer == errc::none; ++i)
     answer = context->send(to, f);
   EXPECT_EQ(answer, errc::overloaded);
 }
 
-TEST_F(SimulatedNetwork, AnswersUnreachableForANodeThatIsDownOrUnknown) {
+TEST_F(SimulatedNetwork, ReturnsUnreachableForANodeThatIsDownOrUnknown) {
   auto context = sim.node("a").context();
-  auto f = make_frame<message::Heartbeat>({0, {context->id, {}}, toy::beater_key(), {}},
+  auto f = make_frame<message::Heartbeat>({0, {context->id, {}}, toy::heartbeat_actor_key(), {}},
                                           [](message::Heartbeat::Builder) {});
   sim.node("b").crash();
   EXPECT_EQ(context->send(sim.node("b").id(), f), errc::unreachable);
@@ -146,7 +149,7 @@ TEST_F(SimulatedNetwork, AnswersUnreachableForANodeThatIsDownOrUnknown) {
   EXPECT_EQ(context->send(sim.node("c").id(), f), errc::none);
 }
 
-TEST_F(SimulatedNetwork, CountsFramesThatNoActorListensFor) {
+TEST_F(SimulatedNetwork, CountsFramesWithoutAReceivingActor) {
   auto context = sim.node("a").context();
   auto f = make_frame<message::Heartbeat>({0, {context->id, {}}, actor_key_of("nobody"), {}},
                                           [](message::Heartbeat::Builder) {});

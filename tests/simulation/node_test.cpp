@@ -1,4 +1,4 @@
-/// Life and death of simulated nodes.
+/// Tests the lifecycle of simulated nodes: crash, kill, pause, stop and restart.
 
 #include "runtime/simulation/gtest.hpp"
 #include "tests/simulation/toy.hpp"
@@ -9,28 +9,29 @@ namespace {
 using namespace std::chrono_literals;
 
 struct SimulatedNode : testing::Test {
-  std::shared_ptr<toy::record> seen = std::make_shared<toy::record>();
-  simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()}, toy::beating(seen, 10ms, true)};
+  std::shared_ptr<toy::observations> seen = std::make_shared<toy::observations>();
+  simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()},
+                 toy::heartbeat_program(seen, 10ms, true)};
 };
 
-TEST_F(SimulatedNode, IsSilentAfterACrashAndNewAfterARestart) {
+TEST_F(SimulatedNode, SendsNothingAfterACrashAndRestartsWithNewIncarnation) {
   sim.run_for(1s);
   auto old = sim.node("a").context();
   sim.node("a").crash();
   EXPECT_FALSE(sim.node("a").running());
   EXPECT_EQ(sim.node("a").context(), nullptr);
-  sim.run_for(10ms);  // what was on its way arrives
-  const auto heard = seen->heartbeats_from[{"a", "b"}];
+  sim.run_for(10ms);  // Deliver the frames in flight.
+  const auto received = seen->heartbeats_from[{"a", "b"}];
   sim.run_for(1s);
-  EXPECT_EQ(seen->heartbeats_from[(std::pair{std::string{"a"}, std::string{"b"}})], heard);
+  EXPECT_EQ(seen->heartbeats_from[(std::pair{std::string{"a"}, std::string{"b"}})], received);
   sim.node("a").start();
   EXPECT_NE(sim.node("a").context()->incarnation, old->incarnation);
   sim.run_for(1s);
-  EXPECT_GT((seen->heartbeats_from[{"a", "b"}]), heard + 90);
+  EXPECT_GT((seen->heartbeats_from[{"a", "b"}]), received + 90);
   EXPECT_EQ(sim.node("a").start_count(), 2u);
 }
 
-TEST_F(SimulatedNode, HasDeadPortsOnceItsIncarnationEnded) {
+TEST_F(SimulatedNode, DisablesThePortsOfAPreviousIncarnation) {
   sim.run_for(100ms);
   auto old = sim.node("a").context();
   auto actor = sim.node("a").root();
@@ -39,8 +40,8 @@ TEST_F(SimulatedNode, HasDeadPortsOnceItsIncarnationEnded) {
   old->ports.clock->after(1ms, sim.node("a").root(), task{[&] { fired = true; }});
   old->ports.executor->run(
       lane::log, [&] { fired = true; }, actor, task{});
-  EXPECT_FALSE(old->ports.disk->open("beats", open_mode::read));
-  auto f = make_frame<message::Heartbeat>({0, {old->id, {}}, toy::beater_key(), {}},
+  EXPECT_FALSE(old->ports.disk->open("heartbeats", open_mode::read));
+  auto f = make_frame<message::Heartbeat>({0, {old->id, {}}, toy::heartbeat_actor_key(), {}},
                                           [](message::Heartbeat::Builder) {});
   EXPECT_EQ(old->ports.network->send(sim.node("b").id(), f), errc::unreachable);
   const auto lines = sim.timeline().entries().size();
@@ -54,8 +55,9 @@ TEST_F(SimulatedNode, HasDeadPortsOnceItsIncarnationEnded) {
 
 TEST_F(SimulatedNode, FiresNoTimerOfACrashedIncarnation) {
   auto fired = 0;
-  auto& d = sim.add_node(
-      "d", toy::running([&](toy::scripted& self) { self.after(500ms, [&] { ++fired; }); }));
+  auto& d = sim.add_node("d", toy::scripted_program([&](toy::scripted& self) {
+                           self.after(500ms, [&] { ++fired; });
+                         }));
   d.start();
   sim.run_for(400ms);
   d.restart();
@@ -65,7 +67,7 @@ TEST_F(SimulatedNode, FiresNoTimerOfACrashedIncarnation) {
   EXPECT_EQ(fired, 1);
 }
 
-TEST_F(SimulatedNode, LosesUnsyncedWritesAtACrashButNotWhenOnlyTheProcessDies) {
+TEST_F(SimulatedNode, LosesUnsyncedWritesOnPowerLossButNotOnKill) {
   auto lost = 0;
   for (int i = 0; i < 30; ++i) {
     for (const auto power_loss : {true, false}) {
@@ -101,38 +103,39 @@ TEST_F(SimulatedNode, DoesNothingWhilePausedAndCatchesUpWhenResumed) {
   a.pause();
   sim.run_for(5ms);
   const auto ticks = seen->ticks["a"];
-  const auto heard = seen->heartbeats_heard["a"];
+  const auto received = seen->heartbeats_received["a"];
   const auto before = a.context()->ports.clock->now();
   sim.run_for(1s);
   EXPECT_EQ(seen->ticks["a"], ticks);
-  EXPECT_EQ(seen->heartbeats_heard["a"], heard);
-  EXPECT_EQ(a.context()->ports.clock->now() - before, 1s) << "clocks go on";
+  EXPECT_EQ(seen->heartbeats_received["a"], received);
+  EXPECT_EQ(a.context()->ports.clock->now() - before, 1s) << "clocks keep running during a pause";
   a.resume();
   sim.run_for(1ms);
-  EXPECT_GT(seen->heartbeats_heard["a"], heard + 190);
+  EXPECT_GT(seen->heartbeats_received["a"], received + 190);
   EXPECT_EQ(seen->ticks["a"], ticks + 1) << "one timer was due";
 }
 
-TEST_F(SimulatedNode, ForgetsWhatWaitedWhenItCrashesWhilePaused) {
+TEST_F(SimulatedNode, DropsQueuedFramesWhenCrashingWhilePaused) {
   sim.node("a").pause();
   sim.run_for(1s);
-  const auto heard = seen->heartbeats_heard["a"];
+  const auto received = seen->heartbeats_received["a"];
   sim.node("a").crash();
   sim.run_for(1ms);
   sim.node("a").start();
   sim.run_for(1ms);
-  EXPECT_LE(seen->heartbeats_heard["a"], heard + 4);
+  EXPECT_LE(seen->heartbeats_received["a"], received + 4);
 }
 
-TEST_F(SimulatedNode, StopsInOrder) {
+TEST_F(SimulatedNode, StopsGracefully) {
   EXPECT_TRUE(sim.node("a").stop());
   EXPECT_FALSE(sim.node("a").running());
   sim.run_for(10s);
   EXPECT_EQ(sim.node("a").start_count(), 1u);
 }
 
-TEST(NodeExit, IsNoticedAndRestartedAsByALauncher) {
-  simulation sim{{.nodes = {"a"}, .restart_delay = 300ms}, toy::running([](toy::scripted& self) {
+TEST(NodeExit, TriggersARestartAfterTheRestartDelay) {
+  simulation sim{{.nodes = {"a"}, .restart_delay = 300ms},
+                 toy::scripted_program([](toy::scripted& self) {
                    self.after(1s, [&self] { self.quit(caf::sec::runtime_error); });
                  })};
   sim.run_for(1100ms);
@@ -143,7 +146,7 @@ TEST(NodeExit, IsNoticedAndRestartedAsByALauncher) {
   EXPECT_EQ(sim.node("a").start_count(), 2u);
 }
 
-TEST(NodeExit, OfAProgramThatCannotStartIsNoticed) {
+TEST(NodeExit, ReportsAProgramThatFailsToStart) {
   simulation sim{{.nodes = {"a"}}, [](caf::actor_system&, const node_ptr&) -> caf::actor {
                    throw std::runtime_error{"data directory of another cluster"};
                  }};
@@ -151,35 +154,37 @@ TEST(NodeExit, OfAProgramThatCannotStartIsNoticed) {
   EXPECT_NE(sim.node("a").exit_message().find("another cluster"), std::string::npos);
 }
 
-TEST(NodeActors, OfACrashedNodeAreAllGone) {
-  auto seen = std::make_shared<toy::record>();
-  simulation sim{
-      {.nodes = {"a"}}, toy::running([&](toy::scripted& self) {
-        for (int i = 0; i < 10; ++i)
-          self.link_to(self.spawn<toy::beater>(self.shared_node(), seen, duration{1ms}, false));
-      })};
+TEST(NodeActors, TerminateWhenTheNodeCrashes) {
+  auto seen = std::make_shared<toy::observations>();
+  simulation sim{{.nodes = {"a"}}, toy::scripted_program([&](toy::scripted& self) {
+                   for (int i = 0; i < 10; ++i)
+                     self.link_to(self.spawn<toy::heartbeat_actor>(self.shared_node(), seen,
+                                                                   duration{1ms}, false));
+                 })};
   sim.run_for(10ms);
   EXPECT_NO_THROW(sim.node("a").crash());
 }
 
 TEST(NodeActors, ThatSurviveACrashFailTheRun) {
-  auto seen = std::make_shared<toy::record>();
+  auto seen = std::make_shared<toy::observations>();
   caf::actor stray;
-  simulation sim{{.nodes = {"a"}}, toy::running([&](toy::scripted& self) {
-                   stray = self.spawn<toy::beater>(self.shared_node(), seen, duration{1ms}, false);
+  simulation sim{{.nodes = {"a"}}, toy::scripted_program([&](toy::scripted& self) {
+                   stray = self.spawn<toy::heartbeat_actor>(self.shared_node(), seen, duration{1ms},
+                                                            false);
                  })};
   sim.run_for(10ms);
   EXPECT_THROW(sim.node("a").crash(), simulation_failure);
-  // The run is over; the stray is ended so that nothing outlives its system.
+  // Terminate the stray actor, so that the actor does not outlive the actor system.
   caf::anon_send_exit(stray, caf::exit_reason::kill);
   stray = {};
 }
 
-TEST(NodeActors, HostedByATestEndWithTheNode) {
-  auto seen = std::make_shared<toy::record>();
-  simulation sim{{.nodes = {"a"}}, toy::running({})};
+TEST(NodeActors, SpawnedByATestTerminateWithTheNode) {
+  auto seen = std::make_shared<toy::observations>();
+  simulation sim{{.nodes = {"a"}}, toy::scripted_program({})};
   auto guest = sim.node("a").spawn([&](caf::actor_system& system, const node_ptr& node) {
-    return caf::actor_cast<caf::actor>(system.spawn<toy::beater>(node, seen, duration{1ms}, false));
+    return caf::actor_cast<caf::actor>(
+        system.spawn<toy::heartbeat_actor>(node, seen, duration{1ms}, false));
   });
   sim.run_for(10ms);
   EXPECT_GT(seen->ticks["a"], 8u);
@@ -190,17 +195,17 @@ TEST(NodeActors, HostedByATestEndWithTheNode) {
 }
 
 TEST(NodeMembers, AreKnownToEveryNodeSortedByName) {
-  simulation sim{{.nodes = {"c", "a", "b"}, .auto_start = false}, toy::running({})};
-  sim.add_node("client", toy::running({}), false);
+  simulation sim{{.nodes = {"c", "a", "b"}, .auto_start = false}, toy::scripted_program({})};
+  sim.add_node("client", toy::scripted_program({}), false);
   sim.node("a").start();
   std::vector<std::string> names;
   for (const auto& member : sim.node("a").context()->nodes) names.push_back(member.name);
   EXPECT_EQ(names, (std::vector<std::string>{"a", "b", "c"}));
 }
 
-// Found by a brutal run: healing while a node was on its way down left it down.
-TEST(SimNode, ThatIsStoppingWhenAllIsHealedStartsAgain) {
-  simulation sim{{.nodes = {"a"}}, toy::running([](toy::scripted& self) {
+// Regression test: heal_all() during a node's shutdown used to leave the node down.
+TEST(SimNode, RestartsIfHealedWhileStopping) {
+  simulation sim{{.nodes = {"a"}}, toy::scripted_program([](toy::scripted& self) {
                    self.set_exit_handler([&self](const caf::exit_msg& exit) {
                      self.after(200ms, [&self, reason = exit.reason] { self.quit(reason); });
                    });
@@ -208,7 +213,7 @@ TEST(SimNode, ThatIsStoppingWhenAllIsHealedStartsAgain) {
   sim.node("a").request_stop();
   sim.run_for(10ms);
   sim.heal_all();
-  EXPECT_EQ(sim.node("a").start_count(), 1u) << "it has not ended yet";
+  EXPECT_EQ(sim.node("a").start_count(), 1u) << "the node is still shutting down";
   sim.run_for(1s);
   EXPECT_TRUE(sim.node("a").running());
   EXPECT_EQ(sim.node("a").start_count(), 2u);

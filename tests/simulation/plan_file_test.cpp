@@ -1,4 +1,5 @@
-/// Fault plans as TOML: what is written is what is read, and errors are part of the interface.
+/// Tests fault plans in TOML: round trips, and the exact error messages, which are part of the
+/// interface.
 
 #include "runtime/simulation/faults/plan_duration.hpp"
 #include "runtime/simulation/faults/plan_file.hpp"
@@ -20,12 +21,12 @@ std::string error_of(std::string_view text) {
   return read ? "accepted" : read.error().text;
 }
 
-/// What follows begins in line 4.
+/// Returns the error for a [[fault]] table that continues with `text` at line 4.
 std::string error_of_fault(const std::string& text) {
   return error_of("[[fault]]\nat = \"1s\"\nlasts = \"2s\"\n" + text);
 }
 
-TEST(PlanFile, ReadsEveryPart) {
+TEST(PlanFile, ParsesEverySection) {
   const auto plan = read_fault_plan(R"(
 length = "10s"
 [[fault]]
@@ -58,7 +59,7 @@ pause = 0
                                                              {fault_kind::pause, 0u}}}}));
 }
 
-TEST(PlanFile, IsAsLongAsItsFaultsWhenItSaysNothing) {
+TEST(PlanFile, LengthDefaultsToTheEndOfTheLastFault) {
   auto plan = read_fault_plan("[[fault]]\nat = \"1s\"\nlasts = \"2s\"\nkind = \"loss\"\namount = 1",
                               "plan.toml");
   ASSERT_TRUE(plan) << plan.error().text;
@@ -66,10 +67,10 @@ TEST(PlanFile, IsAsLongAsItsFaultsWhenItSaysNothing) {
   EXPECT_EQ(read_fault_plan("", "plan.toml")->length, duration{0});
 }
 
-TEST(PlanFile, GivesBackEveryGeneratedPlanExactly) {
+TEST(PlanFile, RoundTripsGeneratedPlans) {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
-    for (auto how : {intensity::calm, intensity::rough, intensity::brutal}) {
-      const auto plan = make_fault_plan(seed, nodes_of_plan, how, 60s);
+    for (auto level : {intensity::calm, intensity::rough, intensity::brutal}) {
+      const auto plan = make_fault_plan(seed, nodes_of_plan, level, 60s);
       const auto text = to_toml(plan);
       const auto read = read_fault_plan(text, "plan.toml");
       ASSERT_TRUE(read) << read.error().text;
@@ -78,7 +79,7 @@ TEST(PlanFile, GivesBackEveryGeneratedPlanExactly) {
   }
 }
 
-TEST(PlanFile, GivesBackNamesNumbersAndRecipesExactly) {
+TEST(PlanFile, RoundTripsUnusualNamesNumbersAndGeneratorOptions) {
   fault_plan plan{{{1ns, 999'999'999ns, fault_kind::crash, {"a \"b\" \\ c\n", "ü"}, 0},
                    {36000h, 0s, fault_kind::clock_jump, {"a"}, -1.0 / 3},
                    {1s, 1us, fault_kind::loss, {}, 5e-324},
@@ -110,7 +111,7 @@ TEST(PlanFile, NamesFileLineAndKeyOfAnError) {
 TEST(PlanFile, ChecksEachFaultAgainstItsKind) {
   EXPECT_EQ(error_of_fault(""), "plan.toml:1: fault.kind: missing");
   EXPECT_EQ(error_of_fault("kind = \"partitoin\"\n"),
-            "plan.toml:4: fault.kind: \"partitoin\" is no kind of fault; did you mean partition?");
+            "plan.toml:4: fault.kind: \"partitoin\" is not a fault kind; did you mean partition?");
   EXPECT_EQ(error_of_fault("kind = \"crash\"\nnodes = []\n"),
             "plan.toml:5: fault.nodes: crash takes at least 1 node, has no nodes");
   EXPECT_EQ(error_of_fault("kind = \"clog\"\nnodes = [\"a\"]\n"),
@@ -122,21 +123,21 @@ TEST(PlanFile, ChecksEachFaultAgainstItsKind) {
   EXPECT_EQ(error_of_fault("kind = \"loss\"\nnodes = [\"a\"]\namount = 1\n"),
             "plan.toml:5: fault.nodes: loss takes no nodes, has 1 node");
   EXPECT_EQ(error_of_fault("kind = \"loss\"\n"),
-            "plan.toml:1: fault.amount: missing; loss needs one");
+            "plan.toml:1: fault.amount: missing; loss requires an amount");
   EXPECT_EQ(error_of_fault("kind = \"loss\"\namount = 1.5\n"),
             "plan.toml:5: fault.amount: must be from 0 to 1, is 1.5");
   EXPECT_EQ(error_of_fault("kind = \"crash\"\nnodes = [\"a\"]\namount = 1\n"),
             "plan.toml:6: fault.amount: crash takes no amount");
 }
 
-TEST(PlanFile, ChecksARecipe) {
+TEST(PlanFile, ValidatesTheGenerateTable) {
   EXPECT_EQ(error_of("[generate]\n"), "plan.toml:1: generate.length: missing");
   EXPECT_EQ(error_of("[generate]\nlength = \"1s\"\nintensity = \"brutl\"\n"),
             "plan.toml:3: generate.intensity: \"brutl\" is not calm, rough or brutal; did you mean "
             "brutal?");
   EXPECT_EQ(
       error_of("[generate]\nlength = \"1s\"\n[generate.weights]\ncrsh = 1\n"),
-      "plan.toml:4: generate.weights.crsh: \"crsh\" is no kind of fault; did you mean crash?");
+      "plan.toml:4: generate.weights.crsh: \"crsh\" is not a fault kind; did you mean crash?");
   EXPECT_EQ(error_of("[generate]\nlength = \"1s\"\n[generate.weights]\ncrash = -1\n"),
             "plan.toml:4: generate.weights.crash: must be from 0 to 1000000, is -1");
 }
@@ -150,10 +151,10 @@ TEST(PlanFile, IsLoadedFromTheDisk) {
             "/does/not/exist: cannot be read: No such file or directory");
 }
 
-TEST(PlanFile, IsPlayedAsThePlanItCameFrom) {
+TEST(PlanFile, ReplaysIdenticallyAfterARoundTrip) {
   const auto run = [](const fault_plan& plan) {
-    auto seen = std::make_shared<toy::record>();
-    simulation sim{{.nodes = nodes_of_plan, .seed = 3}, toy::beating(seen, 10ms, true)};
+    auto seen = std::make_shared<toy::observations>();
+    simulation sim{{.nodes = nodes_of_plan, .seed = 3}, toy::heartbeat_program(seen, 10ms, true)};
     sim.play(plan);
     sim.run_for(plan.length);
     return sim.trace_hash();
@@ -162,24 +163,24 @@ TEST(PlanFile, IsPlayedAsThePlanItCameFrom) {
   EXPECT_EQ(run(plan), run(*read_fault_plan(to_toml(plan), "plan.toml")));
 }
 
-// What a run played is complete: it plays again without the recipe, in another run of the seed.
-TEST(PlanFile, OfARunWithARecipeHoldsWhatTheRecipeGave) {
+// play() returns the expanded plan, which replays the same run without the [generate] table.
+TEST(PlanFile, ExpandedPlanReplaysWithoutTheGenerator) {
   const auto recipe = read_fault_plan("[generate]\nlength = \"2s\"\nintensity = \"brutal\"\n", "p");
   ASSERT_TRUE(recipe) << recipe.error().text;
-  auto seen = std::make_shared<toy::record>();
-  simulation first{{.nodes = nodes_of_plan, .seed = 3}, toy::beating(seen, 10ms, true)};
+  auto seen = std::make_shared<toy::observations>();
+  simulation first{{.nodes = nodes_of_plan, .seed = 3}, toy::heartbeat_program(seen, 10ms, true)};
   const auto played = first.play(*recipe);
   EXPECT_GT(played.faults.size(), 5u);
   EXPECT_FALSE(played.generate);
   EXPECT_EQ(played.length, duration{2s});
   first.run_for(2s);
-  simulation second{{.nodes = nodes_of_plan, .seed = 3}, toy::beating(seen, 10ms, true)};
+  simulation second{{.nodes = nodes_of_plan, .seed = 3}, toy::heartbeat_program(seen, 10ms, true)};
   second.play(*read_fault_plan(to_toml(played), "p"));
   second.run_for(2s);
   EXPECT_EQ(first.trace_hash(), second.trace_hash());
 }
 
-TEST(PlanDuration, IsExact) {
+TEST(PlanDuration, ParsesAndFormatsExactly) {
   EXPECT_EQ(parse_duration("1.25s"), duration{1250ms});
   EXPECT_EQ(parse_duration("0.000000001s"), duration{1ns});
   EXPECT_EQ(parse_duration("1.50000h"), duration{90min});

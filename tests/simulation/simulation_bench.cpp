@@ -1,5 +1,6 @@
-/// How much faster than time the simulation runs: five nodes beating every 20 ms, each storing what
-/// it hears, and a client of 200 requests a second.
+/// Measures how much faster than real time the simulation runs. Five nodes send heartbeats every 20
+/// ms and optionally store each received heartbeat. An optional client sends 200 messages per
+/// second to each node.
 
 #include "tests/simulation/toy.hpp"
 
@@ -12,10 +13,11 @@ using namespace std::chrono_literals;
 
 void run_toys(benchmark::State& state, bool stores, std::uint64_t clients) {
   const std::vector<std::string> names{"a", "b", "c", "d", "e"};
-  auto seen = std::make_shared<toy::record>();
-  simulation sim{{.nodes = names}, toy::beating(seen, 20ms, stores)};
+  auto seen = std::make_shared<toy::observations>();
+  simulation sim{{.nodes = names}, toy::heartbeat_program(seen, 20ms, stores)};
   if (clients > 0)
-    sim.add_node("client", toy::beating(seen, duration{1s} / static_cast<int>(clients)), false)
+    sim.add_node("client", toy::heartbeat_program(seen, duration{1s} / static_cast<int>(clients)),
+                 false)
         .start();
   std::uint64_t events = 0;
   for (auto _ : state) {
@@ -47,7 +49,7 @@ BENCHMARK(heartbeats_disk_and_client)->Unit(benchmark::kMillisecond);
 void a_new_simulation(benchmark::State& state) {
   for (auto _ : state) {
     simulation sim{{.nodes = {"a", "b", "c", "d", "e"}},
-                   toy::beating(std::make_shared<toy::record>())};
+                   toy::heartbeat_program(std::make_shared<toy::observations>())};
     benchmark::DoNotOptimize(sim.trace_hash());
   }
 }

@@ -1,6 +1,7 @@
 #pragma once
-/// A small service for testing the simulation itself: every node beats to all others, and
-/// appends to a file, through the executor, what it hears.
+/// Minimal node programs for testing the simulator. In the main program, every node sends
+/// heartbeats to all other nodes and can append each received heartbeat to a file through the
+/// executor.
 
 #include <understudy/actor.hpp>
 
@@ -21,36 +22,43 @@
 
 namespace understudy::toy {
 
-/// What the toys of one simulation saw; outlives them, as a test does.
-struct record {
-  std::map<std::string, std::uint64_t> heartbeats_heard;                         ///< by receiver
-  std::map<std::pair<std::string, std::string>, std::uint64_t> heartbeats_from;  ///< (from, to)
+/// The observations of all toy actors in one simulation. The test owns the object, which outlives
+/// the actors.
+struct observations {
+  /// The number of heartbeats received, by receiver name.
+  std::map<std::string, std::uint64_t> heartbeats_received;
+  /// The number of heartbeats received, by (sender, receiver).
+  std::map<std::pair<std::string, std::string>, std::uint64_t> heartbeats_from;
+  /// The first 10,000 sequence numbers in arrival order, by (sender, receiver).
   std::map<std::pair<std::string, std::string>, std::vector<std::uint64_t>> order;
+  /// The number of heartbeat timer ticks, by node name.
   std::map<std::string, std::uint64_t> ticks;
-  std::map<std::string, std::uint64_t> synced;  ///< bytes known to be durable, by node
+  /// The file size known to be durable, by node name.
+  std::map<std::string, std::uint64_t> synced;
 };
 
-inline actor_key beater_key() {
+inline actor_key heartbeat_actor_key() {
   return actor_key_of("toy");
 }
 
-class beater final : public node_actor {
+/// Sends numbered heartbeats to all other nodes and records the received heartbeats.
+class heartbeat_actor final : public node_actor {
  public:
-  beater(caf::actor_config& config, node_ptr node, std::shared_ptr<record> seen, duration every,
-         bool stores)
+  heartbeat_actor(caf::actor_config& config, node_ptr node, std::shared_ptr<observations> seen,
+                  duration interval, bool stores)
       : node_actor(config, std::move(node)),
         seen_(std::move(seen)),
-        every_(every),
+        interval_(interval),
         stores_(stores) {}
 
  private:
   caf::behavior make_behavior() override {
-    register_as(beater_key());
+    register_as(heartbeat_actor_key());
     if (stores_) log_ = open_log();
     tick();
     return serve(dispatch_table{{on<message::Heartbeat>(
         [this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
-          hear(heartbeat, from);
+          on_heartbeat(heartbeat, from);
         })}});
   }
 
@@ -60,23 +68,23 @@ class beater final : public node_actor {
     for (const auto& member : node().nodes) {
       if (member.id == node().id) continue;
       (void)send_frame<message::Heartbeat>(
-          {member.id, beater_key()}, {},
+          {member.id, heartbeat_actor_key()}, {},
           [this](message::Heartbeat::Builder heartbeat) { heartbeat.setSequence(sequence_); });
     }
-    after(every_, [this] { tick(); });
+    after(interval_, [this] { tick(); });
   }
 
-  void hear(message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
+  void on_heartbeat(message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
     const auto sequence = heartbeat.getSequence();
     const auto pair = std::make_pair(node().name_of(from.node), node().name);
-    ++seen_->heartbeats_heard[node().name];
+    ++seen_->heartbeats_received[node().name];
     ++seen_->heartbeats_from[pair];
     if (seen_->order[pair].size() < 10'000) seen_->order[pair].push_back(sequence);
     if (stores_) store(sequence);
   }
 
   std::shared_ptr<file> open_log() {
-    auto opened = node().ports.disk->open("beats", open_mode::create);
+    auto opened = node().ports.disk->open("heartbeats", open_mode::create);
     if (!opened) throw std::runtime_error{opened.error().text};
     (void)node().ports.disk->sync_directory("");
     written_ = *(*opened)->size();
@@ -96,22 +104,25 @@ class beater final : public node_actor {
                                }});
   }
 
-  std::shared_ptr<record> seen_;
-  duration every_;
+  std::shared_ptr<observations> seen_;
+  duration interval_;
   bool stores_;
   std::shared_ptr<file> log_;
   std::uint64_t sequence_ = 0;
   std::uint64_t written_ = 0;
 };
 
-inline node_program beating(std::shared_ptr<record> seen,
-                            duration every = std::chrono::milliseconds{20}, bool stores = false) {
-  return [seen, every, stores](caf::actor_system& system, const node_ptr& node) {
-    return caf::actor_cast<caf::actor>(system.spawn<beater>(node, seen, every, stores));
+/// Returns a node program that runs a heartbeat_actor. If `stores` is true, the actor writes and
+/// syncs each received sequence number.
+inline node_program heartbeat_program(std::shared_ptr<observations> seen,
+                                      duration interval = std::chrono::milliseconds{20},
+                                      bool stores = false) {
+  return [seen, interval, stores](caf::actor_system& system, const node_ptr& node) {
+    return caf::actor_cast<caf::actor>(system.spawn<heartbeat_actor>(node, seen, interval, stores));
   };
 }
 
-/// A root that runs `f(self)` when it starts and keeps running.
+/// A root actor that calls `f(self)` at startup and then keeps running.
 class scripted final : public node_actor {
  public:
   using script = std::function<void(scripted&)>;
@@ -120,7 +131,7 @@ class scripted final : public node_actor {
 
  private:
   caf::behavior make_behavior() override {
-    register_as(beater_key());
+    register_as(heartbeat_actor_key());
     if (script_) script_(*this);
     return serve({});
   }
@@ -128,7 +139,8 @@ class scripted final : public node_actor {
   script script_;
 };
 
-inline node_program running(scripted::script f) {
+/// Returns a node program that runs a `scripted` actor. `f` may be empty.
+inline node_program scripted_program(scripted::script f) {
   return [f](caf::actor_system& system, const node_ptr& node) {
     return caf::actor_cast<caf::actor>(system.spawn<scripted>(node, f));
   };

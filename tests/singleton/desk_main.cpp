@@ -1,4 +1,4 @@
-// The ticket desk as a program: a node of its cluster, for tests with real processes.
+// Runs the ticket desk singleton as a separate program, for tests with real processes.
 #include <understudy/app.hpp>
 
 #include "tests/singleton/desk_service.hpp"

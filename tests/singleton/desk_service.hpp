@@ -1,5 +1,6 @@
 #pragma once
-/// The singleton of docs/singleton.md: a desk that gives each ticket once, as long as it lives.
+/// The example singleton of docs/singleton.md: a ticket desk that issues consecutive numbers. Each
+/// new instance starts again at 1.
 
 #include <understudy/singleton.hpp>
 

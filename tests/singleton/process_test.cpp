@@ -1,4 +1,5 @@
-// A singleton over three real processes: one of them is killed, another is asked to hand over.
+// Tests a singleton on three real processes: failover after SIGKILL, followed by a handover on
+// request.
 #include "runtime/net/http/http_client.hpp"
 #include "tests/app/program.hpp"
 
@@ -34,7 +35,7 @@ class SingletonOverProcesses : public testing::Test {
 
   SingletonOverProcesses() {
     std::ofstream out{file};
-    // Machines under load pause processes for a while; that is not what is tested.
+    // The long heartbeat interval prevents failovers due to scheduling pauses on a busy machine.
     out << "[cluster]\nname = \"desk\"\n[singleton.tickets]\nheartbeat_ms = 300\n";
     for (unsigned i = 0; i < 3; ++i) {
       const std::string name(1, static_cast<char>('a' + i));
@@ -55,8 +56,9 @@ class SingletonOverProcesses : public testing::Test {
     }
   }
 
-  /// Asks until a ticket is given. Outcomes while it moves are of other tests.
-  std::optional<ticket> take(const std::string& node) {
+  /// Requests a ticket through `node`, and retries until a request succeeds. Returns nullopt after
+  /// 60 s or on a malformed reply. Other tests cover the outcomes of requests during a failover.
+  std::optional<ticket> take_ticket(const std::string& node) {
     static const std::regex answer{
         R"re("number":"?([0-9]+)"?,"node":"([abc])","epoch":"?([0-9]+)"?)re"};
     std::smatch found;
@@ -75,7 +77,7 @@ class SingletonOverProcesses : public testing::Test {
     return std::nullopt;
   }
 
-  std::uint64_t attempts = 0;  ///< of the last take()
+  std::uint64_t attempts = 0;  ///< The number of ticket requests since wait_until_up().
 
   std::string another_than(const std::string& node) { return node == "a" ? "b" : "a"; }
   endpoint admin_of(const std::string& node) {
@@ -83,37 +85,40 @@ class SingletonOverProcesses : public testing::Test {
   }
 };
 
-TEST_F(SingletonOverProcesses, LivesOnWhenItsProcessIsKilledAndMovesWhenAsked) {
+TEST_F(SingletonOverProcesses, FailsOverAfterKillAndHandsOverOnRequest) {
   ::test::program cluster{desk, {"cluster", "--config", file}};
   ASSERT_NO_FATAL_FAILURE(wait_until_up(cluster));
-  const auto first = take("a");
+  const auto first = take_ticket("a");
   ASSERT_TRUE(first) << cluster.output();
-  EXPECT_EQ(take("b")->number, first->number + 1) << "the same desk for every node";
+  EXPECT_EQ(take_ticket("b")->number, first->number + 1)
+      << "all nodes must reach the same instance";
   const auto status = ::test::run(desk, {"status", "--config", file});
   EXPECT_EQ(status.code, 0);
   EXPECT_THAT(status.output, ContainsRegex(first->node + " +up +tickets +active +" +
                                            std::to_string(first->epoch) + " +" + first->node));
 
   kill(processes.at(first->node), SIGKILL);
-  const auto second = take(another_than(first->node));
+  const auto second = take_ticket(another_than(first->node));
   ASSERT_TRUE(second) << cluster.output();
   EXPECT_GT(second->epoch, first->epoch);
-  EXPECT_LE(second->number, attempts) << "a new desk, which may have given some without an answer";
+  EXPECT_LE(second->number, attempts)
+      << "the new instance restarts at 1, but some replies may have been lost";
 
   const http_request move{"POST", "/api/v1/singletons/tickets/handover", ""};
-  auto asked = http_call(admin_of(second->node), move, 5s);
-  ASSERT_TRUE(asked) << asked.error().text;
-  EXPECT_EQ(asked->status, 202) << asked->body;
+  auto response = http_call(admin_of(second->node), move, 5s);
+  ASSERT_TRUE(response) << response.error().text;
+  EXPECT_EQ(response->status, 202) << response->body;
   std::optional<ticket> third;
   const auto until = std::chrono::steady_clock::now() + 60s;
   while (!third || (third->epoch == second->epoch && std::chrono::steady_clock::now() < until)) {
-    third = take(second->node);
+    third = take_ticket(second->node);
     ASSERT_TRUE(third) << cluster.output();
   }
   ASSERT_TRUE(third) << cluster.output();
   EXPECT_NE(third->node, second->node);
   EXPECT_GT(third->epoch, second->epoch);
-  EXPECT_EQ(http_call(admin_of(second->node), move, 5s)->status, 409) << "it does not live there";
+  EXPECT_EQ(http_call(admin_of(second->node), move, 5s)->status, 409)
+      << "the instance no longer runs on that node";
   cluster.signal(SIGTERM);
   EXPECT_EQ(cluster.wait(), 0) << cluster.output();
 }

@@ -1,6 +1,6 @@
 #pragma once
-/// A simulated cluster whose singleton is a ticket desk, with a log of every instance and of every
-/// request that one executed, and clients on every node.
+/// Test fixture for a simulated cluster that runs a ticket desk as a singleton, with a client on
+/// every node. The fixture records every instance and every executed request.
 
 #include <understudy/singleton.hpp>
 
@@ -19,31 +19,33 @@
 
 namespace understudy::test {
 
-/// What really happened, as a witness outside of the cluster saw it.
+/// The ground truth of a run, recorded outside the simulated nodes.
 struct desk_log {
-  struct life {
+  struct instance_record {
     std::string node;
-    std::uint64_t start_of_node = 0;
+    std::uint64_t node_start_count = 0;
     understudy::epoch epoch;
-    start_reason why;
-    std::string from;
-    duration began{};
+    start_reason reason;
+    std::string previous_node;
+    duration started_at{};
     std::shared_ptr<const understudy::singleton_lease> lease;
     bool ended = false;
   };
   struct execution {
     std::uint64_t request;
-    std::size_t by;  ///< in lives
+    std::size_t instance_index;  ///< The executing instance, as an index into `instances`.
   };
 
   simulation* sim = nullptr;
-  std::deque<life> lives;  ///< in the order in which they began
+  std::deque<instance_record> instances;  ///< All instances, in start order.
   std::vector<execution> executions;
-  std::optional<std::string> wrong;  ///< an instance acted after a newer one had begun
-  /// Makes the next that start fail, by throwing.
+  /// Set if an instance executed a request after an instance of a newer epoch had started.
+  std::optional<std::string> violation;
+  /// The number of upcoming instance starts that throw an exception.
   int failing_starts = 0;
-  /// Whether an instance that is to end first answers what it has taken.
+  /// Whether an instance replies to all accepted requests before shutting down.
   bool drains = false;
+  /// Whether an execution after the start of a newer epoch counts as a violation.
   bool one_epoch_at_a_time = true;
 };
 
@@ -54,38 +56,47 @@ struct ticket_options {
   std::int64_t drift_ppm = 10'000;
   std::uint64_t requests_max = 10'000;
   restart_policy restarts{};
-  duration cool_down = std::chrono::seconds{60};
+  duration cooldown = std::chrono::seconds{60};
 };
 
 class ticket_cluster {
  public:
-  explicit ticket_cluster(const ticket_options& how);
+  explicit ticket_cluster(const ticket_options& options);
 
   simulation& sim() { return sim_; }
   desk_log& log() { return *log_; }
   const singleton_config& settings() const { return settings_; }
 
-  /// The living instances whose time is not over, paused ones too.
-  std::vector<std::size_t> living() const;
-  /// The node of the only one; empty: none, or more.
-  std::string lives_on() const;
-  const desk_log::life& present() const;
-  std::optional<std::string> more_than_one() const;
-  /// Runs until the only instance lives on that node ("": anywhere) and has so for a second.
+  /// Returns the indexes of the running instances whose lease is valid, including instances on
+  /// paused nodes.
+  std::vector<std::size_t> live_instances() const;
+  /// Returns the node of the only live instance, or an empty string if there is not exactly one
+  /// live instance.
+  std::string instance_node() const;
+  /// Returns the first live instance. Throws if there is no live instance.
+  const desk_log::instance_record& current_instance() const;
+  /// Returns a description of the violation if two instances are live or an outdated instance has
+  /// executed a request. Returns nullopt otherwise.
+  std::optional<std::string> check_single_instance() const;
+  /// Runs the simulation until the same instance has been the only live instance for one second.
+  /// The instance must run on `node`, unless `node` is empty. Returns false if `limit` passes
+  /// first.
   [[nodiscard]] bool settles(const std::string& node = "",
                              duration limit = std::chrono::seconds{10});
-  [[nodiscard]] bool lives_on(const std::string& node, duration limit);
+  [[nodiscard]] bool instance_node(const std::string& node, duration limit);
 
-  void hand_over();
+  void request_handover();
   simulated_client& client_at(const std::string& node);
-  /// Takes a ticket from a node, named by its place in requests().
-  simulated_call<Ticket> take(const std::string& node);
-  simulated_call<Ticket> take_later(const std::string& node, std::chrono::milliseconds after);
-  /// A request from each node every `interval`, until stop_load().
+  /// Requests a ticket through `node`. The request's id is the request's index in `requests()`.
+  simulated_call<Ticket> take_ticket(const std::string& node);
+  simulated_call<Ticket> take_ticket_later(const std::string& node,
+                                           std::chrono::milliseconds after);
+  /// Sends a request from each node every `interval` until `stop_load()` is called.
   void load(duration interval);
   void stop_load() { loading_ = false; }
   const std::deque<simulated_call<Ticket>>& requests() const { return requests_; }
-  /// What is wrong among the outcomes of all requests, which must have ended; empty: nothing.
+  /// Checks that every request has an outcome that agrees with the recorded executions. Returns a
+  /// description of the first violation, or an empty string.
   std::string check_outcomes() const;
   std::size_t count(outcome_kind kind) const;
 
@@ -100,7 +111,7 @@ class ticket_cluster {
   bool loading_ = false;
 };
 
-/// The desk, which writes down what it does.
+/// Returns the ticket desk singleton, which records instances and executions in `log`.
 singleton ticket_desk(const std::shared_ptr<desk_log>& log);
 
 }  // namespace understudy::test

@@ -1,27 +1,27 @@
 @0x9c4f1b7de2a05863;
-# Requests of the singleton tests' ticket desk.
+# Requests and replies of the ticket desk that the singleton tests use.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::test");
 
-struct Take {              # the next ticket
-  request @0 :UInt64;      # names it to the test
+struct Take {              # Requests the next ticket.
+  request @0 :UInt64;      # Identifies the request to the test.
 }
 
-struct TakeLater {         # the same, answered after a while
+struct TakeLater {         # Like Take, but the desk replies after `afterMillis`.
   request @0 :UInt64;
   afterMillis @1 :UInt32;
 }
 
 struct Ticket {
   request @0 :UInt64;
-  number @1 :UInt64;       # how many this instance has given
+  number @1 :UInt64;       # The number of tickets that this instance has issued.
   node @2 :Text;
   epoch @3 :UInt64;
 }
 
-struct Refuse {            # rejected by its handler
+struct Refuse {            # A request that the handler always rejects.
 }
 
-struct Crash {             # its handler throws
+struct Crash {             # A request whose handler throws, which crashes the instance.
 }

@@ -1,3 +1,4 @@
+// Runs the state contract tests for the in-memory state, and tests the state's hash table.
 #include "runtime/storage/state/memory_state.hpp"
 #include "runtime/storage/state/slot_table.hpp"
 #include "tests/state/state_contract.hpp"
@@ -9,7 +10,7 @@ INSTANTIATE_TEST_SUITE_P(InMemory, State,
                          testing::Values(state_kind{"MemoryState", make_memory_state}),
                          [](const auto& about) { return about.param.name; });
 
-// All keys in one table, whose cells wrap around.
+// All keys go into one table, so that probe sequences wrap around the end of the table.
 TEST(SlotTable, FindsEveryKeyAfterErasingHalf) {
   slot_table table;
   auto name = [](int i) { return "key" + std::to_string(i); };

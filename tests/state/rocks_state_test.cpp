@@ -1,5 +1,6 @@
-// What a state in RocksDB is after a crash, and how damage shows. A state that is dropped leaves on
-// the disk what a process that is killed would: nothing is written out at the end.
+// Tests the RocksDB state on real files: the state contract, crash recovery, corruption and full
+// disks. Destroying a state does not flush it, so the destruction leaves the same files as a killed
+// process.
 #include "runtime/live/live_disk.hpp"
 #include "runtime/storage/rocks/database.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
@@ -34,9 +35,9 @@ std::unique_ptr<understudy::state> fresh_state() {
   static const auto where = open_disk(home.path());
   static const auto engine = rocks_engine();
   static std::uint64_t number = 0;
-  auto made = engine->create({where, "records"}, ++number);
-  if (!made) throw std::runtime_error{made.error().text};
-  return std::move(*made);
+  auto created = engine->create({where, "records"}, ++number);
+  if (!created) throw std::runtime_error{created.error().text};
+  return std::move(*created);
 }
 
 INSTANTIATE_TEST_SUITE_P(InRocksDb, State, testing::Values(state_kind{"RocksDbState", fresh_state}),
@@ -51,20 +52,21 @@ class RocksState : public testing::Test {
   const engine_ptr engine_ = rocks_engine({.memtable_bytes = 64u << 10});
 
   std::unique_ptr<understudy::state> make() {
-    auto made = engine_->create(place_, number);
-    if (!made) throw std::runtime_error{made.error().text};
-    return std::move(*made);
+    auto created = engine_->create(place_, number);
+    if (!created) throw std::runtime_error{created.error().text};
+    return std::move(*created);
   }
   std::unique_ptr<understudy::state> reopen() {
     auto opened = engine_->open(place_, name_);
     if (!opened) throw std::runtime_error{opened.error().text};
     return std::move(*opened);
   }
-  failure trouble() {
+  failure open_error() {
     auto opened = engine_->open(place_, name_);
     return opened ? failure{} : opened.error();
   }
-  /// Entries up to `last`; each puts "k<index>" and counts in "newest".
+  /// Applies entries up to index `last`. Each entry puts the key "k<index>" and stores its index
+  /// under "newest".
   static void fill(understudy::state& into, std::uint64_t last) {
     for (auto i = into.applied().index.value + 1; i <= last; ++i) {
       const auto key = "k" + std::to_string(i);
@@ -78,8 +80,9 @@ class RocksState : public testing::Test {
     static const std::string text(200, 'p');
     return text;
   }
-  /// RocksDB's threads write it.
-  static bool written_up_to(understudy::state& which, std::uint64_t index) {
+  /// Waits until RocksDB's background threads have flushed the state up to `index`. Returns false
+  /// after a flush error or after one minute.
+  static bool wait_for_flush(understudy::state& which, std::uint64_t index) {
     const auto limit = std::chrono::steady_clock::now() + std::chrono::minutes{1};
     while (std::chrono::steady_clock::now() < limit) {
       auto written = which.persistence()->flushed_index();
@@ -89,8 +92,8 @@ class RocksState : public testing::Test {
     }
     return false;
   }
-  /// Opens it and reads everything; empty: all is well.
-  std::string found_while_read() try {
+  /// Reopens the state and reads all keys. Returns the error text, or an empty string on success.
+  std::string error_from_full_read() try {
     const auto state = reopen();
     for (int i = 1; i <= 1000; ++i) (void)state->get("k" + std::to_string(i));
     return "";
@@ -111,13 +114,13 @@ class RocksState : public testing::Test {
   }
 };
 
-TEST_F(RocksState, IsAfterACrashWhatItWasWhenItWasWrittenOut) {
+TEST_F(RocksState, RecoversToTheLastFlushAfterACrash) {
   auto state = make();
   fill(*state, 10);
   state->persistence()->request_flush();
   ASSERT_TRUE(state->prepare_apply({10}));
   fill(*state, 15);
-  ASSERT_TRUE(written_up_to(*state, 10));
+  ASSERT_TRUE(wait_for_flush(*state, 10));
   state.reset();
   state = reopen();
   EXPECT_EQ(state->applied(), (entry_id{{10}, {1}}));
@@ -129,19 +132,20 @@ TEST_F(RocksState, IsAfterACrashWhatItWasWhenItWasWrittenOut) {
   EXPECT_EQ(*state->get("newest"), "15");
 }
 
-TEST_F(RocksState, IsNotReadyWhileItWaitsForTheLogToSyncWhatItHas) {
+TEST_F(RocksState, BlocksAppliesUntilTheLogIsSyncedForAFlush) {
   auto state = make();
   fill(*state, 10);
   state->persistence()->request_flush();
   EXPECT_FALSE(state->prepare_apply({9}));
   EXPECT_EQ(state->persistence()->flushed_index()->value, 0u);
   EXPECT_TRUE(state->prepare_apply({10}));
-  EXPECT_TRUE(written_up_to(*state, 10));
-  EXPECT_TRUE(state->prepare_apply({0})) << "there is nothing more to write out";
+  EXPECT_TRUE(wait_for_flush(*state, 10));
+  EXPECT_TRUE(state->prepare_apply({0})) << "no flush is pending";
 }
 
-// A single call to RocksDB may have to skip every deleted record before the next living one.
-class RocksWalk : public RocksState {
+// A single RocksDB iterator call may have to skip every tombstone before the next live record.
+// These tests check that each scan call skips only a bounded number of keys.
+class RocksScan : public RocksState {
  protected:
   static constexpr std::uint64_t count = 100'000;
 
@@ -152,19 +156,20 @@ class RocksWalk : public RocksState {
       state->apply({&one, 1}, {state->applied().index.next(), {1}});
     }
   }
-  static std::uint64_t passed_over() {
+  static std::uint64_t skipped_keys() {
     const auto& passed = *rocksdb::get_perf_context();
     return passed.internal_delete_skipped_count + passed.internal_key_skipped_count;
   }
-  /// How many records a walk shows; each of its pieces passes over little.
-  int walk() {
+  /// Scans the whole state and returns the number of records. Checks that each scan call skips at
+  /// most 2000 internal keys.
+  int scan_all() {
     int seen = 0;
     std::uint32_t at = 0;
     do {
       scan_budget budget;
-      const auto before = passed_over();
+      const auto before = skipped_keys();
       at = state->scan(at, budget, [&](auto, auto) { ++seen; });
-      EXPECT_LE(passed_over() - before, 2000u);
+      EXPECT_LE(skipped_keys() - before, 2000u);
     } while (at != 0);
     return seen;
   }
@@ -172,30 +177,30 @@ class RocksWalk : public RocksState {
   std::unique_ptr<understudy::state> state = make();
 };
 
-TEST_F(RocksWalk, PassesOverLittleOfWhatWasDeletedInOnePiece) {
+TEST_F(RocksScan, SkipsABoundedNumberOfErasedKeysPerCall) {
   change(change_kind::put);
   change(change_kind::erased, 1);
-  EXPECT_EQ(walk(), 1);
+  EXPECT_EQ(scan_all(), 1);
 }
 
-TEST_F(RocksWalk, PassesOverLittleOfWhatWasClearedInOnePiece) {
+TEST_F(RocksScan, SkipsABoundedNumberOfClearedKeysPerCall) {
   change(change_kind::put);
   change(change_kind::cleared, 0, 1);
-  EXPECT_EQ(walk(), 0);
+  EXPECT_EQ(scan_all(), 0);
   change(change_kind::put, 0, 10);
-  EXPECT_EQ(walk(), 10);
+  EXPECT_EQ(scan_all(), 10);
 }
 
-TEST_F(RocksState, AsksToBeWrittenOutWhenItHoldsTooMuchInMemory) {
+TEST_F(RocksState, RequestsAFlushWhenTheMemtableIsFull) {
   auto state = make();
   std::uint64_t last = 0;
   while (state->prepare_apply({0}) && last < 100'000) fill(*state, ++last);
   EXPECT_LT(last, 1000u);
   EXPECT_TRUE(state->prepare_apply({last}));
-  EXPECT_TRUE(written_up_to(*state, last));
+  EXPECT_TRUE(wait_for_flush(*state, last));
 }
 
-TEST_F(RocksState, SettlesEverythingAtOnce) {
+TEST_F(RocksState, FlushAndWaitPersistsAllEntries) {
   auto state = make();
   fill(*state, 10);
   ASSERT_TRUE(state->persistence()->flush_and_wait());
@@ -204,17 +209,17 @@ TEST_F(RocksState, SettlesEverythingAtOnce) {
   EXPECT_EQ(reopen()->applied().index.value, 10u);
 }
 
-TEST_F(RocksState, ThatWasNeverWrittenOutIsNotTakenForOne) {
+TEST_F(RocksState, IsRejectedIfItWasNeverFlushed) {
   fill(*make(), 10);
-  EXPECT_EQ(trouble().code, errc::corrupted);
-  EXPECT_THAT(trouble().text, HasSubstr("not those that its snapshot names"));
+  EXPECT_EQ(open_error().code, errc::corrupted);
+  EXPECT_THAT(open_error().text, HasSubstr("does not match the snapshot that references it"));
 }
 
-TEST_F(RocksState, IsMissedWhenItIsGone) {
-  EXPECT_EQ(trouble().code, errc::not_found);
+TEST_F(RocksState, ReportsNotFoundIfItsDirectoryIsMissing) {
+  EXPECT_EQ(open_error().code, errc::not_found);
 }
 
-TEST_F(RocksState, OfAnotherNumberIsRefused) {
+TEST_F(RocksState, RejectsADatabaseWithAnotherStoreNumber) {
   auto other = engine_->create(place_, number + 1);
   ASSERT_TRUE(other);
   fill(**other, 3);
@@ -222,10 +227,10 @@ TEST_F(RocksState, OfAnotherNumberIsRefused) {
   (*other).reset();
   ASSERT_TRUE(
       place_.storage->rename(state_directory(place_, number + 1), state_directory(place_, number)));
-  EXPECT_EQ(trouble().code, errc::corrupted);
+  EXPECT_EQ(open_error().code, errc::corrupted);
 }
 
-TEST_F(RocksState, OfANewerFormatIsRefused) {
+TEST_F(RocksState, RejectsNewerFormats) {
   auto state = make();
   fill(*state, 3);
   ASSERT_TRUE(state->persistence()->flush_and_wait());
@@ -239,19 +244,20 @@ TEST_F(RocksState, OfANewerFormatIsRefused) {
   about[0] = 2;
   ASSERT_TRUE(database->Put({}, rocksdb::Slice{rocks::metadata_key}, about).ok());
   ASSERT_TRUE(database->Close().ok());
-  EXPECT_EQ(trouble().code, errc::newer_format) << trouble().text;
-  EXPECT_THAT(trouble().text, HasSubstr("records in format 2, this program knows up to 1; run the "
-                                        "newer program"));
+  EXPECT_EQ(open_error().code, errc::newer_format) << open_error().text;
+  EXPECT_THAT(open_error().text,
+              HasSubstr("records in format 2, this program knows up to 1; run the "
+                        "newer program"));
 }
 
-TEST_F(RocksState, OfAnotherEngineIsRefusedWithWhatToDo) {
+TEST_F(RocksState, IsRejectedByTheMemoryEngineWithAdvice) {
   auto opened = memory_engine()->open(place_, name_);
   ASSERT_FALSE(opened);
   EXPECT_EQ(opened.error().code, errc::invalid_config);
   EXPECT_THAT(opened.error().text, HasSubstr("set state = \"rocksdb\" again, or empty"));
 }
 
-TEST_F(RocksState, ThatIsFoundDamagedStaysSo) {
+TEST_F(RocksState, StaysCorruptAfterCorruptionIsDetectedTwice) {
   auto state = make();
   fill(*state, 1000);
   ASSERT_TRUE(state->persistence()->flush_and_wait());
@@ -261,15 +267,16 @@ TEST_F(RocksState, ThatIsFoundDamagedStaysSo) {
     file.seekp(100);
     file.write("damage", 6);
   }
-  const auto said = found_while_read();
-  EXPECT_THAT(said, HasSubstr("Corruption"));
-  EXPECT_EQ(found_while_read(), said) << "not believed when it is found once";
-  EXPECT_EQ(said.find('\n'), std::string::npos);
-  EXPECT_EQ(trouble().code, errc::corrupted);
-  EXPECT_EQ(trouble().text, said);
+  const auto message = error_from_full_read();
+  EXPECT_THAT(message, HasSubstr("Corruption"));
+  EXPECT_EQ(error_from_full_read(), message)
+      << "a single detection is not final, so the second read finds the corruption again";
+  EXPECT_EQ(message.find('\n'), std::string::npos);
+  EXPECT_EQ(open_error().code, errc::corrupted);
+  EXPECT_EQ(open_error().text, message);
 }
 
-TEST_F(RocksState, ThatWasReadWronglyOnceIsNotDamaged) {
+TEST_F(RocksState, RecoversFromATransientReadError) {
   auto state = make();
   fill(*state, 1000);
   ASSERT_TRUE(state->persistence()->flush_and_wait());
@@ -279,26 +286,26 @@ TEST_F(RocksState, ThatWasReadWronglyOnceIsNotDamaged) {
   auto wrong = whole;
   wrong[100] = static_cast<char>(wrong[100] ^ 1);
   std::ofstream{table, std::ios::binary} << wrong;
-  EXPECT_THAT(found_while_read(), HasSubstr("Corruption"));
+  EXPECT_THAT(error_from_full_read(), HasSubstr("Corruption"));
   std::ofstream{table, std::ios::binary} << whole;
-  EXPECT_EQ(found_while_read(), "");
+  EXPECT_EQ(error_from_full_read(), "");
   EXPECT_EQ(reopen()->size(), 1001u);
 }
 
-// The disk becomes full after the state was ready and before the entry is applied.
-TEST_F(RocksState, ThatFindsNoSpaceHasNotChangedAndTakesTheSameLater) {
+// The disk fills up after prepare_apply() has succeeded and before the entry is applied.
+TEST_F(RocksState, ApplyOnAFullDiskChangesNothingAndCanBeRetried) {
   const auto path = home_.path() + "/small";
   const small_disk small{path, "2m"};
   if (!small.mounted()) GTEST_SKIP() << "mounting a tmpfs needs root";
   const state_location place{open_disk(path), "records"};
-  auto made = engine_->create(place, number);
-  ASSERT_TRUE(made);
-  auto& state = **made;
+  auto created = engine_->create(place, number);
+  ASSERT_TRUE(created);
+  auto& state = **created;
   fill(state, 500);
   std::ofstream{path + "/filler"} << std::string(4u << 20, 'x');
   state.persistence()->request_flush();
   ASSERT_TRUE(state.prepare_apply({500}));
-  EXPECT_FALSE(written_up_to(state, 500));
+  EXPECT_FALSE(wait_for_flush(state, 500));
   EXPECT_EQ(state.persistence()->flushed_index().error().code, errc::disk_full);
   try {
     fill(state, 501);
@@ -309,22 +316,22 @@ TEST_F(RocksState, ThatFindsNoSpaceHasNotChangedAndTakesTheSameLater) {
   EXPECT_EQ(state.applied(), (entry_id{{500}, {1}}));
   EXPECT_EQ(state.size(), 501u);
   EXPECT_FALSE(state.prepare_apply({500}));
-  EXPECT_EQ(*state.get("newest"), "500") << "reads go on";
+  EXPECT_EQ(*state.get("newest"), "500") << "reads still work";
   std::filesystem::remove(path + "/filler");
   state.persistence()->request_flush();
   ASSERT_TRUE(state.prepare_apply({500}));
   fill(state, 501);
   EXPECT_EQ(state.size(), 502u);
   ASSERT_TRUE(state.persistence()->flush_and_wait());
-  made->reset();
+  created->reset();
   auto again = engine_->open(place, name_);
   ASSERT_TRUE(again) << again.error().text;
   EXPECT_EQ((*again)->applied(), (entry_id{{501}, {1}}));
   EXPECT_EQ(*(*again)->get("newest"), "501");
 }
 
-// Written to on a full disk it would end the process.
-TEST_F(RocksState, HasNoLogOfRocksDbsOwn) {
+// A write to RocksDB's info log (the LOG file) on a full disk would terminate the process.
+TEST_F(RocksState, DisablesTheRocksDbInfoLog) {
   auto state = make();
   fill(*state, 10);
   ASSERT_TRUE(state->persistence()->flush_and_wait());
@@ -333,17 +340,17 @@ TEST_F(RocksState, HasNoLogOfRocksDbsOwn) {
   EXPECT_FALSE(std::filesystem::exists(path + "/LOG"));
 }
 
-TEST_F(RocksState, WithoutOneOfItsFilesIsDamaged) {
+TEST_F(RocksState, IsCorruptIfAnSstFileIsMissing) {
   auto state = make();
   fill(*state, 1000);
   ASSERT_TRUE(state->persistence()->flush_and_wait());
   state.reset();
   ASSERT_FALSE(tables().empty());
   std::filesystem::remove(tables().front());
-  EXPECT_EQ(trouble().code, errc::corrupted);
+  EXPECT_EQ(open_error().code, errc::corrupted);
 }
 
-TEST_F(RocksState, IsWalkedAsItWasWhenTheWalkBegan) {
+TEST_F(RocksState, CursorReadsAConsistentSnapshot) {
   auto state = make();
   fill(*state, 500);
   auto cursor = state->persistence()->open_cursor();
@@ -366,7 +373,7 @@ TEST_F(RocksState, IsWalkedAsItWasWhenTheWalkBegan) {
   EXPECT_EQ(seen.at("newest"), "500");
 }
 
-TEST_F(RocksState, ClosesItsFilesThoughSomebodyHasAWalkOverIt) {
+TEST_F(RocksState, ClosesTheDatabaseDespiteAnOpenCursor) {
   auto state = make();
   fill(*state, 10);
   ASSERT_TRUE(state->persistence()->flush_and_wait());
@@ -378,12 +385,12 @@ TEST_F(RocksState, ClosesItsFilesThoughSomebodyHasAWalkOverIt) {
   EXPECT_EQ(reopen()->size(), 11u);
 }
 
-TEST_F(RocksState, IsDeletedWhenNothingNamesIt) {
+TEST_F(RocksState, IsDeletedWhenNoLongerReferenced) {
   fill(*make(), 3);
   auto kept = engine_->create(place_, number + 1);
   ASSERT_TRUE(kept);
   ASSERT_TRUE(remove_states_except(place_, number + 1));
-  EXPECT_EQ(trouble().code, errc::not_found);
+  EXPECT_EQ(open_error().code, errc::not_found);
   EXPECT_EQ(place_.storage->list(place_.directory)->size(), 1u);
 }
 

@@ -1,4 +1,5 @@
-// Snapshots on a simulated disk: what is read is what was written, and nothing else passes for it.
+// Tests the snapshot file format on a simulated disk. A snapshot must round-trip, and a corrupt or
+// truncated snapshot must be rejected.
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
@@ -16,7 +17,7 @@ constexpr snapshot_id id{{10}, {2}, 77};
 
 class Snapshot : public testing::Test {
  protected:
-  /// A head, one block of sessions, two of records, the end.
+  /// Returns an encoded snapshot with a header, one session block, two record blocks and a footer.
   static std::string content() {
     std::string bytes;
     encode_snapshot_header(id, bytes);
@@ -60,7 +61,7 @@ class Snapshot : public testing::Test {
   std::map<std::string, std::string> records_;
 };
 
-TEST_F(Snapshot, IsReadAsItWasWritten) {
+TEST_F(Snapshot, RoundTrips) {
   write(content());
   auto info = read();
   ASSERT_TRUE(info) << info.error().text;
@@ -72,10 +73,10 @@ TEST_F(Snapshot, IsReadAsItWasWritten) {
   EXPECT_EQ(records_.at("y"), std::string(50, 'y'));
 }
 
-TEST_F(Snapshot, IsDamagedByAnyBit) {
+TEST_F(Snapshot, DetectsCorruptionOfAnyByte) {
   const auto whole = content();
   for (std::size_t at = 0; at < whole.size(); ++at) {
-    // The rest of the head is zeros that mean nothing.
+    // The rest of the header is zero padding, which the reader ignores.
     if (at >= 48 && at < snapshot_header_bytes) continue;
     auto bytes = whole;
     bytes[at] = static_cast<char>(bytes[at] ^ 4);
@@ -86,7 +87,7 @@ TEST_F(Snapshot, IsDamagedByAnyBit) {
   }
 }
 
-TEST_F(Snapshot, IsNotWholeWithoutItsEnd) {
+TEST_F(Snapshot, RejectsTruncationAndTrailingBytes) {
   const auto whole = content();
   for (std::size_t size = 0; size < whole.size(); ++size) {
     write(whole.substr(0, size));
@@ -98,7 +99,7 @@ TEST_F(Snapshot, IsNotWholeWithoutItsEnd) {
   EXPECT_FALSE(read());
 }
 
-TEST_F(Snapshot, OfANewerFormatIsRefused) {
+TEST_F(Snapshot, RejectsNewerFormats) {
   auto bytes = content();
   bytes[8] = static_cast<char>(snapshot_format_version + 1);
   write(bytes);
@@ -110,13 +111,13 @@ TEST_F(Snapshot, OfANewerFormatIsRefused) {
                         ", this program knows up to " + std::to_string(snapshot_format_version)));
 }
 
-TEST_F(Snapshot, WithItsRecordsNamesNoStore) {
+TEST_F(Snapshot, WithInlineRecordsReferencesNoStore) {
   write(content());
   EXPECT_FALSE(references_store(*disk_, path_));
   EXPECT_TRUE(read()->contains_records());
 }
 
-TEST_F(Snapshot, WithoutRecordsNamesWhoHasThem) {
+TEST_F(Snapshot, WithExternalRecordsReferencesTheirStore) {
   std::string bytes;
   encode_snapshot_header(id, bytes, snapshot_records::external);
   auto at = begin_block(bytes);
@@ -133,7 +134,7 @@ TEST_F(Snapshot, WithoutRecordsNamesWhoHasThem) {
   EXPECT_EQ(info->store, (store_name{"rocksdb", 42}));
 }
 
-TEST_F(Snapshot, IsGoneOnWithFromItsLastWholeBlock) {
+TEST_F(Snapshot, TransferResumesAfterTheLastCompleteBlock) {
   const auto whole = content();
   const auto second = snapshot_header_bytes + snapshot_block_header_bytes + 3;
   const auto third = second + snapshot_block_header_bytes + 59;
@@ -147,10 +148,11 @@ TEST_F(Snapshot, IsGoneOnWithFromItsLastWholeBlock) {
     ASSERT_TRUE(found);
     EXPECT_EQ(*found, expected) << size;
   }
-  EXPECT_EQ(*verified_prefix_bytes(*disk_, path_, {{10}, {2}, 78}), 0u) << "another one";
+  EXPECT_EQ(*verified_prefix_bytes(*disk_, path_, {{10}, {2}, 78}), 0u)
+      << "a different snapshot id";
 }
 
-TEST(SnapshotName, IsReadBack) {
+TEST(SnapshotName, RoundTripsAndRejectsOtherNames) {
   const snapshot_name name{{10}, 0xabc, snapshot_kind::installed};
   EXPECT_EQ(name.text(), "000000000000000a-0000000000000abc.installed");
   auto found = snapshot_name::parse(name.text());

@@ -1,3 +1,5 @@
+// The contract tests that every implementation of the `state` interface must pass: reads, writes,
+// value alignment and incremental scans.
 #include "tests/state/state_contract.hpp"
 
 #include <cstdint>
@@ -36,20 +38,20 @@ TEST_P(State, IsEmptyWhenNew) {
   expect_equal({});
 }
 
-TEST_P(State, KeepsWhatIsPut) {
+TEST_P(State, ReturnsStoredValues) {
   put("x", "1");
   put("y", "2");
   expect_equal({{"x", "1"}, {"y", "2"}});
 }
 
-TEST_P(State, ReplacesAValueByOneOfAnySize) {
+TEST_P(State, OverwritesAValueWithAValueOfAnySize) {
   for (std::size_t size : {8, 8, 100, 3, 0, 70'000}) {
     put("x", std::string(size, 'v'));
     expect_equal({{"x", std::string(size, 'v')}});
   }
 }
 
-TEST_P(State, ErasesOnlyTheKeyNamed) {
+TEST_P(State, ErasesOnlyTheGivenKey) {
   put("x", "1");
   put("y", "2");
   erase("x");
@@ -57,7 +59,7 @@ TEST_P(State, ErasesOnlyTheKeyNamed) {
   expect_equal({{"y", "2"}});
 }
 
-TEST_P(State, TakesEmptyAndBinaryKeysAndValues) {
+TEST_P(State, StoresEmptyAndBinaryKeysAndValues) {
   std::string binary("\0\xff\0", 3);
   put("", "");
   put(binary, binary);
@@ -83,7 +85,7 @@ TEST_P(State, KeepsAViewValidUntilItsRecordChanges) {
   EXPECT_EQ(*state->get("x"), "unchanged");
 }
 
-TEST_P(State, TakesItsOwnViewAsAKey) {
+TEST_P(State, AcceptsAViewOfItsOwnValueAsAKey) {
   put("x", "x");
   const auto own = state->get("x");
   put(*own, "longer than before");
@@ -105,7 +107,7 @@ TEST_P(State, SpreadsKeysOverSlots) {
   for (const auto& [slot, count] : used) EXPECT_LT(count, 40) << slot;
 }
 
-TEST_P(State, TakesAnEntryAsAWhole) {
+TEST_P(State, AppliesTheChangesOfAnEntryInOrder) {
   put("gone", "before");
   const std::vector<state_change> changes{
       {change_kind::put, "x", "1"},    {change_kind::put, "x", "2"},
@@ -118,7 +120,7 @@ TEST_P(State, TakesAnEntryAsAWhole) {
   expect_equal({{"gone", "2"}, {"z", "3"}});
 }
 
-TEST_P(State, AlignsValuesThatAreWalked) {
+TEST_P(State, AlignsScannedValues) {
   for (std::size_t size = 0; size < 100; ++size)
     put("key" + std::to_string(size), std::string(size, 'v'));
   int seen = 0;
@@ -130,32 +132,32 @@ TEST_P(State, AlignsValuesThatAreWalked) {
   EXPECT_EQ(seen, 100);
 }
 
-TEST_P(State, IsWalkedOverInPieces) {
+TEST_P(State, ScansIncrementallyWithinTheBudget) {
   constexpr int count = 50'000;
   constexpr std::size_t steps = 1000;
   for (int i = 0; i < count; ++i) put(std::to_string(i), "v");
-  std::map<std::string, int, std::less<>> shown;
+  std::map<std::string, int, std::less<>> visits;
   std::uint32_t at = 0;
-  int pieces = 0;
+  int chunks = 0;
   do {
     scan_budget budget{steps};
     std::size_t seen = 0;
     const auto from = at;
     at = state->scan(from, budget, [&](std::string_view key, std::string_view) {
       EXPECT_GE(understudy::state::slot_of(key), from);
-      ++shown[std::string{key}];
+      ++visits[std::string{key}];
       ++seen;
     });
     EXPECT_TRUE(budget.is_exhausted() || at == 0);
-    EXPECT_LE(seen, steps + 30) << "a slot is not left half way";
-    ++pieces;
-    put("new" + std::to_string(pieces), "v");
+    EXPECT_LE(seen, steps + 30) << "a scan exceeds its budget only to finish a slot";
+    ++chunks;
+    put("new" + std::to_string(chunks), "v");
   } while (at != 0);
-  EXPECT_GE(pieces, count / 1000);
-  for (int i = 0; i < count; ++i) EXPECT_EQ(shown[std::to_string(i)], 1) << i;
+  EXPECT_GE(chunks, count / 1000);
+  for (int i = 0; i < count; ++i) EXPECT_EQ(visits[std::to_string(i)], 1) << i;
 }
 
-TEST_P(State, EndsAWalkWhenToldOrWhenThereIsNothing) {
+TEST_P(State, ScanStopsAtTheEndOrWhenTheBudgetIsExhausted) {
   scan_budget none{0};
   EXPECT_EQ(state->scan(understudy::state::slot_count, none, [](auto, auto) {}), 0u)
       << "beyond the last";
@@ -169,8 +171,9 @@ TEST_P(State, EndsAWalkWhenToldOrWhenThereIsNothing) {
   EXPECT_LT(seen, 20);
 }
 
-// Freeing many records takes long: it is left to somebody who serves nobody.
-TEST_P(State, GoesOnAtOnceAfterItWasClearedOfManyRecords) {
+// Freeing many records is slow. The in-memory state therefore returns the cleared records from
+// release_cleared(), so that a background thread can free them.
+TEST_P(State, DefersFreeingClearedRecords) {
   for (int round = 0; round < 3; ++round) {
     for (int i = 0; i < 20'000; ++i) put(std::to_string(i), "v");
     clear();
@@ -183,7 +186,8 @@ TEST_P(State, GoesOnAtOnceAfterItWasClearedOfManyRecords) {
   }
 }
 
-// A key never changes its slot: partitions on disk and on the wire rely on it.
+// The slot of a key must never change, because partitioning on disk and on the wire depends on the
+// slot.
 TEST_P(State, MapsKeysToFixedSlots) {
   EXPECT_EQ(understudy::state::slot_of(""), 5314u);
   EXPECT_EQ(understudy::state::slot_of("x"), 3345u);

@@ -1,6 +1,6 @@
 #pragma once
-/// The contract of state as tests, for any implementation:
-/// INSTANTIATE_TEST_SUITE_P(Name, State, testing::Values(state_kind{...}, ...)).
+/// The contract tests of the `state` interface, for any implementation. Instantiate the tests with:
+///   INSTANTIATE_TEST_SUITE_P(Name, State, testing::Values(state_kind{...}, ...));
 
 #include "runtime/storage/state/state.hpp"
 
@@ -30,7 +30,7 @@ class State : public testing::TestWithParam<state_kind> {
   void put(std::string_view key, std::string_view value) { change({change_kind::put, key, value}); }
   void erase(std::string_view key) { change({change_kind::erased, key, {}}); }
   void clear() { change({change_kind::cleared, {}, {}}); }
-  /// As an entry of its own.
+  /// Applies the change as a separate log entry.
   void change(const state_change& how) {
     state->apply({&how, 1}, {state->applied().index.next(), {1}});
   }

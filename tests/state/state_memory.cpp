@@ -1,4 +1,7 @@
-// Memory and CPU of the state in memory: state_memory [keys] (16-byte keys, 160-byte values).
+// Benchmarks the memory use and CPU time of the in-memory state, with 16-byte keys and 160-byte
+// values.
+//
+// Usage: state_memory [keys]
 #include "runtime/storage/state/memory_state.hpp"
 
 #include <malloc.h>
@@ -44,7 +47,7 @@ int main(int argc, char** argv) {
   auto get = cpu_seconds() - start;
   const auto count = static_cast<double>(keys);
   std::printf(
-      "%llu keys of 16 B, values of 160 B: %.1f bytes a key (%.2f x), put %.0f ns, get %.0f ns\n",
+      "%llu keys of 16 B, values of 160 B: %.1f bytes per key (%.2f x), put %.0f ns, get %.0f ns\n",
       static_cast<unsigned long long>(keys), static_cast<double>(used) / count,
       static_cast<double>(used) / count / 176, took / count * 1e9, get / count * 1e9);
   return bytes == keys * 160 ? 0 : 1;

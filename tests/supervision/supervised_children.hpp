@@ -1,6 +1,7 @@
 #pragma once
-/// Children for supervisor tests: they write their story ("+a" started, "-a" ended, "~a" asked to
-/// shut down) and fail on command.
+/// Child actors for supervisor tests. The children fail on command and append their lifecycle
+/// events to a shared trace: "+a" means that child a started, "!a" that the start failed, "~a" that
+/// the child received a shutdown request, and "-a" that the child exited.
 
 #include "runtime/supervision/supervisor.hpp"
 #include "tests/support/manual_node.hpp"
@@ -11,28 +12,29 @@
 
 namespace understudy::test {
 
-enum class manner : unsigned char {
-  obedient,  ///< ends at once when asked to
-  stubborn,  ///< ignores every exit but kill
+enum class shutdown_mode : unsigned char {
+  exits,         ///< Exits immediately on a shutdown request.
+  ignores_exit,  ///< Ignores every exit message except kill.
 };
 
-struct stage {
-  std::string story;
-  std::map<std::string, int> broken_starts;  ///< how often the factory throws first
-  std::map<std::string, manner> manners;
+/// The state that the test shares with all children.
+struct child_script {
+  std::string trace;
+  std::map<std::string, int> failing_starts;  ///< The number of starts that throw, by child name.
+  std::map<std::string, shutdown_mode> shutdown_modes;
 };
-using stage_ptr = std::shared_ptr<stage>;
+using child_script_ptr = std::shared_ptr<child_script>;
 
-child_spec make_child(const node_ptr& node, const stage_ptr& on, const std::string& name,
+child_spec make_child(const node_ptr& node, const child_script_ptr& script, const std::string& name,
                       restart kind = restart::permanent);
 
-/// A supervisor of obedient permanent children with one-letter names, one per character.
-supervisor_spec make_spec(const node_ptr& node, const stage_ptr& on, const std::string& names,
-                          strategy kind = strategy::one_for_one);
+/// Returns the spec of a supervisor with one permanent child for each character of `names`.
+supervisor_spec make_spec(const node_ptr& node, const child_script_ptr& script,
+                          const std::string& names, strategy kind = strategy::one_for_one);
 
-/// The child throws an exception with this text.
+/// Makes the child throw an exception with the given text.
 void crash(const caf::actor& child, const std::string& text = "boom");
-/// The child quits without an error.
+/// Makes the child exit normally.
 void finish(const caf::actor& child);
 
 }  // namespace understudy::test

@@ -1,3 +1,5 @@
+// Tests with a manual clock how a supervisor restarts children under each restart type and
+// strategy. supervised_children.hpp explains the trace notation.
 #include "tests/supervision/supervised_children.hpp"
 
 #include <caf/exit_reason.hpp>
@@ -19,7 +21,7 @@ class SupervisorRestart : public testing::Test {
     world.run();
   }
   void start(const std::string& names, strategy kind = strategy::one_for_one) {
-    start(make_spec(world.node(), on, names, kind));
+    start(make_spec(world.node(), script, names, kind));
   }
   void TearDown() override {
     kill_now(running.root);
@@ -27,16 +29,16 @@ class SupervisorRestart : public testing::Test {
     world.run();
   }
   caf::actor child(const std::string& name) { return running.children->find(name); }
-  std::string story() { return std::exchange(on->story, {}); }
+  std::string take_trace() { return std::exchange(script->trace, {}); }
 
   manual_node world;
-  stage_ptr on = std::make_shared<stage>();
+  child_script_ptr script = std::make_shared<child_script>();
   supervisor_handle running;
 };
 
 TEST_F(SupervisorRestart, StartsChildrenInOrder) {
   start("abc");
-  EXPECT_EQ(story(), "+a+b+c");
+  EXPECT_EQ(take_trace(), "+a+b+c");
   EXPECT_TRUE(child("a"));
   EXPECT_TRUE(child("c"));
   EXPECT_FALSE(child("d"));
@@ -47,12 +49,12 @@ TEST_F(SupervisorRestart, ReplacesACrashedChildAfterItsBackoff) {
   const auto former = child("a");
   crash(former);
   world.run();
-  EXPECT_EQ(story(), "+a+b-a");
+  EXPECT_EQ(take_trace(), "+a+b-a");
   EXPECT_FALSE(child("a"));
   world.advance(milliseconds{49});
-  EXPECT_EQ(story(), "");
+  EXPECT_EQ(take_trace(), "");
   world.advance(milliseconds{1});
-  EXPECT_EQ(story(), "+a");
+  EXPECT_EQ(take_trace(), "+a");
   EXPECT_TRUE(child("a"));
   EXPECT_NE(child("a"), former);
   EXPECT_EQ(running.children->start_count("a"), 2u);
@@ -73,7 +75,7 @@ TEST_F(SupervisorRestart, LogsOneLinePerRestartWithItsReason) {
               testing::HasSubstr(R"(understudy_restarts_total{child="a",supervisor="parent"} 1)"));
 }
 
-TEST_F(SupervisorRestart, BacksOffFurtherWithEachFailureInARow) {
+TEST_F(SupervisorRestart, IncreasesBackoffWithConsecutiveFailures) {
   start("a");
   crash(child("a"));
   world.advance(milliseconds{50});
@@ -84,69 +86,69 @@ TEST_F(SupervisorRestart, BacksOffFurtherWithEachFailureInARow) {
   EXPECT_TRUE(child("a"));
 }
 
-TEST_F(SupervisorRestart, LeavesTransientChildrenThatEndedInOrder) {
-  auto spec = make_spec(world.node(), on, "");
-  spec.children = {make_child(world.node(), on, "a", restart::transient),
-                   make_child(world.node(), on, "b", restart::transient)};
+TEST_F(SupervisorRestart, DoesNotRestartTransientChildAfterNormalExit) {
+  auto spec = make_spec(world.node(), script, "");
+  spec.children = {make_child(world.node(), script, "a", restart::transient),
+                   make_child(world.node(), script, "b", restart::transient)};
   start(std::move(spec));
   finish(child("a"));
   crash(child("b"));
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+a+b-a-b+b");
+  EXPECT_EQ(take_trace(), "+a+b-a-b+b");
   EXPECT_EQ(world.log().matching("child_ended").size(), 1u);
 }
 
-TEST_F(SupervisorRestart, TakesShutdownOfATransientChildAsInOrder) {
-  auto spec = make_spec(world.node(), on, "");
-  spec.children = {make_child(world.node(), on, "a", restart::transient)};
+TEST_F(SupervisorRestart, TreatsShutdownOfTransientChildAsNormalExit) {
+  auto spec = make_spec(world.node(), script, "");
+  spec.children = {make_child(world.node(), script, "a", restart::transient)};
   start(std::move(spec));
   caf::anon_send_exit(child("a"), caf::exit_reason::user_shutdown);
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+a~a-a");
+  EXPECT_EQ(take_trace(), "+a~a-a");
 }
 
 TEST_F(SupervisorRestart, NeverReplacesTemporaryChildren) {
-  auto spec = make_spec(world.node(), on, "");
-  spec.children = {make_child(world.node(), on, "a", restart::temporary)};
+  auto spec = make_spec(world.node(), script, "");
+  spec.children = {make_child(world.node(), script, "a", restart::temporary)};
   start(std::move(spec));
   crash(child("a"));
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+a-a");
+  EXPECT_EQ(take_trace(), "+a-a");
 }
 
 TEST_F(SupervisorRestart, ReplacesPermanentChildrenThatFinish) {
   start("a");
   finish(child("a"));
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+a-a+a");
+  EXPECT_EQ(take_trace(), "+a-a+a");
 }
 
-TEST_F(SupervisorRestart, OneForAllStopsSiblingsLastFirstAndStartsThemInOrder) {
+TEST_F(SupervisorRestart, OneForAllStopsSiblingsInReverseAndStartsInOrder) {
   start("abc", strategy::one_for_all);
   crash(child("b"));
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+a+b+c-b~c-c~a-a+a+b+c");
+  EXPECT_EQ(take_trace(), "+a+b+c-b~c-c~a-a+a+b+c");
 }
 
 TEST_F(SupervisorRestart, RestForOneSparesTheEarlierSiblings) {
   start("abcd", strategy::rest_for_one);
   crash(child("b"));
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+a+b+c+d-b~d-d~c-c+b+c+d");
+  EXPECT_EQ(take_trace(), "+a+b+c+d-b~d-d~c-c+b+c+d");
 }
 
 TEST_F(SupervisorRestart, RestForOneWidensWhenAnEarlierChildFailsMeanwhile) {
   start("abc", strategy::rest_for_one);
   crash(child("b"));
   world.run();
-  story();
+  take_trace();
   crash(child("a"));
   world.advance(milliseconds{49});
-  EXPECT_EQ(story(), "-a");
+  EXPECT_EQ(take_trace(), "-a");
   world.advance(milliseconds{1});
-  EXPECT_EQ(story(), "+a+b+c");
+  EXPECT_EQ(take_trace(), "+a+b+c");
   world.advance(seconds{5});
-  EXPECT_EQ(story(), "");
+  EXPECT_EQ(take_trace(), "");
 }
 
 TEST_F(SupervisorRestart, OneForAllCountsOneFailureWhenAllCrashTogether) {
@@ -157,67 +159,67 @@ TEST_F(SupervisorRestart, OneForAllCountsOneFailureWhenAllCrashTogether) {
   EXPECT_EQ(world.log().matching("child_restarts").size(), 1u);
 }
 
-TEST_F(SupervisorRestart, OneForAllDoesNotBringBackTemporarySiblings) {
-  auto spec = make_spec(world.node(), on, "a", strategy::one_for_all);
-  spec.children.push_back(make_child(world.node(), on, "t", restart::temporary));
-  spec.children.push_back(make_child(world.node(), on, "z", restart::transient));
+TEST_F(SupervisorRestart, OneForAllDoesNotRestartTemporarySiblings) {
+  auto spec = make_spec(world.node(), script, "a", strategy::one_for_all);
+  spec.children.push_back(make_child(world.node(), script, "t", restart::temporary));
+  spec.children.push_back(make_child(world.node(), script, "z", restart::transient));
   start(std::move(spec));
   crash(child("a"));
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+a+t+z-a~z-z~t-t+a+z");
+  EXPECT_EQ(take_trace(), "+a+t+z-a~z-z~t-t+a+z");
 }
 
 TEST_F(SupervisorRestart, CountsAFactoryThatThrowsAsARestart) {
-  on->broken_starts["a"] = 2;
+  script->failing_starts["a"] = 2;
   start("ab");
-  EXPECT_EQ(story(), "!a+b");
+  EXPECT_EQ(take_trace(), "!a+b");
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "!a+a");
+  EXPECT_EQ(take_trace(), "!a+a");
   EXPECT_EQ(world.log().matching("child_restarts").size(), 2u);
   EXPECT_THAT(world.log().matching("child_restarts")[0].fields.at("reason"),
               testing::HasSubstr("cannot start"));
 }
 
-TEST_F(SupervisorRestart, CountsAFactoryThatMakesNoActorAsARestart) {
-  auto spec = make_spec(world.node(), on, "a");
+TEST_F(SupervisorRestart, CountsFactoryThatReturnsNullAsRestart) {
+  auto spec = make_spec(world.node(), script, "a");
   spec.children[0].start = [](caf::actor_system&) { return caf::actor{}; };
   start(std::move(spec));
   EXPECT_EQ(world.log().matching("child_restarts").size(), 1u);
 }
 
-TEST_F(SupervisorRestart, RestForOneHoldsLaterChildrenUntilTheEarlierStarted) {
-  on->broken_starts["b"] = 1;
+TEST_F(SupervisorRestart, RestForOneDelaysLaterChildrenUntilEarlierOneStarts) {
+  script->failing_starts["b"] = 1;
   start("abc", strategy::rest_for_one);
-  EXPECT_EQ(story(), "+a!b");
+  EXPECT_EQ(take_trace(), "+a!b");
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+b+c");
+  EXPECT_EQ(take_trace(), "+b+c");
 }
 
 TEST_F(SupervisorRestart, OneForAllStartsOverWhenAFactoryThrows) {
-  on->broken_starts["b"] = 1;
+  script->failing_starts["b"] = 1;
   start("abc", strategy::one_for_all);
-  EXPECT_EQ(story(), "+a!b~a-a");
+  EXPECT_EQ(take_trace(), "+a!b~a-a");
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+a+b+c");
+  EXPECT_EQ(take_trace(), "+a+b+c");
 }
 
-TEST_F(SupervisorRestart, IgnoresDownMessagesOfFormerChildrenAndStrangers) {
+TEST_F(SupervisorRestart, IgnoresDownMessagesOfFormerChildrenAndOtherActors) {
   start("ab");
   const auto former = child("a");
   crash(former);
   world.advance(seconds{1});
-  story();
+  take_trace();
   for (int i = 0; i < 3; ++i) {
     caf::anon_send(running.root, caf::down_msg{former.address(), caf::exit_reason::kill});
     caf::anon_send(running.root, caf::down_msg{running.root.address(), caf::exit_reason::kill});
     caf::anon_send(running.root, caf::down_msg{});
   }
   world.advance(seconds{5});
-  EXPECT_EQ(story(), "");
+  EXPECT_EQ(take_trace(), "");
   EXPECT_EQ(world.log().matching("child_restarts").size(), 1u);
 }
 
-TEST_F(SupervisorRestart, CountsADownMessageThatArrivesTwiceOnce) {
+TEST_F(SupervisorRestart, CountsDuplicateDownMessageOnce) {
   start("a");
   const auto former = child("a");
   crash(former);
@@ -225,15 +227,15 @@ TEST_F(SupervisorRestart, CountsADownMessageThatArrivesTwiceOnce) {
   caf::anon_send(running.root, caf::down_msg{former.address(), caf::exit_reason::kill});
   world.advance(seconds{5});
   EXPECT_EQ(world.log().matching("child_restarts").size(), 1u);
-  EXPECT_EQ(story(), "+a-a+a");
+  EXPECT_EQ(take_trace(), "+a-a+a");
 }
 
 TEST_F(SupervisorRestart, ReplacesAKilledChild) {
   start("a");
-  on->manners["a"] = manner::stubborn;
+  script->shutdown_modes["a"] = shutdown_mode::ignores_exit;
   kill_now(child("a"));
   world.advance(seconds{1});
-  EXPECT_EQ(story(), "+a-a+a");
+  EXPECT_EQ(take_trace(), "+a-a+a");
 }
 
 }  // namespace

@@ -1,3 +1,5 @@
+// Tests with a manual clock how a supervisor stops: ordered shutdown, drain timeout, kill and
+// escalation. supervised_children.hpp explains the trace notation.
 #include "tests/supervision/supervised_children.hpp"
 
 #include <caf/exit_reason.hpp>
@@ -19,12 +21,12 @@ class SupervisorStop : public testing::Test {
  protected:
   void start(supervisor_spec spec) {
     running = spawn_supervisor(world.system(), world.node(), std::move(spec));
-    running.root->attach_functor([this](const caf::error& reason) { ended = reason; });
+    running.root->attach_functor([this](const caf::error& reason) { exit_reason = reason; });
     world.run();
   }
   void start(const std::string& names, strategy kind = strategy::one_for_one) {
-    start(make_spec(world.node(), on, names, kind));
-    story();
+    start(make_spec(world.node(), script, names, kind));
+    take_trace();
   }
   void TearDown() override {
     kill_now(running.root);
@@ -36,120 +38,120 @@ class SupervisorStop : public testing::Test {
     world.run();
   }
   caf::actor child(const std::string& name) { return running.children->find(name); }
-  std::string story() { return std::exchange(on->story, {}); }
+  std::string take_trace() { return std::exchange(script->trace, {}); }
 
   manual_node world;
-  stage_ptr on = std::make_shared<stage>();
+  child_script_ptr script = std::make_shared<child_script>();
   supervisor_handle running;
-  std::optional<caf::error> ended;
+  std::optional<caf::error> exit_reason;
 };
 
-TEST_F(SupervisorStop, StopsChildrenOneAfterAnotherLastFirst) {
+TEST_F(SupervisorStop, StopsChildrenSequentiallyInReverseOrder) {
   start("abc");
   stop();
-  EXPECT_EQ(story(), "~c-c~b-b~a-a");
-  ASSERT_TRUE(ended);
-  EXPECT_EQ(*ended, caf::exit_reason::user_shutdown);
+  EXPECT_EQ(take_trace(), "~c-c~b-b~a-a");
+  ASSERT_TRUE(exit_reason);
+  EXPECT_EQ(*exit_reason, caf::exit_reason::user_shutdown);
   EXPECT_TRUE(world.log().matching("child_restarts").empty());
 }
 
-TEST_F(SupervisorStop, EndsAtOnceWithoutChildren) {
+TEST_F(SupervisorStop, ExitsImmediatelyWithoutChildren) {
   start("");
   stop();
-  ASSERT_TRUE(ended);
+  ASSERT_TRUE(exit_reason);
 }
 
 TEST_F(SupervisorStop, WaitsForADrainingChildBeforeTheNext) {
-  on->manners["b"] = manner::stubborn;
+  script->shutdown_modes["b"] = shutdown_mode::ignores_exit;
   start("ab");
   stop();
   world.advance(milliseconds{4999});
-  EXPECT_EQ(story(), "~b");
-  EXPECT_FALSE(ended);
+  EXPECT_EQ(take_trace(), "~b");
+  EXPECT_FALSE(exit_reason);
   finish(child("b"));
   world.run();
-  EXPECT_EQ(story(), "-b~a-a");
-  EXPECT_TRUE(ended);
+  EXPECT_EQ(take_trace(), "-b~a-a");
+  EXPECT_TRUE(exit_reason);
 }
 
 TEST_F(SupervisorStop, KillsAChildThatOutlivesItsDrainTimeout) {
-  on->manners["b"] = manner::stubborn;
+  script->shutdown_modes["b"] = shutdown_mode::ignores_exit;
   start("ab");
   stop();
   world.advance(seconds{5});
-  EXPECT_EQ(story(), "~b-b~a-a");
-  EXPECT_TRUE(ended);
+  EXPECT_EQ(take_trace(), "~b-b~a-a");
+  EXPECT_TRUE(exit_reason);
   EXPECT_EQ(world.log().matching("child_killed").size(), 1u);
 }
 
-TEST_F(SupervisorStop, CancelsRestartsThatWait) {
+TEST_F(SupervisorStop, CancelsPendingRestarts) {
   start("ab");
   crash(child("a"));
   world.run();
   stop();
   world.advance(seconds{10});
-  EXPECT_EQ(story(), "-a~b-b");
-  EXPECT_TRUE(ended);
+  EXPECT_EQ(take_trace(), "-a~b-b");
+  EXPECT_TRUE(exit_reason);
 }
 
-TEST_F(SupervisorStop, TakesOverAGroupThatIsBeingStopped) {
-  on->manners["c"] = manner::stubborn;
+TEST_F(SupervisorStop, ShutdownSupersedesGroupRestartInProgress) {
+  script->shutdown_modes["c"] = shutdown_mode::ignores_exit;
   start("abc", strategy::rest_for_one);
   crash(child("b"));
   world.run();
-  EXPECT_EQ(story(), "-b~c");
+  EXPECT_EQ(take_trace(), "-b~c");
   stop();
   finish(child("c"));
   world.advance(seconds{10});
-  EXPECT_EQ(story(), "-c~a-a");
-  EXPECT_TRUE(ended);
+  EXPECT_EQ(take_trace(), "-c~a-a");
+  EXPECT_TRUE(exit_reason);
 }
 
-TEST_F(SupervisorStop, IgnoresASecondShutdownAndANormalExitOfOthers) {
-  on->manners["a"] = manner::stubborn;
+TEST_F(SupervisorStop, IgnoresSecondShutdownAndNormalExitMessages) {
+  script->shutdown_modes["a"] = shutdown_mode::ignores_exit;
   start("a");
   caf::anon_send(running.root, caf::exit_msg{caf::actor_addr{}, caf::error{}});
   world.run();
-  EXPECT_EQ(story(), "");
+  EXPECT_EQ(take_trace(), "");
   stop();
   stop();
-  EXPECT_EQ(story(), "~a");
+  EXPECT_EQ(take_trace(), "~a");
   world.advance(seconds{5});
-  EXPECT_EQ(*ended, caf::exit_reason::user_shutdown);
+  EXPECT_EQ(*exit_reason, caf::exit_reason::user_shutdown);
 }
 
-TEST_F(SupervisorStop, BeforeItsFirstTurnStartsNothing) {
-  running = spawn_supervisor(world.system(), world.node(), make_spec(world.node(), on, "a"));
-  running.root->attach_functor([this](const caf::error& reason) { ended = reason; });
+TEST_F(SupervisorStop, ShutdownRightAfterSpawnLeavesNoChildRunning) {
+  running = spawn_supervisor(world.system(), world.node(), make_spec(world.node(), script, "a"));
+  running.root->attach_functor([this](const caf::error& reason) { exit_reason = reason; });
   stop();
   world.advance(seconds{1});
-  EXPECT_TRUE(ended);
-  EXPECT_THAT(story(), testing::AnyOf("", "+a~a-a"));
+  EXPECT_TRUE(exit_reason);
+  EXPECT_THAT(take_trace(), testing::AnyOf("", "+a~a-a"));
 }
 
-TEST_F(SupervisorStop, KillTakesAllChildrenAtOnce) {
-  on->manners["a"] = on->manners["b"] = manner::stubborn;
+TEST_F(SupervisorStop, KillTerminatesAllChildrenImmediately) {
+  script->shutdown_modes["a"] = script->shutdown_modes["b"] = shutdown_mode::ignores_exit;
   start("ab");
   kill_now(running.root);
   world.run();
-  EXPECT_THAT(story(), testing::AnyOf("-a-b", "-b-a"));
-  EXPECT_EQ(*ended, caf::exit_reason::kill);
+  EXPECT_THAT(take_trace(), testing::AnyOf("-a-b", "-b-a"));
+  EXPECT_EQ(*exit_reason, caf::exit_reason::kill);
 }
 
-TEST_F(SupervisorStop, EscalatesWhenRestartsExceedTheirIntensity) {
+TEST_F(SupervisorStop, EscalatesWhenRestartIntensityIsExceeded) {
   start("ab");
   for (int i = 0; i < 3; ++i) {
     crash(child("a"), "first");
     world.advance(seconds{1});
   }
-  EXPECT_FALSE(ended);
-  story();
+  EXPECT_FALSE(exit_reason);
+  take_trace();
   crash(child("a"), "the last straw");
   world.run();
-  EXPECT_EQ(story(), "-a~b-b");
-  ASSERT_TRUE(ended);
-  EXPECT_TRUE(*ended);
-  EXPECT_THAT(world.system().render(*ended), testing::HasSubstr("the last straw"));
+  EXPECT_EQ(take_trace(), "-a~b-b");
+  ASSERT_TRUE(exit_reason);
+  EXPECT_TRUE(*exit_reason);
+  EXPECT_THAT(world.system().render(*exit_reason), testing::HasSubstr("the last straw"));
   const auto events = world.log().matching(severity::event);
   ASSERT_EQ(events.size(), 1u);
   EXPECT_THAT(events[0].message,
@@ -163,17 +165,17 @@ TEST_F(SupervisorStop, ToleratesRestartsThatAreFarApart) {
     world.advance(seconds{4});
     ASSERT_TRUE(child("a")) << i;
   }
-  EXPECT_FALSE(ended);
+  EXPECT_FALSE(exit_reason);
 }
 
-TEST_F(SupervisorStop, EscalatesFromItsFirstStart) {
-  on->broken_starts["b"] = 1;
-  auto spec = make_spec(world.node(), on, "abc");
+TEST_F(SupervisorStop, EscalatesWhenInitialStartFails) {
+  script->failing_starts["b"] = 1;
+  auto spec = make_spec(world.node(), script, "abc");
   spec.policy.restarts_max = 0;
   start(std::move(spec));
-  EXPECT_EQ(story(), "+a!b~a-a");
-  ASSERT_TRUE(ended);
-  EXPECT_TRUE(*ended);
+  EXPECT_EQ(take_trace(), "+a!b~a-a");
+  ASSERT_TRUE(exit_reason);
+  EXPECT_TRUE(*exit_reason);
 }
 
 }  // namespace

@@ -1,7 +1,7 @@
 #pragma once
-/// A node for tests of single actors, which run in the test's thread: a clock that moves only
-/// when the test says so, chance that is always the same, a log that can be read, jobs that wait
-/// until they are run. No disk, no network: frames to other nodes are kept in `sent`.
+/// A node context for testing single actors in the test's thread. The test advances the clock and
+/// runs executor jobs explicitly. Random numbers are fixed, and log lines are recorded. There is no
+/// disk, and outgoing frames are stored in recording_network::sent.
 
 #include "messages/frame.hpp"
 #include "runtime/caf/systems.hpp"
@@ -23,11 +23,12 @@ class manual_clock final : public clock {
   std::int64_t wall_ms() const override { return now_.time_since_epoch().count() / 1'000'000; }
   void after(duration delay, caf::actor receiver, task work) override;
 
-  /// The earliest timer's time, or `none_before` when there is none up to it.
+  /// Returns the earlier of `limit` and the next timer's deadline.
   time_point next_deadline(time_point limit) const;
-  /// Moves the clock; sends what is due by then.
+  /// Advances the clock to `time` and fires all timers that are due.
   void advance_to(time_point time);
-  /// Drops every timer: they hold actors, which hold the node and with it this clock.
+  /// Drops all timers. This breaks the reference cycle from a timer through its actor and the node
+  /// to this clock.
   void drop_timers() { timers_.clear(); }
 
  private:
@@ -50,7 +51,7 @@ class recording_log final : public log_sink {
   };
   void write(severity level, std::string_view message,
              std::initializer_list<log_field> fields) override;
-  /// The lines with this text or name.
+  /// Returns the log lines whose message or event name equals `message`.
   std::vector<line> matching(std::string_view message) const;
   std::vector<line> matching(severity level) const;
 
@@ -67,14 +68,14 @@ class recording_network final : public network {
   errc send_result = errc::none;
 };
 
-/// Jobs wait until the test lets them run; lanes make no difference.
+/// An executor that queues jobs until the test runs them. All lanes share one queue.
 class queued_executor final : public executor {
  public:
   void run(lane, std::function<void()> job, caf::actor receiver, task callback) override {
     jobs_.push_back({std::move(job), std::move(receiver), std::move(callback)});
   }
   std::size_t pending_count() const { return jobs_.size(); }
-  /// The oldest job, and tells its receiver.
+  /// Runs the oldest job and sends the job's callback to the receiver.
   void run_one();
   void drop_jobs() { jobs_.clear(); }
 
@@ -100,9 +101,9 @@ class manual_node {
   fixed_random& random() { return *random_; }
   time_point now() const { return clock_->now(); }
 
-  /// Runs every actor until none has anything to do; no time passes.
+  /// Runs all actors until they are idle, without advancing time.
   void run() { system_.run(); }
-  /// Lets time pass, timer by timer.
+  /// Advances time by `length`, running the actors after each timer.
   void advance(duration length);
 
  private:

@@ -1,8 +1,9 @@
 #pragma once
-/// Network namespaces on one switch, for tests that need real interfaces. Root only.
+/// Linux network namespaces connected by a bridge, for tests that need real interfaces. Requires
+/// root.
 ///
-/// Host i ("a" is 1, "b" is 2, ...) has an interface e0 with 10.77.0.i/24 and fd77::i/64, joined
-/// by a bridge in a namespace of its own. Everything is removed by the destructor.
+/// Host i ("a" is 1, "b" is 2, ...) has an interface e0 with 10.77.0.i/24 and fd77::i/64. The
+/// bridge has its own namespace. The destructor removes all namespaces.
 
 #include <map>
 #include <string>
@@ -10,10 +11,12 @@
 
 namespace understudy::test {
 
-/// Why tests that need namespaces cannot run here; empty when they can.
+/// Returns the reason to skip tests that need namespaces, or an empty string if such tests can run.
 std::string netns_skip_reason();
 
-/// Runs a command without a shell; its exit code, output goes nowhere unless it fails.
+/// Runs a command without a shell and returns the exit code (127 if the command cannot start).
+/// Stores stdout and stderr in `output`. If `output` is null, a non-zero exit of the command fails
+/// the test.
 int run_command(const std::vector<std::string>& args, std::string* output = nullptr);
 
 class network_namespaces {
@@ -23,18 +26,20 @@ class network_namespaces {
   network_namespaces(const network_namespaces&) = delete;
   network_namespaces& operator=(const network_namespaces&) = delete;
 
-  /// The namespace of a host, as `ip netns` has it.
+  /// Returns the host's namespace name, as listed by `ip netns`.
   std::string namespace_of(const std::string& host) const;
-  /// `ip -n HOST words...`; fails the test when it fails.
+  /// Runs `ip -n NAMESPACE args...` for the host. Fails the test if the command fails.
   void ip(const std::string& host, const std::vector<std::string>& args) const;
-  /// Whether the host's e0 has the address ("10.77.0.100").
+  /// Returns true if the host's e0 has `address`, such as "10.77.0.100".
   bool has_address(const std::string& host, const std::string& address) const;
-  /// A new interface of the host, down and without addresses, on the switch.
+  /// Adds an interface to the host and connects the interface to the bridge. The interface starts
+  /// down and without addresses.
   void add_interface(const std::string& host, const std::string& interface = "e0",
                      const std::string& bridge = "br0") const;
-  /// A second switch that joins the same hosts: e1 with 10.78.0.i/24.
+  /// Connects the same hosts to a second bridge, through e1 with 10.78.0.i/24.
   void add_second_switch();
-  /// The host's cable on the switch's side of `interface`.
+  /// Sets the bridge side of the host's `interface` up or down, like plugging or unplugging a
+  /// cable.
   void set_link_up(const std::string& host, bool up, const std::string& interface = "e0") const;
 
  private:
@@ -45,7 +50,7 @@ class network_namespaces {
   std::vector<std::string> hosts_;
 };
 
-/// While it lives, this thread opens its sockets in the host's namespace.
+/// Moves the calling thread into the host's network namespace for the lifetime of the guard.
 class netns_guard {
  public:
   netns_guard(const network_namespaces& namespaces, const std::string& host);

@@ -1,8 +1,8 @@
-// A library for LD_PRELOAD: the wall clock of a process shows another time than the machine's.
+// An LD_PRELOAD library that offsets the wall clock of a process.
 //
-// UNDERSTUDY_WRONG_CLOCK names a file of 8 bytes: by how many milliseconds the clock is ahead
-// (negative: behind), as the machine stores an integer. Write another number there while the
-// process runs, and its clock is set. Monotonic clocks are left alone.
+// UNDERSTUDY_WRONG_CLOCK names an 8-byte file that holds the offset in milliseconds, as a signed
+// integer in native byte order. Overwriting the file changes the clock of the running process.
+// Monotonic clocks are unaffected.
 #include <atomic>
 #include <cstdint>
 #include <cstdlib>

@@ -1,6 +1,6 @@
 #pragma once
-/// The wall clock of a test's child process, which the test sets while the process runs; see
-/// preloaded_clock.cpp. WRONG_CLOCK is the path of that library.
+/// Lets a test offset the wall clock of a running child process, using the library built from
+/// preloaded_clock.cpp. The macro WRONG_CLOCK is the path of that library.
 
 #include <chrono>
 #include <cstdint>
@@ -16,7 +16,8 @@ namespace understudy::test {
 
 class skewed_clock {
  public:
-  /// `file` is made; whoever has the variables of environment() follows it.
+  /// Creates `file` with offset 0. Every process started with environment() reads its offset from
+  /// this file.
   explicit skewed_clock(std::string file) : file_(std::move(file)) { set_offset({}); }
 
   void set_offset(std::chrono::milliseconds offset) const {
@@ -29,7 +30,7 @@ class skewed_clock {
 
   std::map<std::string, std::string> environment() const {
     const char* existing = std::getenv("ASAN_OPTIONS");
-    // Else AddressSanitizer wants its library to be the first.
+    // Without this option, AddressSanitizer requires its runtime to be the first loaded library.
     const auto sanitizer = (existing == nullptr ? std::string{} : existing + std::string{":"}) +
                            "verify_asan_link_order=0";
     return {{"LD_PRELOAD", WRONG_CLOCK},

@@ -1,4 +1,5 @@
-// Leaders of partitions are spread over the nodes, and move no more than that takes.
+// Tests leader balancing in a simulated cluster: the leaders of the partitions are spread evenly
+// over the nodes, without unnecessary leadership transfers.
 #include <understudy/testing.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -17,15 +18,15 @@ simulated_cluster eight_on_three() {
                            counter_service()};
 }
 
-std::map<std::string, int> led(const simulated_cluster& cluster) {
+std::map<std::string, int> leader_counts(const simulated_cluster& cluster) {
   std::map<std::string, int> count;
   for (std::uint32_t i = 0; i < balanced_partitions; ++i) ++count[cluster.leader(i)];
   return count;
 }
 
-/// 3, 3 and 2.
+/// Returns true if the three nodes lead at least two of the eight partitions each.
 bool balanced(const simulated_cluster& cluster) {
-  const auto count = led(cluster);
+  const auto count = leader_counts(cluster);
   if (count.size() != 3 || count.contains("")) return false;
   return std::ranges::all_of(count, [](const auto& each) { return each.second >= 2; });
 }
@@ -37,22 +38,22 @@ std::vector<epoch> epochs(const simulated_cluster& cluster) {
   return all;
 }
 
-TEST(Balance, IsThereAfterTheFirstStartAndThenNothingMoves) {
+TEST(Balance, IsReachedAtFirstStartAndStaysStable) {
   auto cluster = eight_on_three();
   ASSERT_TRUE(cluster.wait_for_leader());
-  EXPECT_TRUE(balanced(cluster)) << "the first elections bring it";
+  EXPECT_TRUE(balanced(cluster)) << "the first elections must already be balanced";
   const auto before = epochs(cluster);
   cluster.advance(2min);
   EXPECT_EQ(epochs(cluster), before);
 }
 
-TEST(Balance, ComesBackWhenANodeDoes) {
+TEST(Balance, IsRestoredWhenANodeReturns) {
   auto cluster = eight_on_three();
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   cluster.node("b").crash();
   cluster.advance(5s);
-  EXPECT_EQ(led(cluster).size(), 2u) << "b leads nothing";
+  EXPECT_EQ(leader_counts(cluster).size(), 2u) << "b leads nothing";
   cluster.node("b").start();
   EXPECT_TRUE(cluster.advance_until([&] { return balanced(cluster); }, 30s));
   cluster.advance(10s);
@@ -62,8 +63,8 @@ TEST(Balance, ComesBackWhenANodeDoes) {
   EXPECT_EQ(epochs(cluster), before);
 }
 
-// A node that comes and goes is not waited for: leaders stay where they are.
-TEST(Balance, IsNotSoughtWithANodeThatDoesNotStay) {
+// Leadership does not move to a flapping node.
+TEST(Balance, IgnoresAFlappingNode) {
   auto cluster = eight_on_three();
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
@@ -79,7 +80,7 @@ TEST(Balance, IsNotSoughtWithANodeThatDoesNotStay) {
   EXPECT_EQ(epochs(cluster), before);
 }
 
-TEST(Balance, LeavesALeaderThatAnOperatorChose) {
+TEST(Balance, KeepsALeaderThatAnOperatorChose) {
   auto cluster = eight_on_three();
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
@@ -93,7 +94,7 @@ TEST(Balance, LeavesALeaderThatAnOperatorChose) {
   cluster.advance(2s);
   cluster.node(chosen).start();
   EXPECT_TRUE(cluster.advance_until([&] { return cluster.leader(4) == usual; }, 30s))
-      << "until it goes";
+      << "the operator's choice ends when the chosen node fails";
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
-// What a beginner makes of the tutorial: what would go wrong on real machines goes wrong here too,
-// or is refused.
+// Tests typical beginner's mistakes in a simulated cluster. Code that would fail on real machines
+// must also fail in the simulation, or be rejected.
 #include <understudy/actor.hpp>
 #include <understudy/simulated_cluster.hpp>
 #include <understudy/testing.hpp>
@@ -23,8 +23,8 @@ using counter::Total;
 
 const auto name_in = [](auto request) { return request.getName(); };
 
-/// Counts beside its records.
-service forgetful() {
+/// Returns a faulty service that keeps a count outside the replicated records.
+service service_with_hidden_state() {
   service s{"counter"};
   s.on<Add, Total>(
       name_in, [n = std::make_shared<int>()](record<Total>&, Add::Reader, Total::Builder reply) {
@@ -33,7 +33,7 @@ service forgetful() {
   return s;
 }
 
-service adding(const std::string& name, std::int64_t factor) {
+service adder_service(const std::string& name, std::int64_t factor) {
   service s{name};
   s.on<Add, Total>(name_in, [factor](record<Total>& total, Add::Reader add, Total::Builder reply) {
     total.edit().setValue(total.read().getValue() + factor * add.getAmount());
@@ -43,7 +43,9 @@ service adding(const std::string& name, std::int64_t factor) {
 }
 
 app two_services() {
-  return {.name = "shop", .services = {adding("seats", 1), adding("till", 100)}, .frontends = {}};
+  return {.name = "shop",
+          .services = {adder_service("rooms", 1), adder_service("till", 100)},
+          .frontends = {}};
 }
 
 void a_visitor(Add::Builder add) {
@@ -57,50 +59,52 @@ std::int64_t add_at(simulated_client& client, simulated_cluster& cluster) {
   return call.done() ? call.reply().getValue() : -1;
 }
 
-TEST(Beginner, WhoKeepsStateBesideTheRecordsFindsItGoneAfterACrash) {
-  simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, forgetful};
+TEST(CommonMistakes, StateOutsideTheRecordsIsLostInACrash) {
+  simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, service_with_hidden_state};
   ASSERT_TRUE(cluster.transfer_leadership("a"));
   EXPECT_EQ(add_at(cluster.client_at("a"), cluster), 1);
   cluster.node("a").crash();
   EXPECT_EQ(add_at(cluster.client_at("b"), cluster), 1);
 }
 
-TEST(Beginner, WhoGivesOneServiceForAllNodesIsToldWhyNot) {
-  EXPECT_THROW((simulated_cluster{{.nodes = 1}, forgetful()}), std::invalid_argument);
+TEST(CommonMistakes, SharingAStatefulServiceBetweenNodesIsRejected) {
+  EXPECT_THROW((simulated_cluster{{.nodes = 1}, service_with_hidden_state()}),
+               std::invalid_argument);
 }
 
-TEST(Beginner, HasAClientOfEachServiceAndIsToldOfAWrongName) {
+TEST(CommonMistakes, ClientsSelectAServiceByNameAndUnknownNamesThrow) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, two_services};
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   EXPECT_EQ(add_at(cluster.client_for("till", "a"), cluster), 100);
-  EXPECT_EQ(add_at(cluster.client_for("seats", "b"), cluster), 1);
+  EXPECT_EQ(add_at(cluster.client_for("rooms", "b"), cluster), 1);
   EXPECT_THROW((void)cluster.client_for("tills", "a"), std::invalid_argument);
 }
 
-TEST(Beginner, IsToldWhichServiceANodeLeads) {
+TEST(CommonMistakes, TimelineNamesTheServiceOfEachLeader) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, two_services};
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
-  const auto told = cluster.world().timeline().text(1000);
-  EXPECT_THAT(told, testing::HasSubstr("is leader of seats, epoch"));
-  EXPECT_THAT(told, testing::HasSubstr("is leader of till, epoch"));
+  const auto timeline = cluster.world().timeline().text(1000);
+  EXPECT_THAT(timeline, testing::HasSubstr("is leader of rooms, epoch"));
+  EXPECT_THAT(timeline, testing::HasSubstr("is leader of till, epoch"));
 }
 
-TEST(Beginner, WhoseServiceHasTwoHandlersForARequestIsToldAtTheStart) {
+TEST(CommonMistakes, DuplicateHandlerIsRejectedAtStartup) {
   const auto twice = [] {
-    auto s = adding("counter", 1);
+    auto s = adder_service("counter", 1);
     s.on<Add, Total>([](records<Total>&, Add::Reader, Total::Builder) {});
     return s;
   };
   EXPECT_THROW((simulated_cluster{{.nodes = 1}, twice}), std::invalid_argument);
 }
 
-/// An actor of the program's own, with two clients of one service and one of another.
-class asker final : public node_actor {
+/// An application actor with two clients of one service and one client of another service.
+class client_actor final : public node_actor {
  public:
-  asker(caf::actor_config& config, node_ptr node, std::shared_ptr<std::vector<std::string>> into)
-      : node_actor(config, std::move(node)), into_(std::move(into)) {}
+  client_actor(caf::actor_config& config, node_ptr node,
+               std::shared_ptr<std::vector<std::string>> outcomes)
+      : node_actor(config, std::move(node)), outcomes_(std::move(outcomes)) {}
 
   void on_exit() override {
     node_actor::on_exit();
@@ -111,11 +115,12 @@ class asker final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(actor_key_of("asker"));
     dispatch_table table;
-    for (const char* of : {"seats", "seats", "till"}) {
+    for (const char* service_name : {"rooms", "rooms", "till"}) {
       clients_.push_back(service_client::make(
-          shared_node(), handle(), key(), {.service = of},
-          [into = into_, of](auto, const outcome& o) {
-            into->push_back(of + std::string{o.kind == outcome_kind::done ? " done" : o.text});
+          shared_node(), handle(), key(), {.service = service_name},
+          [outcomes = outcomes_, service_name](auto, const outcome& o) {
+            outcomes->push_back(service_name +
+                                std::string{o.kind == outcome_kind::done ? " done" : o.text});
           }));
       clients_.back()->submit(1, [](auto, message::Request::Builder to) {
         to.setType(capnp::typeId<Add>());
@@ -128,21 +133,22 @@ class asker final : public node_actor {
 
  private:
   std::vector<std::shared_ptr<service_client>> clients_;
-  std::shared_ptr<std::vector<std::string>> into_;
+  std::shared_ptr<std::vector<std::string>> outcomes_;
 };
 
-TEST(Beginner, MayHaveAnActorOnEachNodeAndSeveralClientsInIt) {
+TEST(CommonMistakes, ApplicationActorCanHoldSeveralClients) {
   const auto ended = std::make_shared<std::vector<std::string>>();
   const auto program = [ended] {
-    auto made = two_services();
-    made.actors.push_back({"asker", [ended](caf::actor_system& system, const node_ptr& node) {
-                             return caf::actor_cast<caf::actor>(system.spawn<asker>(node, ended));
-                           }});
-    return made;
+    auto application = two_services();
+    application.actors.push_back(
+        {"asker", [ended](caf::actor_system& system, const node_ptr& node) {
+           return caf::actor_cast<caf::actor>(system.spawn<client_actor>(node, ended));
+         }});
+    return application;
   };
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, program};
   cluster.advance(10s);
-  EXPECT_EQ(std::ranges::count(*ended, "seats done"), 6);
+  EXPECT_EQ(std::ranges::count(*ended, "rooms done"), 6);
   EXPECT_EQ(std::ranges::count(*ended, "till done"), 3);
   EXPECT_EQ(ended->size(), 9u);
 }

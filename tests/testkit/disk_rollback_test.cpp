@@ -1,7 +1,9 @@
-// Two of three disks are restored from older copies, and no file shows it. The missing entries are
-// lost, or the third node brings them back if it is heard first. The cluster goes on either way.
+// Tests an undetectable disk rollback of a majority in simulation: two of three disks are restored
+// from older backups. The missing entries are lost, unless the third node is contacted first and
+// restores the entries. The cluster must stay available in both cases.
 #include <understudy/testing.hpp>
 
+#include "actors/node/program.hpp"
 #include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 
@@ -14,12 +16,13 @@ using namespace std::chrono_literals;
 using counter::Add;
 using counter::Total;
 
-/// Without the checks of simulated_cluster: here replicas commit different entries at one index.
-class older_majority {
+/// A cluster without the invariant checks of simulated_cluster, because replicas in this scenario
+/// commit different entries at the same index.
+class unchecked_cluster {
  public:
-  explicit older_majority(std::uint64_t seed) : sim_{{.seed = seed}, program()} {}
+  explicit unchecked_cluster(std::uint64_t seed) : sim_{{.seed = seed}, program()} {}
 
-  /// Asks until it is answered; 0 when nobody does within the limit.
+  /// Retries an addition until the addition succeeds. Returns the new total, or 0 after `limit`.
   std::int64_t add(const std::string& node, duration limit = 20s) {
     simulated_client client{sim_.node(node), "counter", ++clients_};
     for (const auto end = sim_.now() + limit; sim_.now() < end;) {
@@ -52,10 +55,10 @@ class older_majority {
   unsigned clients_ = 0;
 };
 
-TEST(OlderDisks, OfAMajorityLeaveAClusterThatGoesOn) {
+TEST(DiskRollback, ClusterStaysAvailableAfterAMajorityRollsBack) {
   std::uint64_t overruled = 0;
   for_each_seed(1, 60, [&](std::uint64_t seed) {
-    older_majority cluster{seed};
+    unchecked_cluster cluster{seed};
     auto& sim = cluster.sim();
     ASSERT_EQ(cluster.add("a"), 1);
     cluster.stop_all();
@@ -67,7 +70,8 @@ TEST(OlderDisks, OfAMajorityLeaveAClusterThatGoesOn) {
     sim.node("b").disk().restore(b, false);
     sim.node("c").disk().restore(c, false);
     cluster.start({"b", "c"});
-    (void)cluster.add("b", 3s);  // may fail: a late message can tell b or c what they lack
+    // May fail, because a delayed message can reveal the rollback to b or c.
+    (void)cluster.add("b", 3s);
     cluster.start({"a"});
     sim.run_for(5s);
     for (const auto* node : {"a", "b", "c"}) EXPECT_GT(cluster.add(node), 0) << "seed " << seed;

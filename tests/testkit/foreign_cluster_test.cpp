@@ -1,5 +1,5 @@
-// Another cluster of the same name has the address of one of this cluster's nodes, or that address
-// has changed.
+// Tests cluster identity in simulation. A foreign cluster with the same name contacts a node of
+// this cluster, a node mounts a foreign disk, or a node's address changes.
 #include <understudy/testing.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -36,7 +36,7 @@ void one_visitor(Add::Builder add) {
   add.setAmount(1);
 }
 
-/// Adds at c, again and again; how many additions were acknowledged.
+/// Sends additions through node c for `length`. Returns the number of acknowledged additions.
 std::int64_t adds_at_c(simulated_cluster& cluster, duration length) {
   std::int64_t done = 0;
   const auto until = cluster.now() + length;
@@ -48,16 +48,16 @@ std::int64_t adds_at_c(simulated_cluster& cluster, duration length) {
   return done;
 }
 
-// {a, b, c}, led by c | {a, b} of a test system whose configuration file has this c.
-// hashicorp/consul#843, hashicorp/nomad#3837.
-TEST(ForeignCluster, GetNoRecordsAndCountForNothing) {
+// Node c leads {a, b, c}. The nodes a and b of a foreign cluster list the same c in their
+// configuration file. See hashicorp/consul#843 and hashicorp/nomad#3837.
+TEST(ForeignCluster, ReceivesNoRecordsAndDoesNotCountForQuorums) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
   ASSERT_TRUE(cluster.transfer_leadership("c"));
   ASSERT_TRUE(cluster.advance_until([&] { return agree_on_an_id(cluster); }, 5s));
   cluster.world().play({{{0s, 5s, fault_kind::foreign_cluster, {"c"}}}, 5s});
   const auto acknowledged = adds_at_c(cluster, 5s);
   EXPECT_GT(acknowledged, 100);
-  EXPECT_EQ(cluster.leader(), "c") << "it goes on as if they were not there";
+  EXPECT_EQ(cluster.leader(), "c") << "the foreign nodes must not affect the leader";
   cluster.node("c").crash();
   ASSERT_TRUE(cluster.wait_for_leader_among({"a", "b"}));
   auto total =
@@ -67,8 +67,8 @@ TEST(ForeignCluster, GetNoRecordsAndCountForNothing) {
   EXPECT_EQ(total.reply().getValue(), acknowledged);
 }
 
-// A volume of another cluster is mounted where c had its own.
-TEST(ForeignCluster, AreNodesOnADiskOfAnotherCluster) {
+// Node c starts with a volume that belongs to another cluster.
+TEST(ForeignCluster, NodeWithAForeignDiskIsExcluded) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
   ASSERT_TRUE(cluster.advance_until([&] { return agree_on_an_id(cluster); }, 5s));
   cluster.node("c").crash();
@@ -80,8 +80,8 @@ TEST(ForeignCluster, AreNodesOnADiskOfAnotherCluster) {
   EXPECT_EQ(cluster.network().stats("c", "a").delivered, before);
 }
 
-// The address of a member may change: it has the cluster's id.
-TEST(MovedNode, CountsAsBefore) {
+// The cluster id identifies a node of the cluster, so the node's address may change.
+TEST(MovedNode, StillCountsForQuorums) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
   ASSERT_TRUE(cluster.transfer_leadership("c"));
   cluster.world().play({{{0s, 3s, fault_kind::change_address, {"a"}}}, 3s});
@@ -91,12 +91,12 @@ TEST(MovedNode, CountsAsBefore) {
   EXPECT_GT(adds_at_c(cluster, 500ms), 0);
 }
 
-TEST(ForeignCluster, ComeAndGoUnderFaults) {
-  sweep({.nodes = 3, .fault_duration = 5s}, 5, [](cluster_options how) {
-    generator_options recipe{.level = intensity::rough, .length = how.fault_duration};
+TEST(ForeignCluster, CausesNoLostWritesUnderRandomFaults) {
+  sweep({.nodes = 3, .fault_duration = 5s}, 5, [](cluster_options options) {
+    generator_options recipe{.level = intensity::rough, .length = options.fault_duration};
     recipe.weights[fault_kind::foreign_cluster] = recipe.weights[fault_kind::change_address] = 8;
-    if (!how.plan) how.plan = fault_plan{{}, how.fault_duration, recipe};
-    simulated_cluster cluster{how, counter_service()};
+    if (!options.plan) options.plan = fault_plan{{}, options.fault_duration, recipe};
+    simulated_cluster cluster{options, counter_service()};
     std::vector<simulated_call<Total>> calls;
     cluster.run_every(50ms, [&] {
       const auto& at = cluster.nodes()[calls.size() % cluster.nodes().size()];

@@ -1,5 +1,7 @@
-// How much memory a simulated cluster takes over time: five nodes, 200 requests a second of virtual
-// time on a thousand counters, calm faults. usage: simulation_memory_bench [VIRTUAL_MINUTES=60]
+// Measures the memory use of a simulated cluster over time, with five nodes, calm faults, and 200
+// requests per virtual second on 1,000 counters.
+//
+// Usage: simulation_memory_bench [VIRTUAL_MINUTES=60]
 #include <understudy/simulated_cluster.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -24,11 +26,11 @@ double resident_mib() {
 }
 
 int run(int minutes) {
-  understudy::cluster_options how;
-  how.nodes = 5;
-  how.fault_intensity = understudy::intensity::calm;
-  how.fault_duration = std::chrono::minutes{minutes};
-  understudy::simulated_cluster cluster{how, counter_service()};
+  understudy::cluster_options options;
+  options.nodes = 5;
+  options.fault_intensity = understudy::intensity::calm;
+  options.fault_duration = std::chrono::minutes{minutes};
+  understudy::simulated_cluster cluster{options, counter_service()};
   std::uint64_t submitted = 0, done = 0;
   cluster.run_every(5ms, [&] {
     const auto number = submitted++;

@@ -1,4 +1,5 @@
-// A service with partitions: each a group of its own, one service for its clients.
+// Tests a partitioned service in a simulated cluster. Each partition is a separate Raft group, and
+// clients see one service.
 #include <understudy/testing.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -21,21 +22,21 @@ std::string name_of(std::uint64_t counter) {
   return "counter-" + std::to_string(counter);
 }
 
-/// What clients were told of additions of one, by the counter's name.
-struct told {
+/// The outcomes of the increments of one counter.
+struct outcome_counts {
   std::int64_t done = 0;
   std::int64_t unknown = 0;
   std::int64_t open = 0;
 };
 
-/// Adds one to some counter now and then, from every node that runs and is not stopped.
+/// Increments a random counter every 10 ms through a random node that is not paused.
 class adding_load {
  public:
   explicit adding_load(simulated_cluster& cluster) : cluster_(cluster) {
     cluster_.run_every(10ms, [this] { return add(); });
   }
   void stop() { stopped_ = true; }
-  const std::map<std::string, told>& counters() const { return counters_; }
+  const std::map<std::string, outcome_counts>& counters() const { return counters_; }
   bool idle() const {
     return std::ranges::all_of(counters_, [](const auto& each) { return each.second.open == 0; });
   }
@@ -43,28 +44,28 @@ class adding_load {
  private:
   bool add() {
     if (stopped_) return false;
-    auto& chance = cluster_.world().random();
+    auto& random = cluster_.world().random();
     const auto& nodes = cluster_.nodes();
-    const auto& at = nodes[chance.between(0, nodes.size() - 1)];
+    const auto& at = nodes[random.between(0, nodes.size() - 1)];
     if (cluster_.node(at).paused()) return true;
-    const auto name = name_of(chance.between(1, 12));
-    auto& what = counters_[name];
-    ++what.open;
+    const auto name = name_of(random.between(1, 12));
+    auto& counts = counters_[name];
+    ++counts.open;
     cluster_.client_at(at)
         .call<Add, Total>([&](Add::Builder to) {
           to.setName(name);
           to.setAmount(1);
         })
-        .then([&what](const simulated_call<Total>& call) {
-          --what.open;
-          if (call.done()) ++what.done;
-          if (call.outcome() == outcome_kind::unknown) ++what.unknown;
+        .then([&counts](const simulated_call<Total>& call) {
+          --counts.open;
+          if (call.done()) ++counts.done;
+          if (call.outcome() == outcome_kind::unknown) ++counts.unknown;
         });
     return true;
   }
 
   simulated_cluster& cluster_;
-  std::map<std::string, told> counters_;
+  std::map<std::string, outcome_counts> counters_;
   bool stopped_ = false;
 };
 
@@ -75,21 +76,22 @@ std::int64_t read(simulated_cluster& cluster, const std::string& at, const std::
   return got.done() ? got.reply().getValue() : -1;
 }
 
-TEST(Partitions, EachHasALeaderAndKeepsItsOwnKeys) {
+TEST(Partitions, EachPartitionElectsALeaderAndServesItsKeys) {
   simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions}, counter_service()};
   ASSERT_TRUE(cluster.wait_for_leader());
   adding_load load{cluster};
   cluster.advance(2s);
   load.stop();
   ASSERT_TRUE(cluster.advance_until([&] { return load.idle(); }, 10s));
-  for (const auto& [name, what] : load.counters())
-    for (const auto& node : cluster.nodes()) EXPECT_EQ(read(cluster, node, name), what.done);
+  for (const auto& [name, counts] : load.counters())
+    for (const auto& node : cluster.nodes()) EXPECT_EQ(read(cluster, node, name), counts.done);
   cluster.advance(1s);
   EXPECT_EQ(cluster.describe_divergence(), "");
 }
 
-// A node dies that led some partitions: these get other leaders, and the rest notice nothing.
-TEST(Partitions, GoOnWithoutANode) {
+// The partitions that the crashed node led elect new leaders. The other partitions keep their
+// epoch.
+TEST(Partitions, NodeCrashAffectsOnlyThePartitionsThatTheNodeLed) {
   simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions}, counter_service()};
   ASSERT_TRUE(cluster.wait_for_leader());
   adding_load load{cluster};
@@ -107,30 +109,30 @@ TEST(Partitions, GoOnWithoutANode) {
   cluster.run_liveness_phase();
 }
 
-// Under faults of every kind: what was acknowledged is counted, once, whichever partition has it.
-TEST(Partitions, KeepWhatTheyAcknowledged) {
+// Under random faults, every acknowledged increment is counted exactly once in every partition.
+TEST(Partitions, KeepAcknowledgedWritesUnderFaults) {
   sweep({.nodes = 3,
          .fault_intensity = intensity::rough,
          .fault_duration = 5s,
          .partitions = partitions},
-        12, [](const cluster_options& how) {
-          simulated_cluster cluster{how, counter_service()};
+        12, [](const cluster_options& options) {
+          simulated_cluster cluster{options, counter_service()};
           adding_load load{cluster};
           cluster.run_safety_phase();
           cluster.run_liveness_phase();
           load.stop();
           ASSERT_TRUE(cluster.advance_until([&] { return load.idle(); }, 30s));
-          for (const auto& [name, what] : load.counters()) {
+          for (const auto& [name, counts] : load.counters()) {
             const auto value = read(cluster, "a", name);
-            EXPECT_GE(value, what.done) << name;
-            EXPECT_LE(value, what.done + what.unknown) << name;
+            EXPECT_GE(value, counts.done) << name;
+            EXPECT_LE(value, counts.done + counts.unknown) << name;
           }
         });
 }
 
-// A node with another number of partitions in its configuration has other actor keys, so the groups
-// ignore its messages.
-TEST(Partitions, OfAnotherNumberAreNoMembersOfTheirGroups) {
+// A node that is configured with a different partition count uses different actor keys, so the
+// groups ignore the node's messages.
+TEST(Partitions, ReplicaKeyDependsOnThePartitionCount) {
   EXPECT_NE(replica_key("counter", {0, 4}), replica_key("counter", {0, 8}));
   EXPECT_NE(replica_key("counter", {0, 4}), replica_key("counter"));
   EXPECT_EQ(replica_key("counter", {0, 1}), replica_key("counter"));

@@ -1,6 +1,6 @@
-// Priorities: who leads if it can, and who never does. That a node of priority 0 neither leads nor
-// stands is checked after every event (cluster_options::priorities). What they are under faults is
-// in leader_follower/sweep_test.cpp.
+// Tests election priorities in a simulated cluster. The simulator checks after every event that a
+// node with priority 0 neither campaigns nor leads (cluster_options::priorities).
+// leader_follower/sweep_test.cpp tests priorities under random faults.
 #include <understudy/testing.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -15,15 +15,16 @@ namespace {
 
 using namespace std::chrono_literals;
 
-using given = std::map<std::string, unsigned>;
+using priority_map = std::map<std::string, unsigned>;
 
-simulated_cluster with(given priorities, std::uint64_t seed = test_seed(), std::size_t nodes = 3) {
+simulated_cluster cluster_with(priority_map priorities, std::uint64_t seed = test_seed(),
+                               std::size_t nodes = 3) {
   return simulated_cluster{
       {.nodes = nodes, .seed = seed, .restart_delay = 1h, .priorities = std::move(priorities)},
       counter_service()};
 }
 
-epoch led_in(const simulated_cluster& cluster) {
+epoch leader_epoch(const simulated_cluster& cluster) {
   return cluster.latest_leadership()->epoch;
 }
 
@@ -31,20 +32,20 @@ bool leads_within(simulated_cluster& cluster, const std::string& name, duration 
   return cluster.advance_until([&] { return cluster.leader() == name; }, limit);
 }
 
-TEST(Priority, TheHighestWinsTheFirstElectionAndThenNothingMoves) {
+TEST(Priority, HighestWinsTheFirstElectionAndStaysLeader) {
   for (std::uint64_t seed = test_seed(); seed < test_seed() + 20; ++seed) {
-    auto cluster = with({{"a", 0}, {"c", 10}}, seed);
+    auto cluster = cluster_with({{"a", 0}, {"c", 10}}, seed);
     ASSERT_TRUE(cluster.wait_for_leader());
     EXPECT_EQ(cluster.leader(), "c") << "seed " << seed;
-    const auto before = led_in(cluster);
+    const auto before = leader_epoch(cluster);
     cluster.advance(20s);
-    EXPECT_EQ(led_in(cluster), before) << "seed " << seed;
+    EXPECT_EQ(leader_epoch(cluster), before) << "seed " << seed;
   }
 }
 
-TEST(Priority, TheHighestThatIsLeftWinsTheElectionAfterIt) {
+TEST(Priority, NextHighestWinsAfterTheLeaderCrashes) {
   for (std::uint64_t seed = test_seed(); seed < test_seed() + 20; ++seed) {
-    auto cluster = with({{"b", 5}, {"c", 10}}, seed);
+    auto cluster = cluster_with({{"b", 5}, {"c", 10}}, seed);
     ASSERT_TRUE(leads_within(cluster, "c", 20s));
     cluster.advance(2s);
     cluster.node("c").crash();
@@ -53,8 +54,8 @@ TEST(Priority, TheHighestThatIsLeftWinsTheElectionAfterIt) {
   }
 }
 
-TEST(Priority, TheHighestLeadsAgainOnceItIsBack) {
-  auto cluster = with({{"c", 10}});
+TEST(Priority, HighestRegainsLeadershipAfterARestart) {
+  auto cluster = cluster_with({{"c", 10}});
   ASSERT_TRUE(leads_within(cluster, "c", 20s));
   cluster.advance(1s);
   cluster.node("c").crash();
@@ -62,47 +63,48 @@ TEST(Priority, TheHighestLeadsAgainOnceItIsBack) {
   cluster.advance(2s);
   cluster.node("c").start();
   ASSERT_TRUE(leads_within(cluster, "c", 30s));
-  const auto before = led_in(cluster);
+  const auto before = leader_epoch(cluster);
   cluster.advance(2min);
-  EXPECT_EQ(led_in(cluster), before);
+  EXPECT_EQ(leader_epoch(cluster), before);
 }
 
-// A node that comes and goes does not pull the lead along.
-TEST(Priority, TheHighestHasToStayBeforeItLeadsAgain) {
-  auto cluster = with({{"c", 10}});
+// Leadership does not move to a flapping node.
+TEST(Priority, HighestDoesNotRegainLeadershipWhileFlapping) {
+  auto cluster = cluster_with({{"c", 10}});
   ASSERT_TRUE(leads_within(cluster, "c", 20s));
   cluster.node("c").crash();
   ASSERT_TRUE(cluster.wait_for_leader_among({"a", "b"}));
   cluster.advance(2s);
-  const auto before = led_in(cluster);
+  const auto before = leader_epoch(cluster);
   for (int i = 0; i < 10; ++i) {
     cluster.node("c").start();
     cluster.advance(1s);
     cluster.node("c").crash();
     cluster.advance(1s);
   }
-  EXPECT_EQ(led_in(cluster), before);
+  EXPECT_EQ(leader_epoch(cluster), before);
 }
 
-TEST(Priority, ALeaderThatAnOperatorChoseStays) {
-  auto cluster = with({{"c", 10}});
+TEST(Priority, DoesNotOverrideALeaderThatAnOperatorChose) {
+  auto cluster = cluster_with({{"c", 10}});
   ASSERT_TRUE(leads_within(cluster, "c", 20s));
   cluster.request_leadership_transfer("a");
   ASSERT_TRUE(leads_within(cluster, "a", 5s));
   cluster.advance(1min);
-  EXPECT_EQ(cluster.leader(), "a") << "an operator chose it";
+  EXPECT_EQ(cluster.leader(), "a") << "an operator chose this leader";
   cluster.node("a").crash();
-  EXPECT_TRUE(leads_within(cluster, "c", 5s)) << "until it goes";
+  EXPECT_TRUE(leads_within(cluster, "c", 5s))
+      << "the operator's choice ends when the chosen node fails";
 }
 
-TEST(Priority, EqualOnesChangeNothing) {
-  const auto hash_with = [](const given& priorities) {
-    auto cluster = with(priorities);
+TEST(Priority, EqualPrioritiesBehaveLikeNoPriorities) {
+  const auto hash_with = [](const priority_map& priorities) {
+    auto cluster = cluster_with(priorities);
     EXPECT_TRUE(cluster.wait_for_leader());
     cluster.advance(5s);
-    const auto before = led_in(cluster);
+    const auto before = leader_epoch(cluster);
     cluster.advance(1min);
-    EXPECT_EQ(led_in(cluster), before);
+    EXPECT_EQ(leader_epoch(cluster), before);
     cluster.node(cluster.leader()).crash();
     cluster.advance(1min);
     EXPECT_FALSE(cluster.leader().empty());
@@ -113,14 +115,14 @@ TEST(Priority, EqualOnesChangeNothing) {
   EXPECT_NE(hash_with({{"a", 7}, {"b", 8}, {"c", 9}}), usual);
 }
 
-TEST(Priority, AmongTheHighestWhoeverWasElectedStays) {
+TEST(Priority, ElectedLeaderStaysWhenTiedForHighest) {
   for (std::uint64_t seed = test_seed(); seed < test_seed() + 10; ++seed) {
-    auto cluster = with({{"b", 2}, {"c", 2}}, seed);
+    auto cluster = cluster_with({{"b", 2}, {"c", 2}}, seed);
     ASSERT_TRUE(cluster.wait_for_leader());
     EXPECT_NE(cluster.leader(), "a") << "seed " << seed;
-    const auto before = led_in(cluster);
+    const auto before = leader_epoch(cluster);
     cluster.advance(20s);
-    EXPECT_EQ(led_in(cluster), before) << "seed " << seed;
+    EXPECT_EQ(leader_epoch(cluster), before) << "seed " << seed;
   }
 }
 
@@ -129,7 +131,7 @@ TEST(Priority, PartitionsAreSpreadOverTheHighest) {
   simulated_cluster cluster{
       {.seed = test_seed(), .partitions = partitions, .priorities = {{"a", 2}, {"b", 2}}},
       counter_service()};
-  const auto led = [&] {
+  const auto leader_counts = [&] {
     std::map<std::string, int> count;
     for (std::uint32_t i = 0; i < partitions; ++i) ++count[cluster.leader(i)];
     return count;
@@ -137,32 +139,32 @@ TEST(Priority, PartitionsAreSpreadOverTheHighest) {
   ASSERT_TRUE(cluster.wait_for_leader());
   EXPECT_TRUE(cluster.advance_until(
       [&] {
-        return led() == std::map<std::string, int>{{"a", 4}, {"b", 4}};
+        return leader_counts() == std::map<std::string, int>{{"a", 4}, {"b", 4}};
       },
       30s));
   cluster.advance(1s);
   cluster.node("a").crash();
   EXPECT_TRUE(cluster.advance_until(
       [&] {
-        return led() == std::map<std::string, int>{{"b", 8}};
+        return leader_counts() == std::map<std::string, int>{{"b", 8}};
       },
       30s));
 }
 
-TEST(PriorityZero, IsNotHandedTheLeadByOrder) {
-  auto cluster = with({{"c", 0}});
+TEST(PriorityZero, IsRejectedAsALeadershipTransferTarget) {
+  auto cluster = cluster_with({{"c", 0}});
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
-  const auto before = led_in(cluster);
+  const auto before = leader_epoch(cluster);
   cluster.request_leadership_transfer("c");
   cluster.advance(2s);
-  EXPECT_EQ(led_in(cluster), before);
+  EXPECT_EQ(leader_epoch(cluster), before);
   EXPECT_EQ(cluster.world().coverage().count(coverage_point::leadership_transfer_aborted), 0u)
-      << "refused, not tried";
+      << "the transfer must be rejected without an attempt";
 }
 
-TEST(PriorityZero, IsNotHandedTheLeadByALeaderThatStops) {
-  auto cluster = with({{"a", 3}, {"c", 0}});
+TEST(PriorityZero, IsNotChosenAsSuccessorByAStoppingLeader) {
+  auto cluster = cluster_with({{"a", 3}, {"c", 0}});
   ASSERT_TRUE(leads_within(cluster, "a", 20s));
   cluster.advance(1s);
   ASSERT_TRUE(cluster.node("a").stop());
@@ -170,10 +172,11 @@ TEST(PriorityZero, IsNotHandedTheLeadByALeaderThatStops) {
   EXPECT_EQ(cluster.leader(), "b");
 }
 
-// If only b and c had an entry after a's crash, a could not be elected, and b and c never may:
-// nobody would ever lead. Found by seed 8 of FiveStormEverything.
-TEST(PriorityZero, KnowsOfNothingThatNoDiskHasWhichMayLead) {
-  auto cluster = with({{"b", 0}, {"c", 0}});
+// If only b and c held an entry after a's crash, a could not win an election. Because b and c must
+// never lead, the group would stay without a leader forever. Found by seed 8 of
+// FiveStormEverything.
+TEST(PriorityZero, ReceivesNoEntryBeforeAnElectableNodeHasStoredIt) {
+  auto cluster = cluster_with({{"b", 0}, {"c", 0}});
   ASSERT_TRUE(leads_within(cluster, "a", 5s));
   const auto add = [&] {
     return cluster.client_at("b").call<counter::Add, counter::Total>(
@@ -193,15 +196,15 @@ TEST(PriorityZero, KnowsOfNothingThatNoDiskHasWhichMayLead) {
   cluster.run_liveness_phase();
 }
 
-TEST(PriorityZero, WaitsForOneThatMayLead) {
-  auto cluster = with({{"b", 0}, {"c", 0}});
+TEST(PriorityZero, WaitsForAnElectableNode) {
+  auto cluster = cluster_with({{"b", 0}, {"c", 0}});
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   cluster.node("a").crash();
   cluster.advance(20s);
   EXPECT_EQ(cluster.leader(), "");
   cluster.node("a").start();
-  EXPECT_TRUE(leads_within(cluster, "a", 10s)) << "they vote";
+  EXPECT_TRUE(leads_within(cluster, "a", 10s)) << "nodes with priority 0 still vote";
 }
 
 }  // namespace

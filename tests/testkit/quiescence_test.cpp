@@ -1,5 +1,5 @@
-// Groups that do nothing: no beats, and yet nothing is noticed later than the heartbeat monitor
-// does.
+// Tests quiescence in a simulated cluster. An idle Raft group sends no heartbeats, and still
+// detects a failure as fast as the node-level heartbeat monitor.
 #include <understudy/testing.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -17,11 +17,11 @@ using counter::Add;
 using counter::Get;
 using counter::Total;
 
-constexpr std::uint32_t quiet_partitions = 8;
+constexpr std::uint32_t partition_count = 8;
 
-class QuietGroups : public testing::Test {
+class QuiescentGroups : public testing::Test {
  protected:
-  QuietGroups() {
+  QuiescentGroups() {
     cluster_.network().set_observer([this](const sim::frame_event& seen) {
       if (seen.type == capnp::typeId<message::AppendRequest>()) ++heartbeats_;
     });
@@ -38,34 +38,34 @@ class QuietGroups : public testing::Test {
   }
   static std::string name_in(std::uint32_t partition) {
     for (int i = 0;; ++i)
-      if (auto name = std::to_string(i); partition_of(name, quiet_partitions) == partition)
+      if (auto name = std::to_string(i); partition_of(name, partition_count) == partition)
         return name;
   }
   simulated_call<Total> add(const std::string& at, std::uint32_t partition,
-                            const submit_options& how = {}) {
+                            const submit_options& options = {}) {
     return cluster_.client_at(at).call<Add, Total>(
         [&](Add::Builder add) {
           add.setName(name_in(partition));
           add.setAmount(1);
         },
-        how);
+        options);
   }
   simulated_call<Total> get(const std::string& at, std::uint32_t partition) {
     return cluster_.client_at(at).call<Get, Total>(
         [&](Get::Builder get) { get.setName(name_in(partition)); });
   }
 
-  simulated_cluster cluster_{{.seed = test_seed(), .partitions = quiet_partitions},
+  simulated_cluster cluster_{{.seed = test_seed(), .partitions = partition_count},
                              counter_service()};
   std::size_t heartbeats_ = 0;
 };
 
-TEST_F(QuietGroups, SendNothing) {
+TEST_F(QuiescentGroups, SendNoHeartbeats) {
   settle();
   EXPECT_EQ(heartbeats_during(1min), 0u);
 }
 
-TEST_F(QuietGroups, AnswerAsEverAndAreQuietAgain) {
+TEST_F(QuiescentGroups, ServeRequestsAndQuiesceAgain) {
   settle();
   for (const auto& node : cluster_.nodes()) {
     auto added = add(node, 3);
@@ -80,12 +80,12 @@ TEST_F(QuietGroups, AnswerAsEverAndAreQuietAgain) {
   EXPECT_EQ(cluster_.describe_divergence(), "");
 }
 
-TEST_F(QuietGroups, WakeOnlyThemselves) {
+TEST_F(QuiescentGroups, RequestUnquiescesOnlyOneGroup) {
   settle();
   auto added = add("a", 3);
   ASSERT_TRUE(cluster_.advance_until([&] { return added.completed(); }, 500ms));
   cluster_.advance(1s);
-  // Two followers, some fifteen beats: those of one group.
+  // Only one group sends heartbeats: about fifteen to each of two followers.
   EXPECT_LT(heartbeats_, 8u * 1000u);
   const auto before = heartbeats_;
   auto again = add("a", 3);
@@ -94,7 +94,7 @@ TEST_F(QuietGroups, WakeOnlyThemselves) {
   EXPECT_LT(heartbeats_ - before, 100u);
 }
 
-TEST_F(QuietGroups, NoticeThatTheirLeadersNodeIsGone) {
+TEST_F(QuiescentGroups, DetectTheCrashOfTheLeadersNode) {
   settle();
   const auto gone = cluster_.leader(2);
   cluster_.node(gone).crash();
@@ -102,13 +102,14 @@ TEST_F(QuietGroups, NoticeThatTheirLeadersNodeIsGone) {
       [&] { return !cluster_.leader(2).empty() && cluster_.leader(2) != gone; }, 1s));
   cluster_.node(gone).start();
   EXPECT_TRUE(cluster_.advance_until([&] { return cluster_.leader(2) == gone; }, 30s))
-      << "and balance comes back";
+      << "leader balancing returns the partition";
   cluster_.advance(5s);
   EXPECT_EQ(heartbeats_during(10s), 0u);
 }
 
-// The restart is too fast for anybody to suspect the node: only its new start number shows it.
-TEST_F(QuietGroups, NoticeThatTheirLeadersProcessWasRestarted) {
+// The restart is too fast for the failure detector. Only the new incarnation number reveals the
+// restart.
+TEST_F(QuiescentGroups, DetectAFastRestartOfTheLeadersProcess) {
   settle();
   const auto node = cluster_.leader(2);
   const auto before = cluster_.latest_leadership(2)->epoch;
@@ -121,13 +122,14 @@ TEST_F(QuietGroups, NoticeThatTheirLeadersProcessWasRestarted) {
   EXPECT_EQ(cluster_.describe_divergence(), "");
 }
 
-// The leader's process lives on and sends heartbeats; only the replica's actors are started again.
-TEST_F(QuietGroups, GoOnWhenOnlyTheLeadersSeatHasEnded) {
+// The leader's process keeps running and sending node heartbeats. Only the replica's actors
+// restart.
+TEST_F(QuiescentGroups, ServeRequestsAfterTheLeadersReplicaRestarts) {
   settle();
   auto& node = cluster_.node(cluster_.leader(2));
   node.call([&] {
     caf::anon_send_exit(
-        node.context()->registry->find(replica_key("counter", {2, quiet_partitions})),
+        node.context()->registry->find(replica_key("counter", {2, partition_count})),
         caf::exit_reason::kill);
   });
   cluster_.advance(50ms);
@@ -138,15 +140,15 @@ TEST_F(QuietGroups, GoOnWhenOnlyTheLeadersSeatHasEnded) {
   EXPECT_TRUE(added.done()) << added.error_message();
 }
 
-// The same without a client. A resting follower hears the node's heartbeats, but must give up
-// its leader once that node's new replica asks for votes.
-TEST_F(QuietGroups, FollowALeaderWhoseSeatHasEndedWhenItStandsAnew) {
+// The leader's replica restarts while no client is active. A quiescent follower still receives the
+// node's heartbeats, but must abandon the leader once the restarted replica requests votes.
+TEST_F(QuiescentGroups, ElectALeaderWhenTheRestartedReplicaCampaigns) {
   settle();
   const auto before = cluster_.latest_leadership(2)->epoch;
   auto& node = cluster_.node(cluster_.leader(2));
   node.call([&] {
     caf::anon_send_exit(
-        node.context()->registry->find(replica_key("counter", {2, quiet_partitions})),
+        node.context()->registry->find(replica_key("counter", {2, partition_count})),
         caf::exit_reason::kill);
   });
   EXPECT_TRUE(cluster_.advance_until(
@@ -154,30 +156,30 @@ TEST_F(QuietGroups, FollowALeaderWhoseSeatHasEndedWhenItStandsAnew) {
       3s));
 }
 
-// One follower does not hear the leader, and asks for votes. The other one rests, knows that the
-// leader lives, and refuses.
-TEST_F(QuietGroups, KeepALeaderThatOnlyOneDoesNotHear) {
+// One follower loses contact with the leader and requests votes. The other follower is quiescent,
+// knows that the leader is alive, and rejects the request.
+TEST_F(QuiescentGroups, KeepALeaderThatOnlyOneFollowerCannotReach) {
   settle();
-  const auto leads = cluster_.leader(2);
+  const auto leader = cluster_.leader(2);
   const auto before = cluster_.latest_leadership(2)->epoch;
-  cluster_.network().cut(leads, leads == "a" ? "b" : "a");
+  cluster_.network().cut(leader, leader == "a" ? "b" : "a");
   cluster_.advance(3s);
-  EXPECT_EQ(cluster_.leader(2), leads);
+  EXPECT_EQ(cluster_.leader(2), leader);
   EXPECT_EQ(cluster_.latest_leadership(2)->epoch, before);
   cluster_.run_liveness_phase();
 }
 
-// The leader's disk alone acknowledges, while the other disks hang: the leader goes on beating
-// until the others know of the commit.
-TEST_F(QuietGroups, RestOnceAllKnowOfEveryCommit) {
+// The leader acknowledges an asynchronous write while the followers' disks hang. The leader must
+// keep sending heartbeats until the followers have learned of the commit.
+TEST_F(QuiescentGroups, QuiesceOnlyAfterAllFollowersKnowTheCommitIndex) {
   settle();
-  const auto leads = cluster_.leader(2);
-  auto first = add(leads, 2);
+  const auto leader = cluster_.leader(2);
+  auto first = add(leader, 2);
   ASSERT_TRUE(cluster_.advance_until([&] { return first.done(); }, 500ms));
   cluster_.advance(1s);
   for (const auto& name : cluster_.nodes())
-    if (name != leads) cluster_.node(name).disk().hang();
-  auto added = add(leads, 2, {.acknowledge = acknowledgement::async});
+    if (name != leader) cluster_.node(name).disk().hang();
+  auto added = add(leader, 2, {.acknowledge = acknowledgement::async});
   cluster_.advance(3s);
   EXPECT_TRUE(added.done()) << added.error_message();
   for (const auto& name : cluster_.nodes()) cluster_.node(name).disk().unhang();
@@ -186,8 +188,8 @@ TEST_F(QuietGroups, RestOnceAllKnowOfEveryCommit) {
   EXPECT_EQ(heartbeats_during(1s), 0u);
 }
 
-// A leader that is cut off while its group rests must not answer from its old records.
-TEST_F(QuietGroups, DoNotAnswerFromALeaderThatIsCutOff) {
+// A leader that is partitioned while the group is quiescent must not serve stale reads.
+TEST_F(QuiescentGroups, ServeNoStaleReadsFromAPartitionedLeader) {
   settle();
   const auto former = cluster_.leader(2);
   auto first = add(former, 2);
@@ -204,7 +206,7 @@ TEST_F(QuietGroups, DoNotAnswerFromALeaderThatIsCutOff) {
   EXPECT_TRUE(cluster_.advance_until([&] { return second.done(); }, 2s));
   cluster_.advance(6s);
   EXPECT_TRUE(read.completed());
-  EXPECT_FALSE(read.done()) << "by then the counter stood at 2";
+  EXPECT_FALSE(read.done()) << "the read would be stale, because the counter is now 2";
   cluster_.run_liveness_phase();
 }
 

@@ -1,4 +1,4 @@
-// What the public kit promises about clusters and clients.
+// Tests the public testkit API: simulated_cluster and simulated_client.
 #include <understudy/testing.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -12,17 +12,17 @@ using namespace std::chrono_literals;
 using counter::Add;
 using counter::Total;
 
-void one(Add::Builder add) {
+void add_one(Add::Builder add) {
   add.setName("x");
   add.setAmount(1);
 }
 
-simulated_cluster three() {
+simulated_cluster three_node_cluster() {
   return simulated_cluster{{.seed = test_seed()}, counter_service()};
 }
 
-TEST(SimulatedCluster, ElectsWhomItIsTold) {
-  auto cluster = three();
+TEST(SimulatedCluster, TransfersLeadershipToTheRequestedNode) {
+  auto cluster = three_node_cluster();
   for (const auto* name : {"c", "a", "b"}) {
     EXPECT_TRUE(cluster.transfer_leadership(name));
     EXPECT_EQ(cluster.leader(), name);
@@ -30,7 +30,7 @@ TEST(SimulatedCluster, ElectsWhomItIsTold) {
 }
 
 TEST(SimulatedCluster, HasNoLeaderWithoutAMajority) {
-  auto cluster = three();
+  auto cluster = three_node_cluster();
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.node("a").crash();
   cluster.node("b").crash();
@@ -39,13 +39,13 @@ TEST(SimulatedCluster, HasNoLeaderWithoutAMajority) {
   EXPECT_FALSE(cluster.wait_for_leader(5s));
 }
 
-TEST(SimulatedCluster, SaysInWhatReplicasDiffer) {
-  auto cluster = three();
+TEST(SimulatedCluster, DescribesHowReplicasDiverge) {
+  auto cluster = three_node_cluster();
   ASSERT_TRUE(cluster.transfer_leadership("a"));
   cluster.advance(100ms);
   EXPECT_EQ(cluster.describe_divergence(), "");
   cluster.network().isolate({"c"});
-  auto added = cluster.client_at("a").call<Add, Total>(one);
+  auto added = cluster.client_at("a").call<Add, Total>(add_one);
   ASSERT_TRUE(cluster.advance_until([&] { return added.completed(); }, 1s));
   EXPECT_NE(cluster.describe_divergence().find("has applied"), std::string::npos);
   cluster.node("c").crash();
@@ -54,16 +54,16 @@ TEST(SimulatedCluster, SaysInWhatReplicasDiffer) {
   EXPECT_TRUE(cluster.replicas_agree());
 }
 
-TEST(SimulatedCluster, CallsEveryIntervalUntilToldToStop) {
-  auto cluster = three();
+TEST(SimulatedCluster, RunEveryRepeatsUntilTheCallbackReturnsFalse) {
+  auto cluster = three_node_cluster();
   int calls = 0;
   cluster.run_every(10ms, [&] { return ++calls < 5; });
   cluster.advance(1s);
   EXPECT_EQ(calls, 5);
 }
 
-TEST(SimulatedCluster, FailsALivenessPhaseThatCannotEnd) {
-  auto cluster = three();
+TEST(SimulatedCluster, FailsTheLivenessPhaseIfTheClusterNeverRecovers) {
+  auto cluster = three_node_cluster();
   cluster.run_every(10ms, [&] {
     cluster.node("a").crash();
     return true;
@@ -71,59 +71,60 @@ TEST(SimulatedCluster, FailsALivenessPhaseThatCannotEnd) {
   EXPECT_THROW(cluster.run_liveness_phase(3s), simulation_failure);
 }
 
-TEST(SimulatedClient, GivesTheReplyOfACallThatIsDone) {
-  auto cluster = three();
+TEST(SimulatedClient, ProvidesTheReplyOnceACallIsDone) {
+  auto cluster = three_node_cluster();
   auto& client = cluster.client_at("b");
-  auto first = client.call<Add, Total>(one);
+  auto first = client.call<Add, Total>(add_one);
   EXPECT_FALSE(first.completed());
   EXPECT_THROW((void)first.reply(), std::logic_error);
   EXPECT_EQ(client.pending_count(), 1u);
-  std::int64_t told = 0;
-  first.then([&](const simulated_call<Total>& call) { told = call.reply().getValue(); });
+  std::int64_t callback_result = 0;
+  first.then([&](const simulated_call<Total>& call) { callback_result = call.reply().getValue(); });
   ASSERT_TRUE(cluster.advance_until([&] { return first.completed(); }, 5s));
   EXPECT_TRUE(first.done());
   EXPECT_EQ(first.reply().getValue(), 1);
-  EXPECT_EQ(told, 1);
+  EXPECT_EQ(callback_result, 1);
   EXPECT_EQ(client.pending_count(), 0u);
 }
 
 TEST(SimulatedClient, CannotCallFromANodeThatIsDown) {
-  auto cluster = three();
+  auto cluster = three_node_cluster();
   cluster.node("b").crash();
-  const auto call = cluster.client_at("b").call<Add, Total>(one);
+  const auto call = cluster.client_at("b").call<Add, Total>(add_one);
   EXPECT_EQ(call.outcome(), outcome_kind::rejected);
   EXPECT_EQ(call.error_message(), "b is down");
 }
 
-TEST(SimulatedClient, DoesNotKnowWhatBecameOfACallWhenItsNodeGoesDown) {
-  auto cluster = three();
+TEST(SimulatedClient, ReportsUnknownWhenItsNodeCrashes) {
+  auto cluster = three_node_cluster();
   ASSERT_TRUE(cluster.transfer_leadership("a"));
   auto& client = cluster.client_at("b");
-  auto call = client.call<Add, Total>(one);
+  auto call = client.call<Add, Total>(add_one);
   cluster.node("b").crash();
   EXPECT_EQ(call.outcome(), outcome_kind::unknown);
   cluster.node("b").restart();
-  auto again = client.call<Add, Total>(one);
+  auto again = client.call<Add, Total>(add_one);
   EXPECT_TRUE(cluster.advance_until([&] { return again.completed(); }, 5s));
   EXPECT_TRUE(again.done()) << again.error_message();
 }
 
-TEST(SimulatedClient, IsOneOfManyOnItsNode) {
-  auto cluster = three();
-  auto first = cluster.client_at("a", 0).call<Add, Total>(one);
-  auto second = cluster.client_at("a", 1).call<Add, Total>(one);
+TEST(SimulatedClient, CanShareANodeWithOtherClients) {
+  auto cluster = three_node_cluster();
+  auto first = cluster.client_at("a", 0).call<Add, Total>(add_one);
+  auto second = cluster.client_at("a", 1).call<Add, Total>(add_one);
   cluster.advance(2s);
   ASSERT_TRUE(first.done() && second.done());
   EXPECT_EQ(first.reply().getValue() + second.reply().getValue(), 3);
 }
 
-TEST(SimulatedClient, LeavesOpenCallsAloneWhenTheClusterEnds) {
-  bool told = false;
+TEST(SimulatedClient, RunsNoCallbacksWhenTheClusterIsDestroyed) {
+  bool callback_result = false;
   {
-    auto cluster = three();
-    cluster.client_at("a").call<Add, Total>(one).then([&](const auto&) { told = true; });
+    auto cluster = three_node_cluster();
+    cluster.client_at("a").call<Add, Total>(add_one).then(
+        [&](const auto&) { callback_result = true; });
   }
-  EXPECT_FALSE(told);
+  EXPECT_FALSE(callback_result);
 }
 
 }  // namespace

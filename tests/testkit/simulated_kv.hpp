@@ -1,5 +1,5 @@
 #pragma once
-/// Redis commands to a simulated cluster of kv.
+/// Helpers that send Redis commands to a simulated kv cluster.
 
 #include <understudy/testing.hpp>
 
@@ -12,12 +12,12 @@
 
 namespace understudy {
 
-/// `remember`: see Request.remember.
+/// Returns a request builder for the command `words`. `cache_reply` sets Request.cacheReply.
 inline simulated_client::request_builder command_of(std::vector<std::string> words,
-                                                    bool remember = false) {
-  return [words = std::move(words), remember](message::Request::Builder to) {
+                                                    bool cache_reply = false) {
+  return [words = std::move(words), cache_reply](message::Request::Builder to) {
     to.setType(capnp::typeId<kv::Command>());
-    to.setCacheReply(remember);
+    to.setCacheReply(cache_reply);
     auto list =
         to.getBody().initAs<kv::Command>().initArguments(static_cast<unsigned>(words.size()));
     for (unsigned i = 0; i < list.size(); ++i)
@@ -25,12 +25,13 @@ inline simulated_client::request_builder command_of(std::vector<std::string> wor
   };
 }
 
+/// Submits a command through the client at `node` without advancing time.
 inline simulated_call<kv::Reply> begin_command(simulated_cluster& cluster, const std::string& node,
                                                const std::vector<std::string>& words) {
   return cluster.client_at(node).call_any<kv::Reply>(command_of(words));
 }
 
-/// The reply; or why there is none.
+/// Returns the reply as text, or the error message if the call is not done.
 inline std::string reply_of(const simulated_call<kv::Reply>& call) {
   if (!call.done()) return call.error_message();
   const auto reply = call.reply();
@@ -40,6 +41,8 @@ inline std::string reply_of(const simulated_call<kv::Reply>& call) {
   return {reinterpret_cast<const char*>(reply.getBulk().begin()), reply.getBulk().size()};
 }
 
+/// Submits a command, advances time by up to 10 s until the call completes, and returns reply_of()
+/// for the call.
 inline std::string run_command(simulated_cluster& cluster, const std::string& node,
                                const std::vector<std::string>& words) {
   auto call = begin_command(cluster, node, words);

@@ -1,4 +1,5 @@
-// A sweep reports the seed that fails, the shortest plan, and how to run it again.
+// Tests seed sweeps and fault plan shrinking. A failing sweep reports the seed, a minimal fault
+// plan and the command that replays the run.
 #include <understudy/testing.hpp>
 
 #include "apps/counter/counter_service.hpp"
@@ -27,37 +28,37 @@ bool crashes_node(const fault_plan& plan, const std::string& node) {
   return std::ranges::any_of(plan.faults, [&](const fault& f) { return f.nodes.front() == node; });
 }
 
-TEST(Shrink, LeavesOutAllThatTheFailureDoesNotNeed) {
+TEST(Shrink, RemovesFaultsThatTheFailureDoesNotNeed) {
   const auto plan = crashes({"a", "b", "c", "a", "d", "e", "c", "b", "a", "e"});
   const auto least = shrink(
       plan, [](const fault_plan& p) { return crashes_node(p, "d") && crashes_node(p, "b"); }, 1000);
   ASSERT_EQ(least.faults.size(), 2u) << to_string(least);
   EXPECT_TRUE(crashes_node(least, "b") && crashes_node(least, "d"));
-  EXPECT_LE(least.faults.front().lasts, 2ms) << "as short as it still fails";
+  EXPECT_LE(least.faults.front().lasts, 2ms) << "the fault durations must shrink too";
 }
 
-TEST(Shrink, NeedsNoFaultsWhenTheRunFailsWithout) {
+TEST(Shrink, RemovesAllFaultsIfTheRunFailsWithoutFaults) {
   EXPECT_TRUE(shrink(
                   crashes({"a", "b"}), [](const auto&) { return true; }, 1000)
                   .faults.empty());
 }
 
-TEST(Shrink, KeepsThePlanWhenNothingCanGo) {
+TEST(Shrink, KeepsThePlanIfEveryFaultIsNeeded) {
   const auto plan = crashes({"a", "b", "c"});
   const auto all = [&](const fault_plan& p) { return to_string(p) == to_string(plan); };
   EXPECT_EQ(to_string(shrink(plan, all, 1000)), to_string(plan));
 }
 
-TEST(Shrink, KeepsToItsNumberOfRuns) {
+TEST(Shrink, RespectsTheRunLimit) {
   std::size_t runs = 0;
   (void)shrink(
       crashes({"a", "b", "c", "d", "e"}), [&](const auto&) { return ++runs % 2 == 0; }, 7);
   EXPECT_EQ(runs, 7u);
 }
 
-/// Fails when a crash that the plan brings is noticed while the cluster runs.
-void fails_when_c_crashes(const cluster_options& how) {
-  simulated_cluster cluster{how, counter_service()};
+/// A scenario that fails if the fault plan crashes node c.
+void fails_when_c_crashes(const cluster_options& options) {
+  simulated_cluster cluster{options, counter_service()};
   cluster.world().add_check("c runs", [&]() -> std::optional<std::string> {
     if (cluster.node("c").running()) return std::nullopt;
     return "c is down";
@@ -66,11 +67,12 @@ void fails_when_c_crashes(const cluster_options& how) {
 }
 
 TEST(Sweep, FindsTheShortestPlanThatFails) {
-  cluster_options how;
-  how.seed = 5;
-  how.plan = crashes({"a", "b", "c", "b", "a"});
-  const auto failed = run_seed(
-      how, [](const cluster_options& with) { return run_scenario(fails_when_c_crashes, with); });
+  cluster_options options;
+  options.seed = 5;
+  options.plan = crashes({"a", "b", "c", "b", "a"});
+  const auto failed = run_seed(options, [](const cluster_options& attempt) {
+    return run_scenario(fails_when_c_crashes, attempt);
+  });
   ASSERT_TRUE(failed);
   EXPECT_EQ(failed->original_fault_count, 5u);
   ASSERT_EQ(failed->plan.faults.size(), 1u);
@@ -78,43 +80,43 @@ TEST(Sweep, FindsTheShortestPlanThatFails) {
   const auto report = failed->report("COMMAND");
   EXPECT_THAT(report, HasSubstr("seed 5 fails"));
   EXPECT_THAT(report, HasSubstr("c is down"));
-  EXPECT_THAT(report, HasSubstr("shortest part found of 5"));
+  EXPECT_THAT(report, HasSubstr("shrunk from 5"));
   EXPECT_THAT(report, HasSubstr("crash c"));
   EXPECT_THAT(report, HasSubstr("replay: COMMAND"));
 }
 
-TEST(Sweep, TellsOfFailedExpectationsWithTheCommandThatReplaysThem) {
+TEST(Sweep, ReportsFailedExpectationsWithAReplayCommand) {
   testing::TestPartResultArray results;
   {
     using reporter = testing::ScopedFakeTestPartResultReporter;
     reporter quiet{reporter::INTERCEPT_ONLY_CURRENT_THREAD, &results};
-    sweep({.seed = 3, .fault_duration = 1s}, 2, [](const cluster_options& how) {
-      simulated_cluster cluster{how, counter_service()};
+    sweep({.seed = 3, .fault_duration = 1s}, 2, [](const cluster_options& options) {
+      simulated_cluster cluster{options, counter_service()};
       cluster.advance(10ms);
       EXPECT_NE(cluster.now(), 10ms) << "so it fails";
     });
   }
   ASSERT_EQ(results.size(), 1) << "one report of the first seed that fails";
-  const std::string told = results.GetTestPartResult(0).message();
-  EXPECT_THAT(told, HasSubstr("so it fails"));
-  EXPECT_THAT(told, HasSubstr("without any fault"));
-  EXPECT_THAT(told, HasSubstr("UNDERSTUDY_SEED=3"));
-  EXPECT_THAT(told, HasSubstr("UNDERSTUDY_PLAN="));
-  EXPECT_THAT(told, HasSubstr("--gtest_filter=Sweep.TellsOf"));
+  const std::string report = results.GetTestPartResult(0).message();
+  EXPECT_THAT(report, HasSubstr("so it fails"));
+  EXPECT_THAT(report, HasSubstr("without any fault"));
+  EXPECT_THAT(report, HasSubstr("UNDERSTUDY_SEED=3"));
+  EXPECT_THAT(report, HasSubstr("UNDERSTUDY_PLAN="));
+  EXPECT_THAT(report, HasSubstr("--gtest_filter=Sweep.ReportsFailedExpectations"));
 }
 
-TEST(Sweep, RunsEverySeedOfAScenarioThatHolds) {
+TEST(Sweep, RunsEverySeedOfAPassingScenario) {
   std::vector<std::uint64_t> seeds;
   sweep({.seed = 3, .fault_duration = 1s}, 4,
-        [&](const cluster_options& how) { seeds.push_back(how.seed); });
+        [&](const cluster_options& options) { seeds.push_back(options.seed); });
   EXPECT_EQ(seeds.size(), sim::number_from_environment("UNDERSTUDY_SEED") ? 1u : 4u);
 }
 
 TEST(Sweep, PlaysThePlanOfItsSeed) {
   sweep({.nodes = 3, .fault_intensity = intensity::brutal, .fault_duration = 3s}, 2,
-        [](const cluster_options& how) {
-          simulated_cluster cluster{how, counter_service()};
-          EXPECT_EQ(to_string(cluster.plan()), to_string(fault_plan_of(how)));
+        [](const cluster_options& options) {
+          simulated_cluster cluster{options, counter_service()};
+          EXPECT_EQ(to_string(cluster.plan()), to_string(fault_plan_of(options)));
           EXPECT_FALSE(cluster.plan().faults.empty());
         });
 }

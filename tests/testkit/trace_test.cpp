@@ -1,4 +1,5 @@
-// A run can be drawn: who led when, what was sent, what broke.
+// Tests the trace recorder and the HTML trace page, which show the roles, frames and faults of a
+// simulated run.
 #include "actors/testkit/trace_page.hpp"
 #include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/gtest.hpp"
@@ -17,9 +18,9 @@ fault_plan crash_of_a() {
   return {{{1s, 500ms, fault_kind::crash, {"a"}}}, 3s};
 }
 
-bool spent(const trace_record& run, const std::string& node, const std::string& as) {
-  return std::ranges::any_of(run.spans,
-                             [&](const trace_span& s) { return s.node == node && s.state == as; });
+bool has_span(const trace_record& run, const std::string& node, const std::string& state) {
+  return std::ranges::any_of(
+      run.spans, [&](const trace_span& s) { return s.node == node && s.state == state; });
 }
 
 TEST(Trace, RecordsRolesFaultsAndFrames) {
@@ -28,9 +29,9 @@ TEST(Trace, RecordsRolesFaultsAndFrames) {
   cluster.run_safety_phase();
   const auto run = recorder.record("");
   EXPECT_EQ(run.length, 3s);
-  EXPECT_TRUE(spent(run, "a", "down"));
-  EXPECT_TRUE(spent(run, "a", "follower"));
-  EXPECT_TRUE(std::ranges::any_of(run.nodes, [&](auto& n) { return spent(run, n, "leader"); }));
+  EXPECT_TRUE(has_span(run, "a", "down"));
+  EXPECT_TRUE(has_span(run, "a", "follower"));
+  EXPECT_TRUE(std::ranges::any_of(run.nodes, [&](auto& n) { return has_span(run, n, "leader"); }));
   ASSERT_EQ(run.faults.size(), 1u);
   const auto type = [](const std::string& name) {
     return [name](const trace_frame& f) { return f.type == name; };
@@ -38,7 +39,7 @@ TEST(Trace, RecordsRolesFaultsAndFrames) {
   EXPECT_TRUE(std::ranges::any_of(run.frames, type("VoteRequest")));
   EXPECT_TRUE(std::ranges::any_of(run.frames, type("AppendReply")));
   for (const auto& name : run.nodes) {
-    // Every moment of a node is in exactly one span.
+    // The spans of a node cover the run without gaps or overlaps.
     duration until{0};
     for (const auto& s : run.spans) {
       if (s.node != name) continue;
@@ -49,7 +50,7 @@ TEST(Trace, RecordsRolesFaultsAndFrames) {
   }
 }
 
-TEST(Trace, ChangesNothingOfTheRun) {
+TEST(Trace, RecordingDoesNotChangeTheRun) {
   const auto hash = [](bool traced) {
     simulated_cluster cluster{{.seed = 4, .plan = crash_of_a()}, counter_service()};
     std::optional<trace_recorder> recorder;
@@ -69,7 +70,7 @@ TEST(Trace, KeepsABoundedNumberOfFrames) {
   EXPECT_GT(run.frames_omitted, 0u);
 }
 
-TEST(TracePage, HoldsAllAndNeedsNoNetwork) {
+TEST(TracePage, IsSelfContainedAndEscapesText) {
   trace_record run;
   run.nodes = {"a"};
   run.length = 1s;

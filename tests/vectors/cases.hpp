@@ -1,12 +1,13 @@
 #pragma once
-/// Files of recorded cases: facts from the documentation and tests of other systems, each with its
-/// right result, to be run on the product's own functions.
+/// Reads files of test vectors. Each test vector is a scenario from the documentation or tests of
+/// another system, with the expected result. The scenarios run against Understudy's CRDT code.
 ///
-/// A file has a line for each case, of columns parted by tabs. Its first lines may be comments (#),
-/// then come the columns' names, which tell what the cases are:
-///   id type steps expect ours source          timelines of leaders, see timeline.hpp
-///   suite case input expected checked source  functions and stories of replicas, see suites.hpp
-/// Errors: a file with other columns is refused. A line that is malformed is a case that fails.
+/// A file has one case per line, with tab-separated columns. Lines that start with # are comments.
+/// The first other line names the columns and thereby selects the kind of case:
+///   id type steps expect ours source          multi-leader timelines, see timeline.hpp
+///   suite case input expected checked source  version vector and replica cases, see suites.hpp
+///
+/// A file with other columns is rejected. A malformed line becomes a failing case.
 
 #include <understudy/error.hpp>
 
@@ -20,11 +21,12 @@ namespace understudy::test::vectors {
 struct recorded_case {
   std::string id;
   std::string type;
-  /// What went wrong; empty: nothing. Null: what the case is about is not built.
+  /// Runs the case and returns a failure message, which is empty on success. Null if the feature
+  /// that the case needs is not implemented.
   std::function<std::string()> run;
 };
 
-/// `name` is what errors call the file.
+/// Parses all cases from `in`. `name` is the file name for error messages.
 understudy::result<std::vector<recorded_case>> read_cases(std::istream& in,
                                                           const std::string& name);
 

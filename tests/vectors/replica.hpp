@@ -1,5 +1,6 @@
 #pragma once
-/// A replica that takes writes, without a node: records, a clock, and a log of all that it applied.
+/// An in-memory CRDT replica for test vectors, without a node. The replica has a record store, a
+/// hybrid logical clock and a log of all applied entries.
 
 #include "runtime/crdt/request_view.hpp"
 
@@ -13,32 +14,32 @@ constexpr std::int64_t second_ms = 1000;
 
 class replica {
  public:
-  /// Of equal stamps the higher name's is the newer.
+  /// On equal timestamps, the version from the replica with the greater name wins.
   replica(std::string name, understudy::crdt::origin_id origin)
       : name_(std::move(name)), origin_(origin) {}
 
   const std::string& name() const { return name_; }
   const understudy::crdt::record_store& records() const { return records_; }
 
-  /// What a request has changed.
+  /// Commits the changes that a request made in the view.
   void write(const understudy::crdt::request_view& changed, std::int64_t now_ms);
-  /// An entry of a writer that has seen only this, and writes through this replica.
+  /// Commits a change on behalf of the client `origin`, whose causal context is `seen`.
   void write_for(understudy::crdt::origin_id origin, const understudy::crdt::version_vector& seen,
-                 const understudy::crdt::change& made, std::int64_t now_ms);
-  /// All that the other has; `own_only`: that the other wrote itself. What builds on what is not
-  /// here waits for it.
-  void hear(const replica& other, bool own_only = false);
+                 const understudy::crdt::change& value, std::int64_t now_ms);
+  /// Applies all entries in the log of `other`, or with `own_only` only the entries that `other`
+  /// wrote itself. An entry with missing dependencies is buffered until the dependencies arrive.
+  void sync_from(const replica& other, bool own_only = false);
 
  private:
-  void take(std::string bundle);
-  understudy::crdt::apply_outcome apply(const std::string& bundle);
+  void receive(std::string batch);
+  understudy::crdt::apply_outcome apply(const std::string& batch);
 
   std::string name_;
   understudy::crdt::origin_id origin_;
   understudy::crdt::record_store records_;
   understudy::crdt::hybrid_clock clock_;
-  std::deque<std::string> log_;     ///< bundles of one entry each, in the order of application
-  std::vector<std::string> early_;  ///< that wait
+  std::deque<std::string> log_;             ///< One batch per entry, in apply order.
+  std::vector<std::string> causal_buffer_;  ///< Entries that wait for their dependencies.
 };
 
 }  // namespace understudy::test::vectors

@@ -1,24 +1,33 @@
 #pragma once
-/// Cases of functions, and stories of replicas of one record. Input and expected are JSON.
-///   vector.order, vector.merge   {"node":number} each
-///   story                        steps; one sorted list of values for each that reads:
-///     ["write",value,at,[copied to],knows]  knows: "all" that `at` has, "none", or these values
-///     ["delete",at,[copied to],knows], ["copy",from,to], ["wipe",node]: a new, empty disk
-///     ["read",[nodes]], ["read-back",[nodes]]: which also writes to them what it gives
-///     ["collect",...], ["note",...]: change nothing
+/// Test vectors for version vector functions and for scenarios with several replicas of one record.
+/// The input and the expected result are JSON.
+///
+/// - The suites "vector.order" and "vector.merge" take two vectors of the form {"node":number}.
+/// - The suite "story" takes a list of steps. The result has one sorted list of values per read.
+///
+/// The steps of a story are:
+/// - ["write",value,node,[copy targets],context] writes through `node`. The context lists the
+///   values that the client has observed, or is "all" (all values at `node`) or "none".
+/// - ["delete",node,[copy targets],context] deletes the record in the same way.
+/// - ["copy",from,to] replicates all entries from one node to another.
+/// - ["wipe",node] replaces the node's disk with an empty disk.
+/// - ["read",[nodes]] reads from the nodes. ["read-back",[nodes]] also performs read repair.
+/// - ["collect",...] and ["note",...] have no effect.
 
 #include <string>
 #include <string_view>
 
 namespace understudy::test::vectors {
 
-/// Gives the result as JSON; throws what says why it cannot be run.
+/// A function that runs one case and returns the result as JSON or as a single word. Throws if the
+/// input is invalid.
 using suite = std::string (*)(const std::string& input);
 
-/// Null: there is no function for such an input.
+/// Returns the function for the suite `name`, or null if the suite or the input's form is not
+/// supported.
 suite find_suite(std::string_view name, std::string_view input);
 
-/// What went wrong; empty: nothing.
+/// Runs one case. Returns a failure message, or an empty string on success.
 std::string run_suite(suite with, const std::string& input, const std::string& expected);
 
 }  // namespace understudy::test::vectors

@@ -1,15 +1,16 @@
 @0xc58e02f7a6b1d934;
-# The records that recorded timelines are about, one struct for each type.
+# The record schemas for timeline test vectors, with one struct per record type.
 
 using Cxx = import "/capnp/c++.capnp";
-using Merge = import "/messages/merge.capnp";
+using Merge = import "/understudy/merge.capnp";
 $Cxx.namespace("understudy::test::vectors::recorded");
 
-struct Number {                          # counter; of a zset each member's score, as a record of its own
+struct Number {
+  # The type "counter". The type "zset" stores each member's score as a separate Number.
   millionths @0 :Int64 $Merge.counter;
 }
 
-struct Members {                         # set
+struct Members {                         # The type "set".
   members @0 :List(Text) $Merge.set;
 }
 
@@ -17,11 +18,12 @@ struct Field {
   name @0 :Text;
   value @1 :Text;
 }
-struct Fields {                          # map
+struct Fields {                          # The type "map".
   fields @0 :List(Field) $Merge.map("name");
 }
 
-struct Row $Merge.fields {               # existence: a record of columns, each with a stamp of its own
+struct Row $Merge.fields {
+  # The type "existence": a row in which each column has its own timestamp.
   c0 @0 :Text;
   c1 @1 :Text;
   c2 @2 :Text;
@@ -40,7 +42,7 @@ struct Row $Merge.fields {               # existence: a record of columns, each 
   c15 @15 :Text;
 }
 
-struct Expiring {                        # expiry
+struct Expiring {                        # The type "expiry".
   value @0 :Text;
   expiresMillis @1 :Int64 $Merge.expires;
 }

@@ -15,7 +15,7 @@ namespace {
 
 namespace versions = understudy::crdt;
 
-/// A time, in whatever unit.
+/// Parses a non-negative time of any unit. Returns nullopt if the text is invalid or out of range.
 std::optional<std::int64_t> time_in(const std::string& text) {
   constexpr std::int64_t time_max = 1'000'000'000'000;
   std::int64_t time = 0;
@@ -25,8 +25,8 @@ std::optional<std::int64_t> time_in(const std::string& text) {
   return time;
 }
 
-/// The answers that a text names, "r=v" or "r=v ttl=5"; all else in it is for people.
-std::vector<std::string> answers_in(const std::string& text) {
+/// Extracts the expected values, "r=v" or "r=v ttl=5", from `text`. All other words are commentary.
+std::vector<std::string> values_in(const std::string& text) {
   std::vector<std::string> all;
   for (auto word : words_of(text)) {
     while (word.ends_with(',') || word.ends_with(';') || word.ends_with(':')) word.pop_back();
@@ -41,10 +41,9 @@ std::vector<std::string> answers_in(const std::string& text) {
 }
 
 struct leader {
-  explicit leader(char called)
-      : has(std::string(1, called), {static_cast<std::uint64_t>(called)}) {}
+  explicit leader(char name) : state(std::string(1, name), {static_cast<std::uint64_t>(name)}) {}
 
-  replica has;
+  replica state;
   std::int64_t waited_ms = 0;
 };
 
@@ -55,38 +54,39 @@ class timeline_run {
       if (name <= 'B' || named(of.steps, name)) leaders_.emplace(name, leader{name});
   }
 
-  /// What went wrong; empty: nothing.
+  /// Runs one step. Returns a failure message, or an empty string on success.
   std::string step(const std::string& text) {
     const auto words = words_of(text);
     if (words.empty()) return {};
     if (words.size() == 1 && words[0] == "sync") return sync();
     if (words.size() == 3 && words[1].starts_with("wait")) return wait(words);
     if (words.size() == 2 && words[0].size() == 2 && words[0][1] == '?' && known(words[0]))
-      return answers(words[1], {leaders_.at(words[0][0])});
+      return check_value(words[1], {leaders_.at(words[0][0])});
     if (words.size() == 1 && text.size() == 3 && known(text) && known(text.substr(2)) &&
         (text[1] == '>' || text[1] == '~')) {
-      leaders_.at(text[2]).has.hear(leaders_.at(text[0]).has, text[1] == '~');
+      leaders_.at(text[2]).state.sync_from(leaders_.at(text[0]).state, text[1] == '~');
       return {};
     }
     if (words.size() >= 3 && words[0].size() == 1 && known(words[0])) return write(words);
-    return cannot(text);
+    return invalid_step(text);
   }
 
   std::string sync() {
     for (std::size_t i = 0; i < leaders_.size(); ++i)
       for (auto& [from, one] : leaders_)
         for (auto& [to, other] : leaders_)
-          if (from != to) other.has.hear(one.has);
+          if (from != to) other.state.sync_from(one.state);
     return {};
   }
 
-  /// Whether every leader has these answers.
-  std::string ends(const std::vector<std::string>& wanted) {
+  /// Checks that every leader has the expected values. Returns a failure message, or an empty
+  /// string on success.
+  std::string check_final_values(const std::vector<std::string>& wanted) {
     std::vector<std::reference_wrapper<leader>> all;
     for (auto& [name, one] : leaders_) all.emplace_back(one);
     for (const auto& each : wanted)
-      if (auto wrong = answers(each, all); !wrong.empty()) return wrong;
-    return wanted.empty() ? "nothing is wanted of it" : "";
+      if (auto wrong = check_value(each, all); !wrong.empty()) return wrong;
+    return wanted.empty() ? "the timeline has no expected values" : "";
   }
 
  private:
@@ -97,12 +97,13 @@ class timeline_run {
         return true;
     return false;
   }
-  static std::string cannot(const std::string& step) { return "cannot be run: " + step; }
+  static std::string invalid_step(const std::string& step) { return "cannot be run: " + step; }
   bool known(const std::string& text) const { return leaders_.contains(text[0]); }
 
   std::string wait(const std::vector<std::string>& words) {
     const auto seconds = time_in(words[2]);
-    if (!seconds || (words[0] != "all" && !known(words[0]))) return cannot(words[0] + " waits");
+    if (!seconds || (words[0] != "all" && !known(words[0])))
+      return invalid_step(words[0] + " waits");
     for (auto& [name, one] : leaders_)
       if (words[0] == "all" || words[0][0] == name) one.waited_ms += *seconds * second_ms;
     return {};
@@ -112,40 +113,41 @@ class timeline_run {
     auto& at = leaders_.at(words[0][0]);
     auto time = last_time_ + 1;
     if (words.back().starts_with('@')) {
-      const auto told = time_in(words.back().substr(1));
-      if (!told) return cannot(words.back());
-      time = *told;
+      const auto parsed = time_in(words.back().substr(1));
+      if (!parsed) return invalid_step(words.back());
+      time = *parsed;
       words.pop_back();
     }
     last_time_ = time;
     words.erase(words.begin());
-    if (words.size() < 2) return cannot(words.empty() ? "nothing" : words[0] + " of nothing");
-    versions::request_view view{at.has.records(), at.waited_ms, {}, type_.plans};
-    if (!type_.write(view, words)) return cannot(words[0] + " of " + words[1]);
-    if (view.has_changes()) at.has.write(view, at.waited_ms + time);
+    if (words.size() < 2) return invalid_step(words.empty() ? "nothing" : words[0] + " of nothing");
+    versions::request_view view{at.state.records(), at.waited_ms, {}, type_.plans};
+    if (!type_.write(view, words)) return invalid_step(words[0] + " of " + words[1]);
+    if (view.has_changes()) at.state.write(view, at.waited_ms + time);
     return {};
   }
 
-  /// Whether these leaders answer "r=v".
-  std::string answers(const std::string& want,
-                      const std::vector<std::reference_wrapper<leader>>& asked) const {
+  /// Checks that the given leaders return the value in `want` ("r=v"). Returns a failure message,
+  /// or an empty string on success.
+  std::string check_value(const std::string& want,
+                          const std::vector<std::reference_wrapper<leader>>& asked) const {
     const auto equals = want.find('=');
-    if (equals == std::string::npos) return cannot(want);
+    if (equals == std::string::npos) return invalid_step(want);
     const auto key = want.substr(0, equals);
     for (leader& one : asked) {
-      versions::request_view view{one.has.records(), one.waited_ms, {}, type_.plans};
+      versions::request_view view{one.state.records(), one.waited_ms, {}, type_.plans};
       auto got = key + "=" + type_.show(view, key);
       if (want.find(" ttl=") == std::string::npos)
         got.resize(std::min(got.size(), got.find(" ttl=")));
-      if (got != ordered(want)) return "want " + want + ", got " + got + " at " + one.has.name();
+      if (got != ordered(want)) return "want " + want + ", got " + got + " at " + one.state.name();
     }
     return {};
   }
-  /// A set's elements in order, as show() gives them.
+  /// Sorts the elements of an expected set, to match the order of show().
   static std::string ordered(const std::string& want) {
     const auto begin = want.find('{');
     if (begin == std::string::npos || want.back() != '}' || begin + 2 == want.size()) return want;
-    auto parts = parted(want.substr(begin + 1, want.size() - begin - 2), ",");
+    auto parts = split_at(want.substr(begin + 1, want.size() - begin - 2), ",");
     std::ranges::sort(parts);
     std::string text;
     for (const auto& each : parts) text += (text.empty() ? "" : ",") + each;
@@ -159,9 +161,9 @@ class timeline_run {
 
 }  // namespace
 
-std::vector<std::string> wanted_in(const std::string& expect, const std::string& ours) {
-  const auto right = answers_in(ours.substr(0, ours.find(':')));
-  return right.empty() ? answers_in(expect) : right;
+std::vector<std::string> expected_values(const std::string& expect, const std::string& ours) {
+  const auto right = values_in(ours.substr(0, ours.find(':')));
+  return right.empty() ? values_in(expect) : right;
 }
 
 bool has_type(const std::string& type) {
@@ -171,10 +173,10 @@ bool has_type(const std::string& type) {
 std::string run_timeline(const timeline& of) {
   try {
     timeline_run run{of, make_timeline_type(of.type).value()};
-    for (const auto& step : parted(of.steps, "; "))
+    for (const auto& step : split_at(of.steps, "; "))
       if (auto wrong = run.step(step); !wrong.empty()) return wrong;
     run.sync();
-    return run.ends(of.want);
+    return run.check_final_values(of.want);
   } catch (const std::exception& e) {
     return e.what();
   }

@@ -1,15 +1,17 @@
 #pragma once
-/// Recorded timelines: what was done at which leader, who heard of whom when, and what all of them
-/// must answer in the end. Run on the product's own records (runtime/crdt), without nodes.
+/// Runs multi-leader timelines against the CRDT record store (runtime/crdt), without nodes. A
+/// timeline lists the writes at each leader, the replication steps between the leaders, and the
+/// values that all leaders must return at the end.
 ///
-/// Steps are parted by "; ":
-///   A op record ... @t   done at leader A at the time t; without it one more than the step before
-///   sync                 every leader gets all that any has
-///   A>B, B~C             B gets all that A has; C gets only what B itself wrote
-///   A? r=v               what A answers now
-///   A waits 5, all wait  seconds pass
-/// In a file `expect` is what all answer by the source. `ours` is the right value, a colon, and
-/// why; when it names no value, `expect` is right.
+/// Steps are separated by "; ":
+///   A op record ... @t   leader A writes at time t (default: the previous write's time plus 1)
+///   sync                 every leader receives all entries
+///   A>B, B~C             B receives all entries of A; C receives only the entries that B wrote
+///   A? r=v               checks that record r now has value v at A
+///   A waits 5, all wait  advances the clock of A, or of all leaders, by a number of seconds
+///
+/// In a file, the column `expect` has the result according to the source. The column `ours` has
+/// Understudy's result, a colon and the reason. If `ours` names no value, `expect` applies.
 
 #include <string>
 #include <vector>
@@ -19,16 +21,17 @@ namespace understudy::test::vectors {
 struct timeline {
   std::string type;
   std::string steps;
-  std::vector<std::string> want;  ///< what every leader answers in the end: "r=v", "r=v ttl=5"
+  std::vector<std::string> want;  ///< The final values at every leader, as "r=v" or "r=v ttl=5".
 };
 
-/// By the columns `expect` and `ours`.
-std::vector<std::string> wanted_in(const std::string& expect, const std::string& ours);
+/// Returns the expected values from the column `ours`, or from `expect` if `ours` names no value.
+std::vector<std::string> expected_values(const std::string& expect, const std::string& ours);
 
-/// Whether there are records of that type.
+/// Returns true if timelines of this record type are supported.
 bool has_type(const std::string& type);
 
-/// What went wrong: "want r=v, got r=w at A", or which step cannot be run. Empty: nothing.
+/// Runs the timeline. Returns an empty string on success. Otherwise returns a mismatch ("want r=v,
+/// got r=w at A") or names the step that cannot be run.
 std::string run_timeline(const timeline& of);
 
 }  // namespace understudy::test::vectors

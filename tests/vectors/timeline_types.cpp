@@ -28,7 +28,7 @@ std::string braced(std::vector<std::string> parts) {
   return "{" + text + "}";
 }
 
-// -- register and siblings: bytes as they are
+// -- register and siblings, whose values are uninterpreted bytes
 
 bool write_plain(understudy::record_view& view, const words& step) {
   if (step[0] == "del" && step.size() == 2)
@@ -69,7 +69,7 @@ std::optional<std::int64_t> decimal_in(std::string text) {
   return number;
 }
 
-std::string shown(std::int64_t number) {
+std::string format_decimal(std::int64_t number) {
   std::string text = std::to_string(std::abs(number % one));
   text.insert(0, decimals - text.size(), '0');
   while (!text.empty() && text.back() == '0') text.pop_back();
@@ -103,10 +103,10 @@ bool write_counter(understudy::record_view& view, const words& step) {
 
 std::string show_counter(understudy::record_view& view, const std::string& key) {
   understudy::record<recorded::Number> record{view, key};
-  return record.exists() ? shown(record.read().getMillionths()) : "nil";
+  return record.exists() ? format_decimal(record.read().getMillionths()) : "nil";
 }
 
-/// Member -> score.
+/// Returns the score of each member of the sorted set `key`.
 std::map<std::string, std::int64_t> scores_of(understudy::record_view& view,
                                               const std::string& key) {
   std::map<std::string, std::int64_t> found;
@@ -138,7 +138,7 @@ bool write_scores(understudy::record_view& view, const words& step) {
 std::string show_scores(understudy::record_view& view, const std::string& key) {
   std::vector<std::string> parts;
   for (const auto& [member, score] : scores_of(view, key))
-    parts.push_back(member + "=" + shown(score));
+    parts.push_back(member + "=" + format_decimal(score));
   return braced(parts);
 }
 
@@ -207,7 +207,7 @@ std::string show_map(understudy::record_view& view, const std::string& key) {
 
 // -- existence
 
-/// Which column of the record has which name in this timeline.
+/// Implements the type "existence". Maps the column names of one timeline to the fields of a Row.
 class row_type {
  public:
   bool write(understudy::record_view& view, const words& step) {
@@ -251,7 +251,7 @@ class row_type {
 
 // -- expiry
 
-bool is_there(understudy::record_view& view, understudy::record<recorded::Expiring>& record) {
+bool is_live(understudy::record_view& view, understudy::record<recorded::Expiring>& record) {
   const auto until = record.read().getExpiresMillis();
   return record.exists() && (until == 0 || until > view.now_ms());
 }
@@ -265,10 +265,10 @@ bool write_expiring(understudy::record_view& view, const words& step) {
   } else if (step[0] == "expire" && step.size() == 3) {
     const auto seconds = decimal_in(step[2]);
     if (!seconds) return false;
-    if (is_there(view, record))
+    if (is_live(view, record))
       record.edit().setExpiresMillis(view.now_ms() + *seconds / one * second_ms);
   } else if (step[0] == "persist" && step.size() == 2) {
-    if (is_there(view, record)) record.edit().setExpiresMillis(0);
+    if (is_live(view, record)) record.edit().setExpiresMillis(0);
   } else {
     return false;
   }
@@ -278,7 +278,7 @@ bool write_expiring(understudy::record_view& view, const words& step) {
 
 std::string show_expiring(understudy::record_view& view, const std::string& key) {
   understudy::record<recorded::Expiring> record{view, key};
-  if (!is_there(view, record)) return "nil";
+  if (!is_live(view, record)) return "nil";
   const auto until = record.read().getExpiresMillis();
   const auto left = until == 0 ? "never" : std::to_string((until - view.now_ms()) / second_ms);
   return text_of(record.read().getValue()) + " ttl=" + left;
@@ -288,9 +288,9 @@ template <class T>
 understudy::crdt::merge_plans plans_of() {
   understudy::service s{"timeline"};
   s.kind<T>("");
-  auto made = understudy::crdt::merge_plans::from_service(s, understudy::conflict_policy::newest);
-  if (!made) throw std::logic_error{made.error().text};
-  return *made;
+  auto value = understudy::crdt::merge_plans::from_service(s, understudy::conflict_policy::newest);
+  if (!value) throw std::logic_error{value.error().text};
+  return *value;
 }
 
 understudy::crdt::merge_plans all_versions() {

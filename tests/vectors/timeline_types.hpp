@@ -1,6 +1,6 @@
 #pragma once
-/// What the steps of a timeline do to a record, as handlers of a service would: for each type of
-/// record one function that writes, and one that tells what is there.
+/// Defines the record types of timelines. Each type has one function that applies a write step, as
+/// a service's handler would, and one function that formats the current value.
 
 #include <understudy/record.hpp>
 
@@ -14,14 +14,16 @@
 namespace understudy::test::vectors {
 
 struct timeline_type {
-  /// `words`: the operation, the record's key, what else it names. False: there is no such one.
+  /// Applies a write step. `words` holds the operation, the record's key and the arguments. Returns
+  /// false if the operation is unknown or malformed.
   std::function<bool(understudy::record_view& view, const std::vector<std::string>& words)> write;
-  /// As the files write it; "nil": there is no record.
+  /// Formats the record in the notation of the test vector files. "nil" means that the record does
+  /// not exist.
   std::function<std::string(understudy::record_view& view, const std::string& key)> show;
   understudy::crdt::merge_plans plans = {};
 };
 
-/// For one timeline. nullopt: there are no records of that type.
+/// Returns the record type `name` for use in one timeline, or nullopt if the type is not supported.
 std::optional<timeline_type> make_timeline_type(const std::string& name);
 
 }  // namespace understudy::test::vectors

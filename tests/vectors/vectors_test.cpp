@@ -1,5 +1,5 @@
-// Runs test vectors against the conflict resolution of runtime/versions. The vectors are scenarios
-// from the documentation and tests of other systems; cases.hpp describes the file format.
+// Runs test vectors against the conflict resolution of runtime/crdt. The vectors are scenarios from
+// the documentation and tests of other systems. cases.hpp describes the file format.
 //
 // The test reads every .tsv file in tests/data/vectors, or in the folder that the environment
 // variable UNDERSTUDY_VECTORS names.
@@ -40,7 +40,7 @@ std::vector<recorded_case> load_cases(const std::filesystem::path& file) {
   return {};
 }
 
-TEST(Vectors, OfEveryFileGiveTheExpectedResults) {
+TEST(Vectors, AllFilesGiveTheExpectedResults) {
   const char* chosen = std::getenv("UNDERSTUDY_VECTORS");
   const std::string folder = chosen != nullptr && *chosen != '\0' ? chosen : VECTORS_FOLDER;
   const auto files = tsv_files_in(folder);
@@ -63,7 +63,7 @@ TEST(Vectors, OfEveryFileGiveTheExpectedResults) {
 }
 
 // Cases of an unknown type are skipped, so fixed counts guard against skipping too much.
-TEST(Vectors, OfTheRepositoryAreNotSkippedByAccident) {
+TEST(Vectors, NoCheckedInCaseIsSkippedByAccident) {
   const auto runnable = [](const std::string& name) {
     counts_by_type counts;
     for (const auto& each : load_cases(VECTORS_FOLDER "/" + name))
@@ -84,15 +84,15 @@ std::vector<std::string> failures_of(const std::string& text) {
   std::istringstream in{text};
   const auto all = read_cases(in, "f");
   if (!all) return {all.error().text};
-  std::vector<std::string> said;
-  for (const auto& each : *all) said.push_back(each.run == nullptr ? "not built" : each.run());
-  return said;
+  std::vector<std::string> messages;
+  for (const auto& each : *all) messages.push_back(each.run == nullptr ? "not built" : each.run());
+  return messages;
 }
 
 const std::string timelines = "# of\nid\ttype\tsteps\texpect\tours\tsource\n";
 const std::string suites = "suite\tcase\tinput\texpected\tchecked\tsource\n";
 
-TEST(Vectors, SayWhatIsWrong) {
+TEST(Vectors, FailureMessagesDescribeTheMismatch) {
   const auto run = [](const std::string& steps, const std::string& want) {
     return failures_of(timelines + "a\tregister\t" + steps + "\t" + want + "\t=\tnobody\n").front();
   };
@@ -103,22 +103,23 @@ TEST(Vectors, SayWhatIsWrong) {
   EXPECT_EQ(run("A set @5", "k=1"), "cannot be run: set of nothing");
   EXPECT_EQ(run("A set k 1; X>B", "k=1"), "cannot be run: X>B");
   EXPECT_EQ(run("A waits 99999999999999999999", "k=1"), "cannot be run: A waits");
-  EXPECT_EQ(run("A set k 1", ""), "nothing is wanted of it");
+  EXPECT_EQ(run("A set k 1", ""), "the timeline has no expected values");
   EXPECT_THAT(failures_of(suites + "vector.order\ta\t[{}]\tequal\t-\tnobody\n"),
               ElementsAre(testing::StartsWith("cannot be run: ")));
   EXPECT_THAT(failures_of(suites + "vector.order\ta\t[{},{}]\tbefore\t-\tnobody\n"),
               ElementsAre("want before, got equal"));
 }
 
-TEST(Vectors, OfAnotherFormAreRefusedWithTheirLine) {
+TEST(Vectors, MalformedFilesAndLinesAreReported) {
   const std::string columns =
       "the columns must be id, type, steps, expect, ours, source, or suite, case, input, expected, "
-      "checked, source, parted by tabs";
+      "checked, source, separated by tabs";
   EXPECT_THAT(failures_of("a b c\n"), ElementsAre("f:1: " + columns));
   EXPECT_THAT(failures_of(""), ElementsAre("f: there are no cases in it"));
-  EXPECT_THAT(failures_of(timelines + "a\tregister\n" + "b\tregister\tA set k 1\tk=1\t=\tx\n" +
-                          "c\tjson\tx\ty\t=\tx\n"),
-              ElementsAre("a line has 6 columns, parted by tabs; this one has 2", "", "not built"));
+  EXPECT_THAT(
+      failures_of(timelines + "a\tregister\n" + "b\tregister\tA set k 1\tk=1\t=\tx\n" +
+                  "c\tjson\tx\ty\t=\tx\n"),
+      ElementsAre("a line has 6 columns, separated by tabs; this one has 2", "", "not built"));
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
 #pragma once
-/// Texts cut into parts.
+/// Helpers that split strings at a separator or at whitespace.
 
 #include <sstream>
 #include <string>
@@ -7,7 +7,7 @@
 
 namespace understudy::test::vectors {
 
-inline std::vector<std::string> parted(const std::string& text, const std::string& by) {
+inline std::vector<std::string> split_at(const std::string& text, const std::string& by) {
   std::vector<std::string> parts;
   for (std::size_t at = 0; at <= text.size();) {
     const auto end = std::min(text.find(by, at), text.size());

@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
-# Queries per second of balance, knot and dnsmasq, in turns, with one zone of 1,000 names, asked by dnsperf on
-# the same machine (apt-get install dnsperf knot dnsmasq-base). Binds to loopback; ends what it started.
-# Run:    tests/bench/dns/compare.sh build/bin/balance [SECONDS=2] [ROUNDS=5]
-# Prints: of each round queries/s, lost queries and the server's CPU time per query in us; the medians.
-# On a busy machine the CPU time says more than the rate.
+# Compares the DNS query rates of balance, knot and dnsmasq. The servers take turns and serve one
+# zone of 1,000 names on loopback. dnsperf generates the load on the same machine (apt-get install
+# dnsperf knot dnsmasq-base). The script stops the processes that it started.
+#
+# Usage: tests/bench/dns/compare.sh build/bin/balance [SECONDS=2] [ROUNDS=5]
+#
+# Prints, for each round, the queries per second, the lost queries and the server's CPU time per
+# query in microseconds, and then the medians. On a busy machine, the CPU time is more reliable than
+# the rate.
 set -u
 program=$1 seconds=${2:-2} rounds=${3:-5}
 work=$(mktemp -d) pids=()

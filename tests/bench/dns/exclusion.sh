@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
-# How long balance goes on naming a backend that was killed, or that hangs (SIGSTOP): checks over HTTP every 100 ms,
-# two failures, 50 ms of patience. A name is asked for without pause, by dig, which takes some milliseconds each time. The backends are
-# counter processes on loopback; ends what it started.
-# Run:    tests/bench/dns/exclusion.sh build/bin [RUNS=5]
-# Prints: of each run the time from the signal to the first answer without the backend, ms; the worst.
+# Measures how long balance keeps a backend in its DNS answers after the backend was killed or hung
+# (SIGSTOP). The HTTP health check runs every 100 ms with a timeout of 50 ms, and two failures
+# exclude a backend. dig queries the name continuously, and each query takes a few milliseconds. The
+# backends are counter processes on loopback. The script stops the processes that it started.
+#
+# Usage: tests/bench/dns/exclusion.sh build/bin [RUNS=5]
+#
+# Prints, for each run, the milliseconds from the signal to the first answer without the backend,
+# and then the maximum.
 set -u
 programs=$1 runs=${2:-5} work=$(mktemp -d) pids=()
 finish() { kill -CONT "${pids[@]}" 2>/dev/null; kill "${pids[@]}" 2>/dev/null; wait 2>/dev/null; rm -rf "$work"; }
@@ -40,7 +44,7 @@ start_backend() {
   "$programs/counter" run --config "$work/b$1.toml" >/dev/null 2>&1 & backend=$!; pids+=($!)
 }
 named() { dig +short +time=1 +tries=1 @127.0.0.1 -p 5397 www.test A 2>/dev/null; }
-until_named() { for _ in $(seq 300); do [ "$(named | wc -l)" = 2 ] && return; sleep 0.05; done; echo "not both are named"; exit 1; }
+until_named() { for _ in $(seq 300); do [ "$(named | wc -l)" = 2 ] && return; sleep 0.05; done; echo "the DNS answer does not list both backends"; exit 1; }
 start_backend 1
 "$programs/balance" run --config "$work/balance.toml" --node a >"$work/balance.log" 2>&1 & pids+=($!)
 for signal in KILL STOP; do

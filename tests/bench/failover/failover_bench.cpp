@@ -1,11 +1,15 @@
-// Takeover of a virtual address: guard beside keepalived, in the same run, on the same hosts.
-//   failover_bench [RUNS=5] [HEARTBEAT_MS=20]
-// A client asks the address every 2 ms; printed is the longest time without an answer, in ms,
-// around
-//   kill:   kill -9 of the active's processes; its address stays on its host
-//   link:   the active's cable is cut on the switch's side
-//   stop:   SIGTERM, a planned hand-over
-// Needs root, and keepalived for its rows. Removes what it makes.
+// Compares the failover time of a virtual IP address between guard and keepalived, in the same run
+// and on the same hosts.
+//
+// Usage: failover_bench [RUNS=5] [HEARTBEAT_MS=20]
+//
+// A client probes the address every 2 ms. The benchmark prints the longest time without a reply, in
+// milliseconds, for each of three faults:
+// - kill: SIGKILL to the processes of the active host. The address stays configured on that host.
+// - link: the link of the active host goes down at the switch.
+// - stop: SIGTERM, which causes a planned handover.
+//
+// Requires root. The keepalived rows require keepalived. The benchmark cleans up on exit.
 #include "tests/active_passive/guard_hosts.hpp"
 #include "tests/bench/failover/keepalived_hosts.hpp"
 
@@ -21,16 +25,16 @@ namespace {
 
 using namespace understudy::test;
 
-/// How long after the fault is looked at, at least; a takeover that takes longer is waited for.
+/// How long the measurement continues after the passive host has taken over.
 constexpr std::chrono::milliseconds settle{1500};
 
 struct series {
   std::vector<double> ms;
-  void print(const char* who, const char* what) {
+  void print(const char* system_name, const char* fault_name) {
     std::sort(ms.begin(), ms.end());
     if (ms.empty()) return;
-    std::printf("%-12s %-6s  min %7.1f  median %7.1f  max %7.1f  (%zu runs)\n", who, what,
-                ms.front(), ms[ms.size() / 2], ms.back(), ms.size());
+    std::printf("%-12s %-6s  min %7.1f  median %7.1f  max %7.1f  (%zu runs)\n", system_name,
+                fault_name, ms.front(), ms[ms.size() / 2], ms.back(), ms.size());
     std::fflush(stdout);
   }
 };
@@ -47,9 +51,10 @@ void clean(Hosts& hosts, const std::string& host) {
               &ignored);
 }
 
-/// The fault at the active, then the gap; afterwards the former active is back as passive.
+/// Injects `fault` at the active host `runs` times and measures each gap in the replies. After each
+/// run, the former active host is repaired and rejoins as the passive host.
 template <class Hosts, class Fault, class Mend>
-series measure(Hosts& hosts, int runs, Fault fault, Mend mend) {
+series measure(Hosts& hosts, int runs, Fault fault, Mend repair) {
   series found;
   for (int i = 0; i < runs; ++i) {
     const bool a_active =
@@ -65,18 +70,18 @@ series measure(Hosts& hosts, int runs, Fault fault, Mend mend) {
     found.ms.push_back(static_cast<double>(hosts.longest_gap(from, to).count()) / 1000);
     const auto pause = static_cast<double>(hosts.longest_pause(from, to).count()) / 1000;
     if (found.ms.back() > 100 || pause > 20)
-      std::printf("%.1f ms without an answer, of which the client itself stood for %.1f ms\n",
+      std::printf("%.1f ms without an answer, of which the client itself was paused for %.1f ms\n",
                   found.ms.back(), pause);
-    mend(active);
+    repair(active);
     wait(settle);
   }
   return found;
 }
 
 template <class Hosts>
-void measure_all(const char* who, Hosts& hosts, int runs) {
+void measure_all(const char* system_name, Hosts& hosts, int runs) {
   hosts.start("a");
-  if (!hosts.answered_by("a")) std::printf("%s does not begin\n", who);
+  if (!hosts.answered_by("a")) std::printf("%s did not start\n", system_name);
   hosts.start("b");
   wait(settle);
   const auto restart = [&](const std::string& host) {
@@ -85,14 +90,14 @@ void measure_all(const char* who, Hosts& hosts, int runs) {
   };
   measure(
       hosts, runs, [&](auto& host) { hosts.kill(host); }, restart)
-      .print(who, "kill");
+      .print(system_name, "kill");
   measure(
       hosts, runs, [&](auto& host) { hosts.net().set_link_up(host, false); },
       [&](auto& host) { hosts.net().set_link_up(host, true); })
-      .print(who, "link");
+      .print(system_name, "link");
   measure(
       hosts, runs, [&](auto& host) { hosts.stop(host); }, restart)
-      .print(who, "stop");
+      .print(system_name, "stop");
 }
 
 }  // namespace
@@ -100,9 +105,11 @@ void measure_all(const char* who, Hosts& hosts, int runs) {
 int main(int argc, char** argv) {
   const int runs = argc > 1 ? std::atoi(argv[1]) : 5;
   const int heartbeat_ms = argc > 2 ? std::atoi(argv[2]) : 20;
-  if (auto why = netns_skip_reason(); !why.empty() || runs < 1 || heartbeat_ms < 5) {
-    std::printf("skipped: %s\n", why.empty() ? "runs from 1, heartbeats from 5 ms" : why.c_str());
-    return why.empty() ? 2 : 0;
+  if (auto skip_reason = netns_skip_reason();
+      !skip_reason.empty() || runs < 1 || heartbeat_ms < 5) {
+    std::printf("skipped: %s\n",
+                skip_reason.empty() ? "runs from 1, heartbeats from 5 ms" : skip_reason.c_str());
+    return skip_reason.empty() ? 2 : 0;
   }
   std::printf("heartbeat %d ms, longest time without an answer, ms\n", heartbeat_ms);
   {

@@ -41,7 +41,7 @@ int keepalived_hosts::child(const std::string& host) const {
   return pid;
 }
 
-void keepalived_hosts::forget(const std::string& host) {
+void keepalived_hosts::reap(const std::string& host) {
   ::waitpid(pids_.at(host), nullptr, 0);
   pids_.erase(host);
   std::filesystem::remove(directory_ + "/" + host + ".pid");
@@ -50,19 +50,20 @@ void keepalived_hosts::forget(const std::string& host) {
 
 void keepalived_hosts::kill(const std::string& host) {
   if (!pids_.contains(host)) return;
-  // Stopped first: it would start another child at once, and a child that loses it ends in order.
+  // Stop the parent first. A running parent would restart a killed child immediately, and a child
+  // whose parent dies would shut down gracefully.
   ::kill(pids_.at(host), SIGSTOP);
   if (const auto pid = child(host); pid > 0)
     ::kill(pid, SIGKILL);
   else
     throw std::runtime_error{"keepalived has no child to kill"};
   ::kill(pids_.at(host), SIGKILL);
-  forget(host);
+  reap(host);
 }
 
 void keepalived_hosts::stop(const std::string& host) {
   ::kill(pids_.at(host), SIGTERM);
-  forget(host);
+  reap(host);
 }
 
 }  // namespace understudy::test

@@ -1,5 +1,5 @@
 #pragma once
-/// Probed hosts with keepalived on each, as guard_hosts has guard: what guard is measured beside.
+/// Probed hosts that each run keepalived, the baseline for guard. The counterpart of guard_hosts.
 
 #include "tests/active_passive/probed_hosts.hpp"
 
@@ -10,18 +10,18 @@ namespace understudy::test {
 
 class keepalived_hosts : public probed_hosts {
  public:
-  /// `advert_s`: its heartbeat, as its configuration has it: "0.02".
+  /// `advert_s` is the VRRP advertisement interval in seconds, in keepalived's syntax: "0.02".
   explicit keepalived_hosts(const std::string& advert_s);
   ~keepalived_hosts();
 
   void start(const std::string& host);
-  /// SIGKILL to the program and its VRRP child, which holds the address.
+  /// Sends SIGKILL to keepalived and to the VRRP child process, which holds the address.
   void kill(const std::string& host);
   void stop(const std::string& host);
 
  private:
   int child(const std::string& host) const;
-  void forget(const std::string& host);
+  void reap(const std::string& host);
 
   std::string directory_;
   std::map<std::string, int> pids_;

@@ -29,9 +29,9 @@ class echo_actor final : public node_actor {
 
 class driver_actor final : public node_actor {
  public:
-  driver_actor(caf::actor_config& config, node_ptr with, const run& what,
+  driver_actor(caf::actor_config& config, node_ptr context, const run& spec,
                std::function<void()> done)
-      : node_actor(config, std::move(with)), run_(what), done_(std::move(done)) {
+      : node_actor(config, std::move(context)), run_(spec), done_(std::move(done)) {
     register_as(actor_key_of("driver"));
   }
   caf::behavior make_behavior() override {
@@ -39,7 +39,7 @@ class driver_actor final : public node_actor {
     for (std::size_t i = 0; i < run_.window; ++i) send_one();
     return serve(dispatch_table{{on<Payload>([this](Payload::Reader p, const understudy::sender&) {
       if (p.getData().size() != payload_bytes) return;
-      if (++back_ == run_.round_trips) return finish();
+      if (++received_ == run_.round_trips) return finish();
       if (sent_ < run_.round_trips) send_one();
     })}});
   }
@@ -60,7 +60,7 @@ class driver_actor final : public node_actor {
   run run_;
   std::function<void()> done_;
   std::uint64_t sent_ = 0;
-  std::uint64_t back_ = 0;
+  std::uint64_t received_ = 0;
   kj::byte bytes_[payload_bytes];
 };
 
@@ -74,9 +74,9 @@ caf::actor spawn_echo(caf::actor_system& system, const node_ptr& node) {
   return system.spawn<echo_actor>(node);
 }
 
-caf::actor spawn_driver(caf::actor_system& system, const node_ptr& node, const run& what,
+caf::actor spawn_driver(caf::actor_system& system, const node_ptr& node, const run& spec,
                         std::function<void()> done) {
-  return system.spawn<driver_actor>(node, what, std::move(done));
+  return system.spawn<driver_actor>(node, spec, std::move(done));
 }
 
 }  // namespace understudy::bench

@@ -1,6 +1,6 @@
 #pragma once
-/// The two ends of a ping-pong with frames of 128 bytes: an echo, and a driver that keeps a
-/// window of them on the way.
+/// The two actors of a ping-pong benchmark with 128-byte frames: an echo actor, and a driver that
+/// keeps a window of frames in flight.
 
 #include "runtime/node/context.hpp"
 
@@ -18,11 +18,13 @@ struct run {
   understudy::address echo;
 };
 
-/// Builds a new frame with the bytes of each one that comes, and sends it back.
+/// Spawns an actor that copies the payload of each received frame into a new frame and sends the
+/// new frame back.
 caf::actor spawn_echo(caf::actor_system& system, const node_ptr& node);
 
-/// Does one run at once and calls `done`, in its own context. Then it ends.
-caf::actor spawn_driver(caf::actor_system& system, const node_ptr& node, const run& what,
+/// Spawns an actor that immediately performs one run, calls `done` in the actor's context and
+/// quits.
+caf::actor spawn_driver(caf::actor_system& system, const node_ptr& node, const run& spec,
                         std::function<void()> done);
 
 constexpr std::size_t payload_bytes = 128;

@@ -1,8 +1,9 @@
-// Frames of 128 bytes between two processes over a link on loopback, each answered with a new
-// frame. Prints round trips per second by window.
+// Measures round trips of 128-byte frames between two processes over a loopback link. The receiver
+// replies to each frame with a new frame. Prints the round trips per second for each window size.
 //
 // Usage: frames_links_bench [round trips per run, default 500000]
-// The process forks: the child is the echoing node b, the parent the driving node a.
+//
+// The process forks. The child is the echo node b, and the parent is the driver node a.
 #include "runtime/live/live_node.hpp"
 #include "runtime/net/socket.hpp"
 #include "tests/bench/frames/frame_actors.hpp"
@@ -39,7 +40,7 @@ std::unique_ptr<live_node> start(live_system& system, const cluster_config& clus
   return std::move(*made);
 }
 
-[[noreturn]] void be_the_echo(const cluster_config& cluster) {
+[[noreturn]] void run_echo_node(const cluster_config& cluster) {
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   live_system system;
   auto b = start(system, cluster, "b");
@@ -47,31 +48,31 @@ std::unique_ptr<live_node> start(live_system& system, const cluster_config& clus
   for (;;) ::pause();
 }
 
-void drive(live_system& system, const node_ptr& node, run what) {
+void drive(live_system& system, const node_ptr& node, run spec) {
   std::promise<void> done;
-  auto begun = node->ports.clock->now();
-  spawn_driver(system.actors(), node, what, [&done] { done.set_value(); });
+  auto started_at = node->ports.clock->now();
+  spawn_driver(system.actors(), node, spec, [&done] { done.set_value(); });
   done.get_future().wait();
-  auto seconds = std::chrono::duration<double>(node->ports.clock->now() - begun).count();
-  auto trips = static_cast<double>(what.round_trips);
-  std::printf("links window %4zu: %8.0f frames/s, %6.1f us per round trip\n", what.window,
-              trips / seconds, seconds / trips * 1e6 * static_cast<double>(what.window));
+  auto seconds = std::chrono::duration<double>(node->ports.clock->now() - started_at).count();
+  auto trips = static_cast<double>(spec.round_trips);
+  std::printf("links window %4zu: %8.0f frames/s, %6.1f us per round trip\n", spec.window,
+              trips / seconds, seconds / trips * 1e6 * static_cast<double>(spec.window));
   std::fflush(stdout);
 }
 
-void be_the_driver(const cluster_config& cluster, std::uint64_t round_trips) {
+void run_driver_node(const cluster_config& cluster, std::uint64_t round_trips) {
   live_system system;
   auto a = start(system, cluster, "a");
-  run what{1, 1, {node_id_of("b"), echo_key()}};
-  // Until the link stands, frames are refused.
+  run spec{1, 1, {node_id_of("b"), echo_key()}};
+  // send() fails until the link is established.
   frame probe = make_frame<message::Envelope>({0, {a->node()->id, {}}, {}, {}}, [](auto) {});
   while (a->node()->send(node_id_of("b"), probe) != errc::none) ::usleep(1000);
-  what.round_trips = round_trips / 10;
-  drive(system, a->node(), what);
-  what.round_trips = round_trips;
+  spec.round_trips = round_trips / 10;
+  drive(system, a->node(), spec);
+  spec.round_trips = round_trips;
   for (std::size_t window : {100u, 1000u}) {
-    what.window = window;
-    drive(system, a->node(), what);
+    spec.window = window;
+    drive(system, a->node(), spec);
   }
 }
 
@@ -100,8 +101,8 @@ int main(int argc, char** argv) {
     cluster.nodes.push_back(node);
   }
   auto child = ::fork();
-  if (child == 0) understudy::bench::be_the_echo(cluster);
-  understudy::bench::be_the_driver(cluster, round_trips);
+  if (child == 0) understudy::bench::run_echo_node(cluster);
+  understudy::bench::run_driver_node(cluster, round_trips);
   ::kill(child, SIGKILL);
   ::waitpid(child, nullptr, 0);
   std::filesystem::remove_all(home);

@@ -1,6 +1,6 @@
-// A frame to a local actor and back, against the same round trip with a plain CAF message
-// (std::vector<char> of 128 bytes). Same process, same run, both kinds on the node's loop and
-// on CAF's scheduler; rounds alternate, the best of each kind counts.
+// Compares the round trip of a frame to a local actor with the round trip of a plain CAF message (a
+// std::vector<char> of 128 bytes). Both kinds run in the same process, on the node's event loop and
+// on CAF's scheduler. The kinds alternate, and the best round of each kind counts.
 //
 // Usage: frames_local_bench [round trips per round, default 300000]
 #include "runtime/caf/loop_actor.hpp"
@@ -34,17 +34,17 @@ class plain_echo final : public loop_actor {
 
 class plain_driver final : public loop_actor {
  public:
-  plain_driver(caf::actor_config& config, actor_loop* loop, caf::actor echo, run what,
+  plain_driver(caf::actor_config& config, actor_loop* loop, caf::actor echo, run spec,
                std::function<void()> done)
       : loop_actor(config, loop),
         echo_(std::move(echo)),
-        run_(what),
+        run_(spec),
         done_(std::move(done)),
         payload_(payload_bytes, 'x') {}
   caf::behavior make_behavior() override {
     for (std::size_t i = 0; i < run_.window; ++i) send_one();
     return {[this](const bytes&) {
-      if (++back_ == run_.round_trips) {
+      if (++received_ == run_.round_trips) {
         quit();
         done_();
       } else if (sent_ < run_.round_trips) {
@@ -63,10 +63,10 @@ class plain_driver final : public loop_actor {
   std::function<void()> done_;
   bytes payload_;
   std::uint64_t sent_ = 0;
-  std::uint64_t back_ = 0;
+  std::uint64_t received_ = 0;
 };
 
-struct place {
+struct bench_target {
   const char* name;
   node_ptr node;
   caf::actor frame_echo;
@@ -86,39 +86,39 @@ node_ptr make_node(live_system& system, actor_loop* loop) {
 }
 
 template <class Start>
-double nanoseconds_each(const place& at, const run& what, Start start) {
+double nanoseconds_each(const bench_target& target, const run& spec, Start start) {
   std::promise<void> done;
-  auto begun = at.node->ports.clock->now();
+  auto started_at = target.node->ports.clock->now();
   start([&done] { done.set_value(); });
   done.get_future().wait();
-  auto took = at.node->ports.clock->now() - begun;
-  return static_cast<double>(took.count()) / static_cast<double>(what.round_trips);
+  auto took = target.node->ports.clock->now() - started_at;
+  return static_cast<double>(took.count()) / static_cast<double>(spec.round_trips);
 }
 
-void compare(live_system& system, const place& at, run what) {
-  what.echo = {at.node->id, echo_key()};
+void compare(live_system& system, const bench_target& target, run spec) {
+  spec.echo = {target.node->id, echo_key()};
   double frames = 1e12;
   double plain = 1e12;
   for (int round = 0; round < 7; ++round) {
-    frames = std::min(frames, nanoseconds_each(at, what, [&](auto done) {
-                        spawn_driver(system.actors(), at.node, what, done);
+    frames = std::min(frames, nanoseconds_each(target, spec, [&](auto done) {
+                        spawn_driver(system.actors(), target.node, spec, done);
                       }));
-    plain =
-        std::min(plain, nanoseconds_each(at, what, [&](std::function<void()> done) {
-                   system.actors().spawn<plain_driver>(at.node->loop, at.plain_echo, what, done);
-                 }));
+    plain = std::min(plain, nanoseconds_each(target, spec, [&](std::function<void()> done) {
+                       system.actors().spawn<plain_driver>(target.node->loop, target.plain_echo,
+                                                           spec, done);
+                     }));
   }
-  std::printf("local %-9s window %4zu: frame %6.0f ns, plain CAF %6.0f ns, ratio %.2f\n", at.name,
-              what.window, frames, plain, frames / plain);
+  std::printf("local %-9s window %4zu: frame %6.0f ns, plain CAF %6.0f ns, ratio %.2f\n",
+              target.name, spec.window, frames, plain, frames / plain);
 }
 
 void measure(live_system& system, const char* name, actor_loop* loop, std::uint64_t round_trips) {
-  place at{name, make_node(system, loop), {}, {}};
-  at.frame_echo = spawn_echo(system.actors(), at.node);
-  at.plain_echo = system.actors().spawn<plain_echo>(loop);
-  for (std::size_t window : {1u, 100u}) compare(system, at, {round_trips, window, {}});
-  caf::anon_send_exit(at.frame_echo, caf::exit_reason::user_shutdown);
-  caf::anon_send_exit(at.plain_echo, caf::exit_reason::user_shutdown);
+  bench_target target{name, make_node(system, loop), {}, {}};
+  target.frame_echo = spawn_echo(system.actors(), target.node);
+  target.plain_echo = system.actors().spawn<plain_echo>(loop);
+  for (std::size_t window : {1u, 100u}) compare(system, target, {round_trips, window, {}});
+  caf::anon_send_exit(target.frame_echo, caf::exit_reason::user_shutdown);
+  caf::anon_send_exit(target.plain_echo, caf::exit_reason::user_shutdown);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 @0xf0a1b2c3d4e5f607;
-# What the frame benchmarks carry: 128 bytes, as the measurements of other systems do.
+# The message of the frame benchmarks. The payload has 128 bytes, as in the measurements of other
+# systems.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::bench");

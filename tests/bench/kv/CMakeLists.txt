@@ -29,7 +29,7 @@ understudy_benchmark(kv_leader_leader_bench
           ${PROJECT_SOURCE_DIR}/tests/kv/redis_process.cpp
   LINK ${HIREDIS_LIBRARY} Threads::Threads)
 
-# kv_etcd_load, which gives etcd the same loads: only where gRPC is (Debian: libgrpc++-dev,
+# kv_etcd_load runs the same loads against etcd. The target requires gRPC (Debian: libgrpc++-dev,
 # libprotobuf-dev and protobuf-compiler-grpc).
 find_package(Protobuf QUIET)
 find_package(gRPC CONFIG QUIET)
@@ -51,8 +51,9 @@ add_custom_command(
 add_library(etcd_kv_calls STATIC ${made}.pb.cc ${made}.grpc.pb.cc)
 target_include_directories(etcd_kv_calls SYSTEM PUBLIC ${generated})
 target_link_libraries(etcd_kv_calls PUBLIC gRPC::grpc++ protobuf::libprotobuf)
-# gRPC brings -pthread, with which the precompiled header would be another one. mimalloc by its name
-# only: gRPC has its linker options too, and CMake writes what occurs twice once.
+# gRPC adds -pthread, which is incompatible with the shared precompiled header. mimalloc is linked
+# by name only, because gRPC uses the same linker options as mimalloc and CMake removes duplicate
+# options.
 understudy_executable(kv_etcd_load LIBC_ALLOCATOR
                       SOURCES etcd_load.cpp load_series.cpp closed_loop.cpp
                       LINK $<TARGET_NAME_IF_EXISTS:mimalloc> etcd_kv_calls Threads::Threads)

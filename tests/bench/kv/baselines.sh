@@ -1,13 +1,23 @@
 #!/usr/bin/env bash
-# Writes of kv, of Redis with one replica and of etcd with three members, in turns, round by round, under the same
-# loads (apt-get install redis-server etcd-server libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc; what is missing is left out).
-# Durable: kv answers from the synced disks of a majority, Redis with appendfsync always and WAIT 1, etcd as it comes.
-# Fast: kv answers from the leader and syncs every 100 ms, Redis with appendfsync everysec and no WAIT. kv with three
-# replicas, and with two and a witness, which has as many copies as Redis. Each starts anew for its turn, with empty
-# files, on loopback; ends what it started.
-# Run:    tests/bench/kv/baselines.sh build [ROUNDS=3] [SECONDS=1.5] [durable|fast]    about 100 s a round at 1.5; 40 of them fast
-# Prints: tables in Markdown: for each load the medians of the rounds; what kv's rate was, divided by its peer's of the
-#         same round: median (lowest to highest); and how much of a core the load itself took.
+# Compares kv with two baselines under the same loads: Redis with one replica, and etcd with three
+# members. The systems take turns in each round. A missing baseline is skipped (apt-get install
+# redis-server etcd-server libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc).
+#
+# - durable: kv replies after a majority has synced the write. Redis uses appendfsync always and
+#   WAIT 1. etcd uses its defaults.
+# - fast: the kv leader replies immediately and syncs every 100 ms. Redis uses appendfsync everysec
+#   without WAIT.
+#
+# kv runs with three replicas, and with two replicas and a witness, which stores as many copies as
+# Redis. For each turn, the system starts on loopback with empty files. The script stops the
+# processes that it started.
+#
+# Usage: tests/bench/kv/baselines.sh build [ROUNDS=3] [SECONDS=1.5] [durable|fast]
+# With SECONDS=1.5, a round takes about 100 s, including 40 s for the fast mode.
+#
+# Prints Markdown tables with one row per load: the medians over the rounds; the ratio of kv's rate
+# to the baseline's rate in the same round, as median (minimum to maximum); and the CPU cores that
+# the load generator used.
 set -eu -o pipefail
 usage="usage: baselines.sh BUILD [ROUNDS=3] [SECONDS=1.5] [durable|fast]"
 build=${1:?$usage} rounds=${2:-3} seconds=${3:-1.5} modes=${4:-durable fast}
@@ -20,14 +30,14 @@ finish() { [ ${#pids[@]} = 0 ] || { kill -KILL "${pids[@]}"; wait "${pids[@]}"; 
 trap 'finish; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 start() { "$@" >"$work/log${#pids[@]}" 2>&1 & pids+=($!); }
-alive() { # WHAT: its ports may be another's
+alive() { # NAME: exits if a server has died, for example because its port was in use.
   for pid in "${pids[@]}"; do kill -0 "$pid" 2>/dev/null || { echo "$1 did not start:" >&2; tail -n 2 "$work"/log* >&2; exit 1; }; done
 }
-run() { # MODE NAME PROGRAM WORDS...: each line of a load, as fields
+run() { # MODE NAME PROGRAM ARGS...: runs a load generator and records each result line as fields.
   local mode=$1 name=$2; shift 2
   "$@" | sed -nE "s/^(.*[^ ]) +([0-9]+) \/s .* p50 ([0-9]+) us +p99 ([0-9]+) us +load ([0-9.]+) cores +errors ([0-9]+).*/$mode\t$name\t$round\t\1\t\2\t\3\t\4\t\5\t\6/p" >>"$work/lines" || echo "$mode, $name: the load failed" >&2
 }
-redis() { # MODE APPENDFSYNC WORDS...: a master and its replica
+redis() { # MODE APPENDFSYNC ARGS...: measures a Redis master with one replica.
   command -v redis-server >/dev/null || return 0
   local mode=$1 sync=$2 port of=(); shift 2
   for port in 7411 7412; do
@@ -38,7 +48,8 @@ redis() { # MODE APPENDFSYNC WORDS...: a master and its replica
   done
   for _ in $(seq 200); do redis-cli -p 7412 info replication 2>/dev/null | grep -q master_link_status:up && break; sleep 0.05; done
   alive redis-server
-  printf 'SET warm 1\nWAIT 1 20000\n' | redis-cli -p 7411 >/dev/null # its replica acknowledges from here on, not only once a second
+  # After a first WAIT, the replica acknowledges promptly instead of once per second.
+  printf 'SET warm 1\nWAIT 1 20000\n' | redis-cli -p 7411 >/dev/null
   run "$mode" Redis "$kv" 1 "$seconds" 7411 "$@"
   finish
 }
@@ -56,7 +67,7 @@ etcd_members() {
 }
 command -v redis-server >/dev/null || echo "Redis is left out: no redis-server (apt-get install redis-server)" >&2
 command -v etcd >/dev/null || echo "etcd is left out: no etcd (apt-get install etcd-server)" >&2
-[ -x "$etcd_load" ] || echo "etcd is left out: no $etcd_load (apt-get install libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc, configure and build anew)" >&2
+[ -x "$etcd_load" ] || echo "etcd is left out: no $etcd_load (apt-get install libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc, configure and build again)" >&2
 for round in $(seq "$rounds"); do
   if [ "$modes" != fast ]; then
     run durable "three replicas" "$kv" 1 "$seconds"
@@ -70,7 +81,7 @@ for round in $(seq "$rounds"); do
   redis fast everysec
 done
 awk -F'\t' -v rounds="$rounds" -v wanted="$modes" '
-  function sorted(list) { # into values[1..count]
+  function sorted(list) { # Sorts the list into values[1..count].
     count = split(list, values, " ")
     for (i = 2; i <= count; i++)
       for (j = i; j > 1 && values[j - 1] + 0 > values[j] + 0; j--) { t = values[j]; values[j] = values[j - 1]; values[j - 1] = t }

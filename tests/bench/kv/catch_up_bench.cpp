@@ -1,6 +1,7 @@
-// A replica on an empty disk catches up by snapshot under write load: how long that takes, and what
-// writes of others wait meanwhile; then it loses its disk, and catches up once more. usage:
-// kv_catch_up_bench [MIB=1024] [CLIENTS=16] [ROUNDS=3]
+// Measures how long a replica with an empty disk takes to catch up from a snapshot under write
+// load, and the write latency during that time. Each round erases the replica's disk again.
+//
+// Usage: kv_catch_up_bench [MIB=1024] [CLIENTS=16] [ROUNDS=3]
 #include "tests/bench/kv/closed_loop.hpp"
 #include "tests/cluster/process_cluster.hpp"
 
@@ -54,22 +55,23 @@ double print(const char* when, const std::vector<load_result>& parts) {
   return of_all;
 }
 
-/// The p99 of all writes while `away`, which has nothing, catches up, divided by that before;
-/// nullopt: it did not within ten minutes, or nothing was written.
+/// Starts the empty replica `away` and runs the load until the replica has caught up. Returns the
+/// p99 write latency during the catch-up divided by the p99 before. Returns nullopt if the catch-up
+/// takes more than ten minutes or no write succeeded.
 std::optional<double> catch_up(process_cluster& cluster, const std::string& leader,
-                               const std::string& away, const load_options& how) {
+                               const std::string& away, const load_options& options) {
   std::vector<load_result> before, meanwhile;
-  for (int i = 0; i < 10; ++i) before.push_back(run_load(how));
+  for (int i = 0; i < 10; ++i) before.push_back(run_load(options));
   const auto p99_before = print("before", before);
-  const auto began = std::chrono::steady_clock::now();
+  const auto started_at = std::chrono::steady_clock::now();
   cluster.start(away);
-  std::uint64_t wanted = 0;  // what the leader had applied a second ago
+  std::uint64_t wanted = 0;  // The leader's applied index one second ago.
   do {
-    if (std::chrono::steady_clock::now() - began > 600s) return std::nullopt;
+    if (std::chrono::steady_clock::now() - started_at > 600s) return std::nullopt;
     wanted = applied_index(cluster, leader);
-    meanwhile.push_back(run_load(how));
+    meanwhile.push_back(run_load(options));
   } while (wanted == 0 || applied_index(cluster, away) < wanted);
-  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
+  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - started_at;
   const auto p99_meanwhile = print("while it catches up", meanwhile);
   if (p99_before <= 0 || p99_meanwhile <= 0) return std::nullopt;
   std::printf("caught up in %.0f s, p99 %.2f times as long\n", took.count(),
@@ -81,10 +83,10 @@ std::optional<double> catch_up(process_cluster& cluster, const std::string& lead
 
 int main(int argc, char** argv) {
   const std::size_t mib = argc > 1 ? static_cast<std::size_t>(std::atoi(argv[1])) : 1024;
-  load_options how;
-  how.connections = argc > 2 ? static_cast<std::size_t>(std::atoi(argv[2])) : 16;
+  load_options options;
+  options.connections = argc > 2 ? static_cast<std::size_t>(std::atoi(argv[2])) : 16;
   const int rounds = argc > 3 ? std::atoi(argv[3]) : 3;
-  if (mib == 0 || how.connections == 0 || rounds < 1) {
+  if (mib == 0 || options.connections == 0 || rounds < 1) {
     std::fprintf(stderr, "usage: kv_catch_up_bench [MIB=1024] [CLIENTS=16] [ROUNDS=3]\n");
     return 2;
   }
@@ -94,20 +96,20 @@ int main(int argc, char** argv) {
   const std::string away = leader == "c" ? "b" : "c";
   cluster.kill_hard(away);
   std::filesystem::remove_all(cluster.directory() + "/" + away);
-  how.ports = {cluster.redis_port(leader)};
-  how.value_bytes = 4096;
-  how.keys = mib * 256;
-  auto fill = how;
+  options.ports = {cluster.redis_port(leader)};
+  options.value_bytes = 4096;
+  options.keys = mib * 256;
+  auto fill = options;
   fill.connections = 64;
   fill.seconds = 5;
-  for (std::uint64_t written = 0; written < how.keys; written += run_load(fill).done)
+  for (std::uint64_t written = 0; written < options.keys; written += run_load(fill).done)
     fill.first_key = written;
-  how.seconds = 1;
-  how.value_bytes = 128;
-  how.keys = 1000;  // what is filled stays
+  options.seconds = 1;
+  options.value_bytes = 128;
+  options.keys = 1000;  // Overwrite few keys, so that the state keeps its size.
   std::vector<double> ratios;
   for (int i = 0; i < rounds; ++i) {
-    const auto ratio = catch_up(cluster, leader, away, how);
+    const auto ratio = catch_up(cluster, leader, away, options);
     if (!ratio) {
       std::fprintf(stderr, "%s has not caught up: %s\n", away.c_str(),
                    cluster.output(away).c_str());

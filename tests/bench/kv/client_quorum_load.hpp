@@ -1,13 +1,14 @@
 #pragma once
-/// A client of several independent servers of the Redis protocol that keep copies by its doing
-/// alone: it sends each write to all and goes on once a majority has answered. No versions, no
-/// repair, no retries: the limit of what writing to a majority can reach. One thread, epoll.
+/// A load generator that implements quorum writes in the client. The client sends each write to
+/// several independent Redis-protocol servers and continues once a majority has replied. Without
+/// versions, repair or retries, the result is an upper bound for majority writes. The generator
+/// uses one thread and epoll.
 
 #include "tests/bench/kv/closed_loop.hpp"
 
 namespace understudy::bench {
 
-/// `connections` such clients, each connected to every one of `how.ports`. Only SETs.
-load_result run_copies_load(const load_options& how);
+/// Runs `connections` quorum clients, each connected to every port in `ports`. Sends only SETs.
+load_result run_client_quorum_load(const load_options& options);
 
 }  // namespace understudy::bench

@@ -26,7 +26,7 @@ struct connection {
   std::string in;
   std::string out;
   std::deque<clock::time_point> sent;
-  std::size_t replies_of_request = 0;  ///< answers seen of the request at the front
+  std::size_t replies_of_request = 0;  ///< The replies received for the oldest request in flight.
   bool failed = false;
 };
 
@@ -40,7 +40,7 @@ std::string encode(std::initializer_list<std::string> parts) {
   return text;
 }
 
-int dial(std::uint16_t port) {
+int connect_to(std::uint16_t port) {
   const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in at{};
   at.sin_family = AF_INET;
@@ -53,7 +53,8 @@ int dial(std::uint16_t port) {
   return fd;
 }
 
-/// Length of the reply at `at`, 0 while it is not whole. Only kinds without nesting.
+/// Returns the length of the reply that starts at offset `at`, or 0 if the reply is incomplete.
+/// Does not support arrays.
 std::size_t reply_length(const std::string& in, std::size_t at) {
   const auto end = in.find("\r\n", at);
   if (end == std::string::npos) return 0;
@@ -65,13 +66,14 @@ std::size_t reply_length(const std::string& in, std::size_t at) {
 
 class load {
  public:
-  explicit load(const load_options& how) : how_(how), connections_(how.connections) {
-    if (how.rate > 0)
+  explicit load(const load_options& options)
+      : options_(options), connections_(options.connections) {
+    if (options.rate > 0)
       interval_ = std::chrono::duration_cast<clock::duration>(
-          std::chrono::duration<double>(static_cast<double>(how.connections) / how.rate));
+          std::chrono::duration<double>(static_cast<double>(options.connections) / options.rate));
     epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
     for (std::size_t i = 0; i < connections_.size(); ++i) {
-      connections_[i].fd = dial(how.ports[i % how.ports.size()]);
+      connections_[i].fd = connect_to(options.ports[i % options.ports.size()]);
       epoll_event event{};
       event.events = EPOLLIN;
       event.data.u64 = i;
@@ -86,19 +88,19 @@ class load {
   load& operator=(const load&) = delete;
 
   load_result run() {
-    began_ = clock::now();
-    until_ = began_ + std::chrono::duration_cast<clock::duration>(
-                          std::chrono::duration<double>(how_.seconds));
-    if (how_.rate > 0)
+    started_at_ = clock::now();
+    until_ = started_at_ + std::chrono::duration_cast<clock::duration>(
+                               std::chrono::duration<double>(options_.seconds));
+    if (options_.rate > 0)
       for (std::size_t i = 0; i < connections_.size(); ++i)
-        due_.push({began_ + interval_ * i / connections_.size(), i});
+        due_.push({started_at_ + interval_ * i / connections_.size(), i});
     else
       for (auto& c : connections_) {
-        for (std::size_t i = 0; i < how_.pipeline; ++i) add_request(c, clock::now());
+        for (std::size_t i = 0; i < options_.pipeline; ++i) add_request(c, clock::now());
         flush(c);
       }
     std::array<epoll_event, 64> events;
-    while ((under_way_ > 0 || !due_.empty()) && clock::now() < until_ + std::chrono::seconds{5}) {
+    while ((in_flight_ > 0 || !due_.empty()) && clock::now() < until_ + std::chrono::seconds{5}) {
       const auto wait_timeout = send_due();
       const int n = ::epoll_pwait2(epoll_, events.data(), events.size(), &wait_timeout, nullptr);
       for (int i = 0; i < n; ++i)
@@ -111,10 +113,10 @@ class load {
   struct due {
     clock::time_point when;
     std::size_t connection;
-    bool operator<(const due& other) const { return when > other.when; }  // the earliest on top
+    bool operator<(const due& other) const { return when > other.when; }  // Earliest first.
   };
 
-  /// Sends what is due; how long there is nothing else to do.
+  /// Sends the requests that are due. Returns the time until the next request is due.
   timespec send_due() {
     const auto now = clock::now();
     while (!due_.empty() && due_.top().when <= now) {
@@ -132,16 +134,16 @@ class load {
   }
 
   void add_request(connection& c, clock::time_point since) {
-    const auto number = how_.first_key ? *how_.first_key + began_count_++ : chance_();
-    const auto port = static_cast<std::size_t>(&c - connections_.data()) % how_.ports.size();
-    const auto key =
-        "key:" + std::to_string(number % how_.keys + (how_.apart ? port * how_.keys : 0));
-    // Values differ: logs that tell an entry by its difference would get equal ones for nothing.
-    if (!how_.read) value_.assign(how_.value_bytes, static_cast<char>('a' + number % 26));
-    c.out += how_.read ? encode({"GET", key}) : encode({"SET", key, value_});
-    if (how_.wait) c.out += wait_;
+    const auto number = options_.first_key ? *options_.first_key + requests_started_++ : random_();
+    const auto port = static_cast<std::size_t>(&c - connections_.data()) % options_.ports.size();
+    const auto key = "key:" + std::to_string(number % options_.keys +
+                                             (options_.disjoint_keys ? port * options_.keys : 0));
+    // Vary the values, because identical values would be free in a log with delta encoding.
+    if (!options_.read) value_.assign(options_.value_bytes, static_cast<char>('a' + number % 26));
+    c.out += options_.read ? encode({"GET", key}) : encode({"SET", key, value_});
+    if (options_.wait) c.out += wait_;
     c.sent.push_back(since);
-    ++under_way_;
+    ++in_flight_;
   }
 
   static void flush(connection& c) {
@@ -158,7 +160,7 @@ class load {
     std::array<char, 1 << 16> part;
     const auto n = ::recv(c.fd, part.data(), part.size(), 0);
     if (n <= 0) {
-      under_way_ -= c.sent.size();
+      in_flight_ -= c.sent.size();
       errors_ += c.sent.size();
       c.sent.clear();
       ::epoll_ctl(epoll_, EPOLL_CTL_DEL, c.fd, nullptr);
@@ -168,17 +170,17 @@ class load {
     std::size_t at = 0;
     for (std::size_t length; at < c.in.size() && (length = reply_length(c.in, at)) > 0;
          at += length)
-      take(c, at, length);
+      handle_reply(c, at, length);
     c.in.erase(0, at);
     flush(c);
   }
 
-  void take(connection& c, std::size_t at, std::size_t length) {
+  void handle_reply(connection& c, std::size_t at, std::size_t length) {
     const bool error =
-        c.in[at] == '-' || (how_.wait && c.replies_of_request == 1 && c.in[at + 1] == '0');
+        c.in[at] == '-' || (options_.wait && c.replies_of_request == 1 && c.in[at + 1] == '0');
     if (error && first_error_.empty()) first_error_ = c.in.substr(at, length - 2);
     c.failed = c.failed || error;
-    if (++c.replies_of_request < (how_.wait ? 2u : 1u)) return;
+    if (++c.replies_of_request < (options_.wait ? 2u : 1u)) return;
     const auto now = clock::now();
     if (c.failed)
       ++errors_;
@@ -188,33 +190,33 @@ class load {
     c.sent.pop_front();
     c.replies_of_request = 0;
     c.failed = false;
-    --under_way_;
-    if (how_.rate > 0)
+    --in_flight_;
+    if (options_.rate > 0)
       due_.push({since + interval_, static_cast<std::size_t>(&c - connections_.data())});
     else if (now < until_)
       add_request(c, now);
   }
 
   load_result result() {
-    const double seconds = std::chrono::duration<double>(clock::now() - began_).count();
-    auto figures = result_of(std::move(latencies_), seconds, cpu_before_);
-    figures.errors = errors_;
-    figures.first_error = first_error_;
-    return figures;
+    const double seconds = std::chrono::duration<double>(clock::now() - started_at_).count();
+    auto summary = result_of(std::move(latencies_), seconds, cpu_before_);
+    summary.errors = errors_;
+    summary.first_error = first_error_;
+    return summary;
   }
 
-  load_options how_;
+  load_options options_;
   std::vector<connection> connections_;
   int epoll_ = -1;
   std::string value_;
   std::string wait_ = encode({"WAIT", "1", "1000"});
-  std::minstd_rand chance_{7};
+  std::minstd_rand random_{7};
   double cpu_before_ = cpu_seconds();
-  clock::time_point began_;
+  clock::time_point started_at_;
   clock::time_point until_;
-  std::size_t under_way_ = 0;
-  std::size_t began_count_ = 0;
-  clock::duration interval_{0};  ///< between two requests of one connection
+  std::size_t in_flight_ = 0;
+  std::size_t requests_started_ = 0;
+  clock::duration interval_{0};  ///< The time between two requests of one connection.
   std::priority_queue<due> due_;
   std::uint64_t errors_ = 0;
   std::string first_error_;
@@ -223,8 +225,8 @@ class load {
 
 }  // namespace
 
-load_result run_load(const load_options& how) {
-  return load{how}.run();
+load_result run_load(const load_options& options) {
+  return load{options}.run();
 }
 
 double cpu_seconds() {

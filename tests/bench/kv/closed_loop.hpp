@@ -1,7 +1,7 @@
 #pragma once
-/// A closed-loop load on servers of the Redis protocol: each connection has one request under
-/// way (or `pipeline` of them) and sends the next when the answer comes; with a `rate` not before
-/// its time. One thread, epoll.
+/// A closed-loop load generator for Redis-protocol servers. Each connection keeps `pipeline`
+/// requests in flight and sends the next request when a reply arrives. With a `rate`, a request
+/// also waits for its scheduled time. The generator uses one thread and epoll.
 
 #include <cstdint>
 #include <optional>
@@ -11,18 +11,21 @@
 namespace understudy::bench {
 
 struct load_options {
-  std::vector<std::uint16_t> ports;  ///< connections are spread over these
+  std::vector<std::uint16_t> ports;  ///< The connections are spread over the ports.
   std::size_t connections = 1;
   std::size_t pipeline = 1;
   double seconds = 2;
   std::size_t value_bytes = 128;
-  std::size_t keys = 100'000;                 ///< by chance, the same in every run
-  std::optional<std::size_t> first_key = {};  ///< one after another, instead
-  bool apart = false;                         ///< each port has so many keys of its own
-  bool read = false;                          ///< GET instead of SET
-  bool wait = false;  ///< a SET counts when WAIT 1 says that one replica has it
-  /// Requests a second of all connections together; 0: as many as there are answers. What waits for
-  /// an answer before it has waited since its own time, so that no stall hides what comes behind.
+  /// The number of keys. Every run draws the same pseudo-random sequence of keys.
+  std::size_t keys = 100'000;
+  /// If set, the keys are sequential and start at this number.
+  std::optional<std::size_t> first_key = {};
+  bool disjoint_keys = false;  ///< If true, each port has a separate range of `keys` keys.
+  bool read = false;           ///< If true, sends GET instead of SET.
+  /// If true, a SET succeeds only when WAIT 1 reports that a replica has the write.
+  bool wait = false;
+  /// The total requests per second over all connections. 0 means no limit. Latency is measured from
+  /// the scheduled time of a request, which avoids coordinated omission.
   double rate = 0;
 };
 
@@ -31,17 +34,19 @@ struct load_result {
   double p50_us = 0;
   double p99_us = 0;
   std::uint64_t done = 0;
-  double cores = 0;  ///< CPU time that this process itself took, in a second
+  double cores = 0;  ///< The CPU seconds per second that the load generator used.
   std::uint64_t errors = 0;
   std::string first_error;
-  std::vector<float> latencies_us;  ///< sorted
+  std::vector<float> latencies_us;  ///< In ascending order.
 };
 
-load_result run_load(const load_options& how);
+/// Runs the load for `options.seconds` and returns the throughput and the latencies.
+load_result run_load(const load_options& options);
 
-/// For other loads that tell the same figures: CPU time of this process so far, and what a run
-/// came to that began when it had taken `cpu_before`.
+/// Returns the CPU time that this process has used so far.
 double cpu_seconds();
+/// Summarizes a run that took `seconds`. `cpu_before` is the value of cpu_seconds() at the start of
+/// the run. Other load generators use this function to report the same metrics.
 load_result result_of(std::vector<float> latencies_us, double seconds, double cpu_before);
 
 }  // namespace understudy::bench

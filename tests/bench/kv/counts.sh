@@ -1,14 +1,21 @@
 #!/usr/bin/env bash
-# What one write costs the leader of three kv nodes and one of its followers, under a steady load, and Redis' master and
-# replica beside them, where redis-server is installed (durable and fast as in baselines.sh). Two windows of each load:
-#   1. nothing looks on: writes/s, and from /proc the wake-ups (voluntary context switches), of the busiest thread (the
-#      loop) and of the others (of kv, the log's above all), and the CPU time;
-#   2. system calls by kind, counted in the kernel by perf stat (tracepoints: root, and CONFIG_FTRACE_SYSCALLS), which
-#      costs some per cent of the rate; where that cannot be, by strace, which stops the process at each call: batches
-#      grow, and the counts of a write shrink with them. The last column says how much of the first window's rate was left.
-# On loopback; ends what it started.
-# Run:    tests/bench/kv/counts.sh build [SECONDS=2]    of each window; about 70 s at 2
-# Prints: a table in Markdown; all but rates and percentages are of one write.
+# Measures the cost of one write at the leader and at one follower of three kv nodes under a steady
+# load. If redis-server is installed, also measures a Redis master and replica. The modes "durable"
+# and "fast" are the same as in baselines.sh. Each load is measured in two windows:
+# 1. Without tracing: writes per second, CPU time, and wake-ups (voluntary context switches from
+#    /proc). Wake-ups are reported for the busiest thread (the event loop) and for all other threads
+#    (in kv, mainly the log thread).
+# 2. With tracing: system calls by kind. perf stat counts the calls in the kernel, which requires
+#    root and CONFIG_FTRACE_SYSCALLS and lowers the rate by a few percent. The fallback is strace,
+#    which stops the process at each call, so batches grow and the counts per write shrink. The last
+#    column shows the rate of this window relative to the first window.
+#
+# All servers run on loopback. The script stops the processes that it started.
+#
+# Usage: tests/bench/kv/counts.sh build [SECONDS=2]
+# SECONDS is the length of each window. With SECONDS=2, the script takes about 70 s.
+#
+# Prints a Markdown table. All values except rates and percentages are per write.
 set -eu
 build=${1:?usage: counts.sh BUILD [SECONDS=2]} seconds=${2:-2}
 bench=$build/bench/kv_throughput_bench
@@ -22,17 +29,17 @@ trap 'exit 130' INT TERM
 start() { local log=$1; shift; "$@" >"$work/$log" 2>&1 & pids+=($!); }
 alive() { for pid in "${pids[@]}"; do kill -0 "$pid" 2>/dev/null || { echo "$1 did not start:" >&2; tail -n 3 "$work"/*.log >&2; exit 1; }; done; }
 
-writes() { # PORT: how many SETs were asked of it so far
+writes() { # PORT: prints the number of SETs that the server has received so far.
   exec 3<>"/dev/tcp/127.0.0.1/$1"
   printf 'INFO all\r\nQUIT\r\n' >&3
   awk -F'[:=,]' '/^cmdstat_set:/ { sets = $3 } /^total_commands_processed:/ { all = $2 } END { print sets != "" ? sets + 0 : all + 0 }' <&3
   exec 3>&-
 }
 export -f writes
-entries() { # ADMIN: of the log; 0: it is none
+entries() { # ADMIN_PORT: prints the commit index, or 0 if the port is "-" (Redis).
   [ "$1" = - ] && echo 0 || curl -s "http://127.0.0.1:$1/api/v1/status" | grep -oE '"commit_index": ?"?[0-9]+' | head -1 | grep -oE '[0-9]+$'
 }
-usage() { # PID: lines "thread ID ns switches", and "ticks user kernel"
+usage() { # PID: prints a line "thread ID ns switches" per thread and a line "ticks user kernel".
   awk 'FILENAME ~ /schedstat$/ { split(FILENAME, part, "/"); ns[part[5]] = $1 }
        /^voluntary_ctxt_switches/ { split(FILENAME, part, "/"); print "thread", part[5], ns[part[5]], $2 }
        FILENAME ~ /^.proc.[0-9]+.stat$/ { sub(/.*\) /, ""); print "ticks", $12, $13 }' \
@@ -45,7 +52,8 @@ counter=none
 ! perf stat -e "$events" true >/dev/null 2>&1 || counter=perf
 [ $counter = none ] && echo "system calls are left out: neither perf stat with tracepoints nor strace is there" >&2
 [ $counter = strace ] && echo "system calls are counted by strace: batches grow meanwhile" >&2
-calls() { # PID PORT FILE: lines "kind count", and "writes before after"
+# PID PORT FILE: writes the lines "kind count" to FILE, and the write counts before and after.
+calls() {
   case $counter in
     perf)
       perf stat -x, -o "$3.perf" -e "$events" -p "$1" -- bash -c 'echo "writes $(writes "$0")"; sleep "$1"; echo "writes $(writes "$0")"' "$2" "$seconds" >"$3"

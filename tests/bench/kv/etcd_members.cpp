@@ -22,7 +22,7 @@ std::string address(int port) {
   return "http://127.0.0.1:" + std::to_string(port);
 }
 
-/// What follows `"name":"` up to the next quote.
+/// Returns the value of the JSON string field `name`, or an empty string if the field is missing.
 std::string value_of(const std::string& json, const std::string& name) {
   const auto at = json.find("\"" + name + "\":\"");
   if (at == std::string::npos) return {};
@@ -47,7 +47,8 @@ std::string etcd_client::post(const std::string& path, const std::string& body) 
     at.sin_port = htons(port_);
     const int on = 1;
     ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    const timeval wait_timeout{0, 300'000};  // what went to a dead leader is never answered
+    // A request that was forwarded to a dead leader never gets a response.
+    const timeval wait_timeout{0, 300'000};
     ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &wait_timeout, sizeof wait_timeout);
     if (::connect(fd_, reinterpret_cast<sockaddr*>(&at), sizeof at) != 0) {
       ::close(std::exchange(fd_, -1));
@@ -79,7 +80,7 @@ bool etcd_client::put() {
   return !post("/v3/kv/put", R"({"key":"a2V5","value":"dmFsdWU="})").empty();
 }
 
-bool etcd_client::leads() {
+bool etcd_client::is_leader() {
   const auto status = post("/v3/maintenance/status", "{}");
   const auto leader = value_of(status, "leader");
   return !leader.empty() && leader != "0" && leader == value_of(status, "member_id");
@@ -145,7 +146,7 @@ std::size_t etcd_members::leader() const {
   std::size_t found = 3;
   (void)understudy::test::eventually([&] {
     for (std::size_t i = 0; i < 3 && found == 3; ++i)
-      if (etcd_client{port(i)}.leads()) found = i;
+      if (etcd_client{port(i)}.is_leader()) found = i;
     return found < 3;
   });
   return found;

@@ -1,6 +1,6 @@
 #pragma once
-/// Three etcd members on loopback to compare with, and a client of one of them, over its HTTP
-/// gateway. Ends only the processes that it started, by pid.
+/// A three-member etcd cluster on loopback as a baseline, and a client for etcd's HTTP gateway. The
+/// cluster kills only the processes that the cluster started, by pid.
 
 #include <cstdint>
 #include <optional>
@@ -17,12 +17,13 @@ class etcd_client {
   etcd_client(const etcd_client&) = delete;
   etcd_client& operator=(const etcd_client&) = delete;
 
+  /// Writes a fixed key and value. Returns true on success.
   bool put();
-  /// Whether this member leads.
-  bool leads();
+  /// Returns true if the connected member is the leader.
+  bool is_leader();
 
  private:
-  /// The answer's body; empty: none came, or an error.
+  /// Returns the response body, or an empty string after an error or a timeout.
   std::string post(const std::string& path, const std::string& body);
 
   std::uint16_t port_;
@@ -31,7 +32,7 @@ class etcd_client {
 
 class etcd_members {
  public:
-  /// nullopt: etcd is not installed.
+  /// Starts the three members. Returns nullopt if etcd is not installed.
   static std::optional<etcd_members> start();
   ~etcd_members();
   etcd_members(etcd_members&& other) noexcept;
@@ -40,10 +41,10 @@ class etcd_members {
   static std::uint16_t port(std::size_t member) {
     return static_cast<std::uint16_t>(7421 + member);
   }
-  /// Waits for one; 3: there is none.
+  /// Waits for a leader and returns the leader's index. Returns 3 if no leader is elected in time.
   std::size_t leader() const;
   void signal(std::size_t member, int number) const;
-  /// Starts a member that was killed.
+  /// Restarts a member that was killed.
   void restart(std::size_t member);
 
  private:

@@ -1,5 +1,7 @@
-// What groups that do nothing cost: the processor time of a node of three, per second, while its
-// service has no clients. usage: kv_idle_bench [PARTITIONS=1] [SECONDS=20]
+// Measures the cost of idle Raft groups: the CPU time per second of each of three nodes while the
+// service has no clients.
+//
+// Usage: kv_idle_bench [PARTITIONS=1] [SECONDS=20]
 #include "tests/cluster/process_cluster.hpp"
 
 #include <cstdio>
@@ -15,7 +17,7 @@ namespace {
 using namespace std::chrono_literals;
 using understudy::test::process_cluster;
 
-/// User and system time of a process so far, in ms.
+/// Returns the user and system CPU time that a process has used so far, in milliseconds.
 double processor_ms(pid_t pid) {
   std::ifstream file{"/proc/" + std::to_string(pid) + "/stat"};
   std::string all{std::istreambuf_iterator<char>{file}, {}};
@@ -39,8 +41,8 @@ int main(int argc, char** argv) {
   }
   process_cluster cluster{{"a", "b", "c"}, "", "partitions = " + std::to_string(partitions) + "\n"};
   cluster.start_all();
-  const auto began = std::chrono::steady_clock::now();
-  const auto waited = [&] { return std::chrono::steady_clock::now() - began; };
+  const auto started_at = std::chrono::steady_clock::now();
+  const auto waited = [&] { return std::chrono::steady_clock::now() - started_at; };
   while (cluster.command("a", "status").code != 0) {
     if (waited() > std::chrono::minutes{5}) {
       std::fprintf(stderr, "not every partition has a leader\n");

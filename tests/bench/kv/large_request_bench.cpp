@@ -1,15 +1,18 @@
-// What one large request a second costs all other clients: the p99 of 64 of them at half of the
-// load that the cluster takes, without such requests and with them, in turns.
-// usage: kv_beside_bench keys|scan|set|mset|log [SIZE] [SECONDS=5] [ROUNDS=3]
-//   keys  KEYS that matches nothing, among SIZE keys (5000000)
-//   scan  SCAN in RocksDB, right after SIZE keys have ended (1300000)
+// Measures how one large request per second affects the other clients. Compares the p99 latency of
+// 64 clients at half of the maximum load, in alternating rounds with and without the large
+// requests.
+//
+// Usage: kv_large_request_bench keys|scan|set|mset|log [SIZE] [SECONDS=5] [ROUNDS=3]
+//   keys  KEYS without a match among SIZE keys (default 5000000)
+//   scan  SCAN in RocksDB, right after SIZE keys have expired (1300000)
 //   set   SET of SIZE bytes (16000000)
 //   mset  MSET of SIZE values of 4 KB (5000)
-//   log   log lines from SIZE clients that violate the protocol (4) all the time; without: somebody
-//         reads the log, with: its reader has stopped
-// Also printed: the slowest sync of a small file on the same disk, with and without. Writes wait
-// for the disk whatever else is done; where that was slow too, nothing is to be learnt from a
-// round. Exit code 1: another leader was elected, or a large request failed.
+//   log   SIZE clients (4) continuously violate the protocol, which produces log lines. Compares
+//         a log pipe that is read ("without") to a log pipe whose reader has stopped ("with").
+//
+// The benchmark also prints the slowest sync of a small file on the same disk in each round. Writes
+// always wait for the disk, so a round with a slow sync is not meaningful. The exit code is 1 if
+// the leader changed or a large request failed.
 #include "tests/bench/kv/closed_loop.hpp"
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
@@ -37,7 +40,7 @@ using timer = std::chrono::steady_clock;
 
 constexpr int wait_timeout_ms = 60'000;
 
-/// What runs beside the load until it is told to stop.
+/// An activity that runs concurrently with the load until `stop` is set.
 class disturbance {
  public:
   virtual ~disturbance() = default;
@@ -53,19 +56,20 @@ std::string encoded(const std::vector<std::string>& command) {
   return bytes;
 }
 
-/// One command each second.
-class command_a_second final : public disturbance {
+/// Sends one command per second.
+class periodic_command final : public disturbance {
  public:
-  command_a_second(std::uint16_t port, const std::vector<std::string>& command)
+  periodic_command(std::uint16_t port, const std::vector<std::string>& command)
       : client_(port, wait_timeout_ms), command_(encoded(command)) {}
   void run(const std::atomic<bool>& stop) override {
     for (auto next = timer::now() + 500ms; !stop; next += 1s) {
       std::this_thread::sleep_until(next);
-      const auto began = timer::now();
+      const auto started_at = timer::now();
       client_.send_encoded(command_);
       const auto answer = client_.receive();
-      took_ms.push_back(std::chrono::duration<double, std::milli>(timer::now() - began).count());
-      if (answer.what != redis_client::answer::kind::ok) error = "failed: " + answer.text;
+      took_ms.push_back(
+          std::chrono::duration<double, std::milli>(timer::now() - started_at).count());
+      if (answer.status != redis_client::response::kind::ok) error = "failed: " + answer.text;
     }
   }
 
@@ -74,7 +78,7 @@ class command_a_second final : public disturbance {
   std::string command_;
 };
 
-/// A node's log as a pipe that is read, or not.
+/// A named pipe that receives a node's log. The reader of the pipe can be paused.
 class log_pipe {
  public:
   explicit log_pipe(const std::string& path) {
@@ -82,7 +86,7 @@ class log_pipe {
     end_ = ::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     reader_ = std::thread{[this] {
       std::array<char, 1 << 16> part;
-      while (!over_) {
+      while (!stopping_) {
         const auto n = reads_ ? ::read(end_, part.data(), part.size()) : 0;
         if (n > 0) bytes_ += static_cast<std::size_t>(n);
         if (n <= 0) std::this_thread::sleep_for(1ms);
@@ -90,7 +94,7 @@ class log_pipe {
     }};
   }
   ~log_pipe() {
-    over_ = true;
+    stopping_ = true;
     reader_.join();
     ::close(end_);
   }
@@ -103,52 +107,52 @@ class log_pipe {
   int end_ = -1;
   std::thread reader_;
   std::atomic<bool> reads_{true};
-  std::atomic<bool> over_{false};
+  std::atomic<bool> stopping_{false};
   std::atomic<std::size_t> bytes_{0};
 };
 
-/// How long the disk lets one small write wait.
-class disk_watch {
+/// Measures the latency of small synced writes on a background thread.
+class sync_probe {
  public:
-  explicit disk_watch(const std::string& directory)
+  explicit sync_probe(const std::string& directory)
       : file_(::open((directory + "/watched").c_str(), O_CREAT | O_WRONLY | O_CLOEXEC, 0600)),
         thread_([this] { run(); }) {}
-  ~disk_watch() {
-    over_ = true;
+  ~sync_probe() {
+    stopping_ = true;
     thread_.join();
     ::close(file_);
   }
-  disk_watch(const disk_watch&) = delete;
-  disk_watch& operator=(const disk_watch&) = delete;
-  /// Since the last time that it was asked.
+  sync_probe(const sync_probe&) = delete;
+  sync_probe& operator=(const sync_probe&) = delete;
+  /// Returns the highest latency since the previous call.
   double slowest_ms() { return slowest_ms_.exchange(0); }
 
  private:
   void run() {
     const std::array<char, 4096> block{};
-    for (; !over_; std::this_thread::sleep_for(50ms)) {
-      const auto begun = timer::now();
+    for (; !stopping_; std::this_thread::sleep_for(50ms)) {
+      const auto started_at = timer::now();
       (void)!::pwrite(file_, block.data(), block.size(), 0);
       (void)::fdatasync(file_);
-      const std::chrono::duration<double, std::milli> took = timer::now() - begun;
+      const std::chrono::duration<double, std::milli> took = timer::now() - started_at;
       slowest_ms_ = std::max(slowest_ms_.load(), took.count());
     }
   }
 
   int file_;
   std::atomic<double> slowest_ms_{0};
-  std::atomic<bool> over_{false};
+  std::atomic<bool> stopping_{false};
   std::thread thread_;
 };
 
-struct choices {
-  std::string what;
+struct bench_options {
+  std::string mode;
   std::size_t size = 0;
   double seconds = 5;
   int rounds = 3;
 };
 
-/// So many keys; `end_s`: they end after that, unless it is 0.
+/// Writes `keys` keys that expire after `end_s` seconds. 0 means no expiry.
 void fill(std::uint16_t port, std::size_t keys, int end_s) {
   constexpr std::size_t at_once = 2000;
   redis_client client{port, wait_timeout_ms};
@@ -170,19 +174,19 @@ std::string status_number(const process_cluster& cluster, const std::string& nod
   return at == std::string::npos ? "" : status.substr(at, status.find_first_of(",}", at) - at);
 }
 
-double median(std::vector<double> of) {
-  if (of.empty()) return 0;
-  std::sort(of.begin(), of.end());
-  return of[of.size() / 2];
+double median(std::vector<double> values) {
+  if (values.empty()) return 0;
+  std::sort(values.begin(), values.end());
+  return values[values.size() / 2];
 }
 
-/// A load beside which `with` runs, if any.
-understudy::bench::load_result run_beside(const understudy::bench::load_options& how,
-                                          disturbance* with) {
+/// Runs the load, and concurrently the disturbance unless the pointer is null.
+understudy::bench::load_result run_with_disturbance(const understudy::bench::load_options& options,
+                                                    disturbance* with) {
   std::atomic<bool> stop{false};
   std::thread beside;
   if (with != nullptr) beside = std::thread{[&] { with->run(stop); }};
-  auto result = understudy::bench::run_load(how);
+  auto result = understudy::bench::run_load(options);
   stop = true;
   if (beside.joinable()) beside.join();
   return result;
@@ -190,16 +194,16 @@ understudy::bench::load_result run_beside(const understudy::bench::load_options&
 
 struct measured_round {
   double p99_ms = 0;
-  double sync_ms = 0;  ///< the slowest
+  double sync_ms = 0;  ///< The slowest sync of the round.
 };
 struct comparison {
   std::vector<measured_round> without;
   std::vector<measured_round> with;
 };
 
-double median_p99(const std::vector<measured_round>& of) {
+double median_p99(const std::vector<measured_round>& values) {
   std::vector<double> all;
-  for (const auto& each : of) all.push_back(each.p99_ms);
+  for (const auto& each : values) all.push_back(each.p99_ms);
   return median(all);
 }
 
@@ -216,12 +220,13 @@ void print(const char* load, double rate, const comparison& all) {
   std::puts(")");
 }
 
-/// Runs `other` without and `with` in turns.
-comparison compare(const understudy::bench::load_options& how, int rounds, disturbance* other,
-                   disturbance& with, disk_watch& disk) {
+/// Alternates between rounds with the baseline disturbance, which may be null, and rounds with the
+/// measured disturbance.
+comparison compare(const understudy::bench::load_options& options, int rounds, disturbance* other,
+                   disturbance& with, sync_probe& disk) {
   const auto one_round = [&](disturbance* beside) {
     (void)disk.slowest_ms();
-    const auto p99_ms = run_beside(how, beside).p99_us / 1000;
+    const auto p99_ms = run_with_disturbance(options, beside).p99_us / 1000;
     return measured_round{p99_ms, disk.slowest_ms()};
   };
   comparison all;
@@ -232,12 +237,12 @@ comparison compare(const understudy::bench::load_options& how, int rounds, distu
   return all;
 }
 
-double half_load(understudy::bench::load_options how) {
-  how.seconds = 2;
-  return understudy::bench::run_load(how).per_second / 2;
+double half_load(understudy::bench::load_options options) {
+  options.seconds = 2;
+  return understudy::bench::run_load(options).per_second / 2;
 }
 
-/// Connections that are closed for violating the protocol: a line in the log each.
+/// Clients that violate the protocol. The server closes each connection and logs one line.
 class violators final : public disturbance {
  public:
   violators(std::uint16_t port, std::size_t count, log_pipe& log, bool read)
@@ -252,7 +257,7 @@ class violators final : public disturbance {
           redis_client one{port_, wait_timeout_ms};
           (void)one.run({std::string(1, 'x')});
           lines += one.connected();
-          (void)one.run({"POST"});  // the connection is closed for it
+          (void)one.run({"POST"});  // The server closes the connection on this command.
         }
       });
     for (auto& each : all) each.join();
@@ -266,10 +271,10 @@ class violators final : public disturbance {
   bool read_;
 };
 
-std::vector<std::string> large_command(const choices& chosen) {
-  if (chosen.what == "keys") return {"KEYS", "zzz*"};
-  if (chosen.what == "scan") return {"SCAN", "0"};
-  if (chosen.what == "set") return {"SET", "large", std::string(chosen.size, 'x')};
+std::vector<std::string> large_command(const bench_options& chosen) {
+  if (chosen.mode == "keys") return {"KEYS", "zzz*"};
+  if (chosen.mode == "scan") return {"SCAN", "0"};
+  if (chosen.mode == "set") return {"SET", "large", std::string(chosen.size, 'x')};
   std::vector<std::string> command{"MSET"};
   for (std::size_t i = 0; i < chosen.size; ++i) {
     command.push_back("large:" + std::to_string(i));
@@ -278,19 +283,20 @@ std::vector<std::string> large_command(const choices& chosen) {
   return command;
 }
 
-void prepare(const process_cluster& cluster, const std::string& leader, const choices& chosen) {
+void prepare(const process_cluster& cluster, const std::string& leader,
+             const bench_options& chosen) {
   const auto port = cluster.redis_port(leader);
-  if (chosen.what == "keys") fill(port, chosen.size, 0);
-  if (chosen.what != "scan") return;
+  if (chosen.mode == "keys") fill(port, chosen.size, 0);
+  if (chosen.mode != "scan") return;
   fill(port, chosen.size, 30);
   redis_client client{port, wait_timeout_ms};
   while (client.run({"DBSIZE"}).text != "0") std::this_thread::sleep_for(100ms);
 }
 
-int run(const choices& chosen) {
-  const bool logs = chosen.what == "log";
+int run(const bench_options& chosen) {
+  const bool logs = chosen.mode == "log";
   process_cluster cluster{
-      {"a", "b", "c"}, "", chosen.what == "scan" ? "state = \"rocksdb\"\n" : ""};
+      {"a", "b", "c"}, "", chosen.mode == "scan" ? "state = \"rocksdb\"\n" : ""};
   std::vector<std::unique_ptr<log_pipe>> pipes;
   if (logs)
     for (const auto& node : cluster.nodes())
@@ -299,26 +305,27 @@ int run(const choices& chosen) {
   const auto leader = cluster.wait_for_leader();
   prepare(cluster, leader, chosen);
   const auto before = status_number(cluster, leader, "\"epoch\":");
-  understudy::bench::load_options how;
-  how.ports = {cluster.redis_port(leader)};
-  how.connections = 64;
+  understudy::bench::load_options options;
+  options.ports = {cluster.redis_port(leader)};
+  options.connections = 64;
   std::string error;
-  disk_watch disk{cluster.directory()};
+  sync_probe disk{cluster.directory()};
   for (const bool reads : {true, false}) {
-    how.read = reads;
-    how.rate = 0;
-    how.rate = half_load(how);
-    how.seconds = chosen.seconds;
+    options.read = reads;
+    options.rate = 0;
+    options.rate = half_load(options);
+    options.seconds = chosen.seconds;
     std::unique_ptr<disturbance> without;
     std::unique_ptr<disturbance> with;
     if (logs) {
       const auto at = static_cast<std::size_t>(leader[0] - 'a');
-      without = std::make_unique<violators>(how.ports[0], chosen.size, *pipes[at], true);
-      with = std::make_unique<violators>(how.ports[0], chosen.size, *pipes[at], false);
+      without = std::make_unique<violators>(options.ports[0], chosen.size, *pipes[at], true);
+      with = std::make_unique<violators>(options.ports[0], chosen.size, *pipes[at], false);
     } else {
-      with = std::make_unique<command_a_second>(how.ports[0], large_command(chosen));
+      with = std::make_unique<periodic_command>(options.ports[0], large_command(chosen));
     }
-    print(reads ? "GET" : "SET", how.rate, compare(how, chosen.rounds, without.get(), *with, disk));
+    print(reads ? "GET" : "SET", options.rate,
+          compare(options, chosen.rounds, without.get(), *with, disk));
     if (logs)
       std::printf("  %.0f lines/s\n", median(with->took_ms) / chosen.seconds);
     else
@@ -334,7 +341,7 @@ int run(const choices& chosen) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  choices chosen;
+  bench_options chosen;
   const std::pair<std::string_view, std::size_t> cases[] = {
       {"keys", 5'000'000}, {"scan", 1'300'000}, {"set", 16'000'000}, {"mset", 5000}, {"log", 4}};
   for (const auto& [name, size] : cases)
@@ -343,8 +350,9 @@ int main(int argc, char** argv) {
   if (argc > 3) chosen.seconds = std::atof(argv[3]);
   if (argc > 4) chosen.rounds = std::atoi(argv[4]);
   if (chosen.size == 0 || chosen.seconds <= 0 || chosen.rounds <= 0) {
-    std::fprintf(stderr,
-                 "usage: kv_beside_bench keys|scan|set|mset|log [SIZE] [SECONDS=5] [ROUNDS=3]\n");
+    std::fprintf(
+        stderr,
+        "usage: kv_large_request_bench keys|scan|set|mset|log [SIZE] [SECONDS=5] [ROUNDS=3]\n");
     return 2;
   }
   return run(chosen);

@@ -1,17 +1,19 @@
-// What leader-leader costs, and how soon a write is everywhere: three kv processes on loopback of
-// which each takes writes.
+// Measures the throughput and the replication lag of leader-leader replication, with three kv
+// processes on loopback that all accept writes.
 //
-// usage: kv_leaders_bench [SECONDS=3] [rates|lag|catch-up|conflicts]...
+// Usage: kv_leader_leader_bench [SECONDS=3] [rates|lag|catch-up|conflicts]...
 //
-//   rates      SETs of 64 clients: one leader written to, and all three, beside leader-follower
-//   with
-//              `async` and Redis with two replicas; median of three rounds, in turns
-//   lag        from the answer at one leader until another shows the write, at half of full load
-//   catch-up   a leader that was away, while the others go on at a tenth of full load
-//   conflicts  all three write the same keys, or each its own, in turns: so few keys that one write
-//              in a hundred meets another
+//   rates      SETs from 64 clients to one leader and to all three leaders, compared with
+//              asynchronous leader-follower and with Redis with two replicas. Prints the medians
+//              of three alternating rounds.
+//   lag        The time from the reply of one leader until the write is visible at another leader,
+//              at half of the maximum load.
+//   catch-up   The catch-up rate of a restarted leader, at a tenth of the maximum load.
+//   conflicts  The throughput with shared keys compared with disjoint keys. The key range is small
+//              enough that 1% of the writes to shared keys conflict.
 //
-// Without words all of them, each less than a minute. Every disk is synced before an answer.
+// Without arguments, all measurements run, each for less than a minute. Every write is synced
+// before the reply.
 #include "tests/bench/kv/closed_loop.hpp"
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
@@ -51,21 +53,21 @@ double percentile(std::vector<double> all, double part) {
                       static_cast<std::size_t>(part * static_cast<double>(all.size())))];
 }
 
-/// One line: what was measured, and what issue 23 asks for.
-void print(const std::string& what, double measured, const char* unit, const char* target) {
-  std::printf("%-58s %10.2f %-8s %s\n", what.c_str(), measured, unit, target);
+/// Prints one measurement together with the performance target from issue 23.
+void print(const std::string& label, double measured, const char* unit, const char* target) {
+  std::printf("%-58s %10.2f %-8s %s\n", label.c_str(), measured, unit, target);
   std::fflush(stdout);
 }
 
-load_options on(std::vector<std::uint16_t> ports) {
-  load_options how;
-  how.ports = std::move(ports);
-  how.connections = 64;
-  how.seconds = seconds;
-  return how;
+load_options load_on(std::vector<std::uint16_t> ports) {
+  load_options options;
+  options.ports = std::move(ports);
+  options.connections = 64;
+  options.seconds = seconds;
+  return options;
 }
 
-/// Three leaders that take requests.
+/// A running leader-leader cluster of three nodes.
 class leaders {
  public:
   leaders() {
@@ -92,17 +94,17 @@ class leaders {
 double follower_rate() {
   process_cluster cluster{{"a", "b", "c"}, "", "acknowledge = \"async\"\n"};
   cluster.start_all();
-  return run_load(on({cluster.redis_port(cluster.wait_for_leader())})).per_second;
+  return run_load(load_on({cluster.redis_port(cluster.wait_for_leader())})).per_second;
 }
 
 double leaders_rate(bool all) {
   const leaders three;
   auto ports = three.ports();
   if (!all) ports.resize(1);
-  return run_load(on(std::move(ports))).per_second;
+  return run_load(load_on(std::move(ports))).per_second;
 }
 
-/// 0: Redis is not installed.
+/// Returns 0 if Redis is not installed.
 double redis_rate() {
   const understudy::test::temporary_directory files;
   int started = 0;
@@ -114,13 +116,14 @@ double redis_rate() {
   };
   const auto first = start({});
   if (!first) return 0;
-  const std::vector<std::string> of{"--replicaof", "127.0.0.1", std::to_string(first->port())};
-  const auto second = start(of);
-  const auto third = start(of);
+  const std::vector<std::string> replica_arguments{"--replicaof", "127.0.0.1",
+                                                   std::to_string(first->port())};
+  const auto second = start(replica_arguments);
+  const auto third = start(replica_arguments);
   redis_client client{first->port(), 30'000};
   (void)client.run({"SET", "warm", "1"});
   (void)client.run({"WAIT", "2", "20000"});
-  return run_load(on({first->port()})).per_second;
+  return run_load(load_on({first->port()})).per_second;
 }
 
 void measure_rates() {
@@ -147,10 +150,11 @@ void measure_rates() {
 
 // -- lag
 
-/// How long after its answer each of many writes at `from` was shown at `at`.
-std::vector<double> lags(redis_client& from, redis_client& at, const std::atomic<bool>& over) {
+/// Writes repeatedly through the first client. Returns, for each write, the milliseconds from the
+/// reply until the second client reads the written value.
+std::vector<double> lags(redis_client& from, redis_client& at, const std::atomic<bool>& stop) {
   std::vector<double> all;
-  for (int i = 0; !over; ++i) {
+  for (int i = 0; !stop; ++i) {
     const auto value = std::to_string(i);
     if (from.run({"SET", "marker", value}).text != "OK") continue;
     const auto answered = timer::now();
@@ -163,19 +167,19 @@ std::vector<double> lags(redis_client& from, redis_client& at, const std::atomic
 
 void measure_lag() {
   const leaders three;
-  auto how = on(three.ports());
-  const auto full = run_load(how).per_second;
-  how.rate = full / 2;
-  how.seconds = 3 * seconds;
+  auto options = load_on(three.ports());
+  const auto full = run_load(options).per_second;
+  options.rate = full / 2;
+  options.seconds = 3 * seconds;
   redis_client from{three.ports()[0], 5000};
   redis_client at{three.ports()[1], 5000};
-  std::atomic<bool> over{false};
+  std::atomic<bool> stop{false};
   std::vector<double> all;
-  std::thread marks{[&] { all = lags(from, at, over); }};
-  (void)run_load(how);
-  over = true;
+  std::thread marks{[&] { all = lags(from, at, stop); }};
+  (void)run_load(options);
+  stop = true;
   marks.join();
-  print("lag at " + std::to_string(static_cast<int>(how.rate)) + " SET/s, p50 of " +
+  print("lag at " + std::to_string(static_cast<int>(options.rate)) + " SET/s, p50 of " +
             std::to_string(all.size()),
         percentile(all, 0.5), "ms", "< 5");
   print("the same, p99", percentile(all, 0.99), "ms", "< 20");
@@ -185,18 +189,18 @@ void measure_lag() {
 
 void measure_catch_up() {
   leaders three;
-  auto how = on(three.ports());
-  const auto full = run_load(how).per_second;
+  auto options = load_on(three.ports());
+  const auto full = run_load(options).per_second;
   three.processes().kill_hard("c");
-  how.ports.pop_back();
-  how.seconds = 3 * seconds;
-  const auto missed = run_load(how).done;
+  options.ports.pop_back();
+  options.seconds = 3 * seconds;
+  const auto missed = run_load(options).done;
   (void)three.run("a", {"SET", "marker", "last"});
-  how.rate = full / 10;
-  how.seconds = 20;
-  std::atomic<bool> over{false};
+  options.rate = full / 10;
+  options.seconds = 20;
+  std::atomic<bool> stop{false};
   std::thread writes{[&] {
-    for (auto each = how; !over;) {
+    for (auto each = options; !stop;) {
       each.seconds = 1;
       (void)run_load(each);
     }
@@ -210,19 +214,19 @@ void measure_catch_up() {
       },
       60s);
   const auto took = ms_since(begin) / 1000;
-  over = true;
+  stop = true;
   writes.join();
   if (!up || !caught_up) std::puts("c has not caught up");
   std::printf("%llu writes were missed, c had them %.2f s after its start\n",
               static_cast<unsigned long long>(missed), took);
-  print("catch-up / writes that go on",
-        static_cast<double>(missed) / std::max(took, 0.001) / how.rate, "", ">= 5");
+  print("catch-up rate / write rate",
+        static_cast<double>(missed) / std::max(took, 0.001) / options.rate, "", ">= 5");
 }
 
 // -- conflicts
 
-/// Writes that met another so far. Each node counts every meeting once.
-double met(const process_cluster& cluster) {
+/// Returns the number of write conflicts so far. Every node counts each conflict once.
+double conflict_count(const process_cluster& cluster) {
   double sum = 0;
   for (const auto& node : cluster.nodes()) {
     const auto metrics = cluster.http_get(node, "/metrics");
@@ -233,38 +237,38 @@ double met(const process_cluster& cluster) {
   return sum / static_cast<double>(cluster.nodes().size());
 }
 
-/// So few keys for all that one write in a hundred meets another.
-std::size_t contested_keys(process_cluster& cluster, load_options how) {
-  how.seconds = 0.5;
-  for (how.keys = 12'800; how.keys > 25; how.keys /= 2) {
-    const auto before = met(cluster);
-    const auto done = static_cast<double>(run_load(how).done);
-    if (met(cluster) - before >= done / 100) break;
+/// Returns a number of shared keys that is small enough for 1% of the writes to conflict.
+std::size_t conflicting_key_count(process_cluster& cluster, load_options options) {
+  options.seconds = 0.5;
+  for (options.keys = 12'800; options.keys > 25; options.keys /= 2) {
+    const auto before = conflict_count(cluster);
+    const auto done = static_cast<double>(run_load(options).done);
+    if (conflict_count(cluster) - before >= done / 100) break;
   }
-  return how.keys;
+  return options.keys;
 }
 
 void measure_conflicts() {
   leaders three;
-  auto how = on(three.ports());
-  how.keys = contested_keys(three.processes(), how);
+  auto options = load_on(three.ports());
+  options.keys = conflicting_key_count(three.processes(), options);
   std::vector<double> apart;
   std::vector<double> together;
   double writes = 0;
-  const auto before = met(three.processes());
+  const auto before = conflict_count(three.processes());
   for (int round = 0; round < 5; ++round)
     for (const bool own : {true, false}) {
-      how.apart = own;
-      const auto result = run_load(how);
+      options.disjoint_keys = own;
+      const auto result = run_load(options);
       (own ? apart : together).push_back(result.per_second);
       writes += own ? 0 : static_cast<double>(result.done);
     }
-  print("all three, each its own " + std::to_string(how.keys) + " keys", percentile(apart, 0.5),
+  print("all three, each its own " + std::to_string(options.keys) + " keys", percentile(apart, 0.5),
         "SET/s", "");
-  print("all three, the same " + std::to_string(how.keys) + " keys", percentile(together, 0.5),
+  print("all three, the same " + std::to_string(options.keys) + " keys", percentile(together, 0.5),
         "SET/s", "");
-  print("writes that met another there", 100 * (met(three.processes()) - before) / writes, "%",
-        ">= 1");
+  print("conflicting writes with the same keys",
+        100 * (conflict_count(three.processes()) - before) / writes, "%", ">= 1");
   print("the same keys / own keys", percentile(together, 0.5) / percentile(apart, 0.5), "",
         ">= 0.95");
 }
@@ -289,7 +293,7 @@ int main(int argc, char** argv) {
   for (const auto& word : words)
     if (std::ranges::find(all, word, &measurement::name) == all.end()) {
       std::fprintf(stderr,
-                   "usage: kv_leaders_bench [SECONDS=3] [rates|lag|catch-up|conflicts]...\n");
+                   "usage: kv_leader_leader_bench [SECONDS=3] [rates|lag|catch-up|conflicts]...\n");
       return 2;
     }
   for (const auto& each : all)

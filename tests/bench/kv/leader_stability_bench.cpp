@@ -1,6 +1,7 @@
-// Whether a leader stays under full load: writes as fast as the clients can, and how often the
-// epoch changed meanwhile. usage: kv_steady_bench [SECONDS=600] [CLIENTS=64] [PROFILE=local] Exit
-// code 1: another leader was elected.
+// Checks that the leader is stable under full load. The clients write as fast as possible, and the
+// benchmark counts the epoch changes. The exit code is 1 if an election took place.
+//
+// Usage: kv_leader_stability_bench [SECONDS=600] [CLIENTS=64] [PROFILE=local]
 #include "tests/bench/kv/closed_loop.hpp"
 #include "tests/cluster/process_cluster.hpp"
 
@@ -20,12 +21,13 @@ std::uint64_t epoch_at(const understudy::test::process_cluster& cluster, const s
 }  // namespace
 
 int main(int argc, char** argv) {
-  understudy::bench::load_options how;
-  how.seconds = argc > 1 ? std::atof(argv[1]) : 600;
-  how.connections = argc > 2 ? static_cast<std::size_t>(std::atoi(argv[2])) : 64;
+  understudy::bench::load_options options;
+  options.seconds = argc > 1 ? std::atof(argv[1]) : 600;
+  options.connections = argc > 2 ? static_cast<std::size_t>(std::atoi(argv[2])) : 64;
   const std::string profile = argc > 3 ? argv[3] : "local";
-  if (how.seconds <= 0 || how.connections == 0) {
-    std::fprintf(stderr, "usage: kv_steady_bench [SECONDS=600] [CLIENTS=64] [PROFILE=local]\n");
+  if (options.seconds <= 0 || options.connections == 0) {
+    std::fprintf(stderr,
+                 "usage: kv_leader_stability_bench [SECONDS=600] [CLIENTS=64] [PROFILE=local]\n");
     return 2;
   }
   understudy::test::process_cluster cluster{
@@ -33,13 +35,13 @@ int main(int argc, char** argv) {
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();
   const auto before = epoch_at(cluster, leader);
-  how.ports = {cluster.redis_port(leader)};
-  const auto done = run_load(how);
+  options.ports = {cluster.redis_port(leader)};
+  const auto done = run_load(options);
   const auto after = epoch_at(cluster, leader);
   std::printf(
       "profile %s, %.0f s under %.0f writes/s at %zu clients (p99 %.1f ms, errors %llu): %llu "
       "elections\n",
-      profile.c_str(), how.seconds, done.per_second, how.connections, done.p99_us / 1000,
+      profile.c_str(), options.seconds, done.per_second, options.connections, done.p99_us / 1000,
       static_cast<unsigned long long>(done.errors),
       static_cast<unsigned long long>(after - before));
   return after == before && before > 0 ? 0 : 1;

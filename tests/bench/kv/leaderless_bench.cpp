@@ -1,18 +1,18 @@
-// What leaderless replication gives and costs, beside leader-follower and others in the same run:
-// three processes of each on loopback.
+// Compares leaderless replication with leader-follower replication and with baselines in the same
+// run. Each system runs as three processes on loopback.
 //
-// usage: kv_owners_bench [gaps|rates]... [ROUNDS=6] [PROFILE=local]
+// Usage: kv_leaderless_bench [gaps|rates]... [ROUNDS=6] [PROFILE=local]
 //
-//   gaps   how long clients of the other nodes wait when the node that executes their requests is
-//          killed, or stopped (SIGSTOP): a client at each other node writes without pause; told is
-//          the longest time between two successes of any of them. Also where clients send to all
-//          owners; beside leader-follower and etcd. "from" says when the worst gap began: one that
-//          began long before or after the fault has another cause, such as the nodes' common disk.
-//   rates  SETs and GETs, each answered by a majority and its synced disks. Beside leader-follower,
-//          and for SETs three independent Redis servers whose client writes to all and goes on
-//          after two. Medians of rounds, each with new processes.
+//   gaps   The longest time between two successful writes when the node that executes the requests
+//          is killed or paused (SIGSTOP). One client at each other node writes continuously. Covers
+//          leaderless, leaderless with client coordination, leader-follower and etcd. "from" is the
+//          start of the worst gap relative to the fault. A gap that starts long before or after the
+//          fault has another cause, such as the disk that the nodes share.
+//   rates  The throughput of SETs and GETs with majority quorums and synced disks. The baselines
+//          are leader-follower and, for SETs, three independent Redis servers whose client writes
+//          to all and waits for two. Prints the medians of the rounds, each with new processes.
 //
-// Without words both, about a minute a round.
+// Without arguments, both measurements run. A round takes about a minute.
 #include "tests/bench/kv/client_quorum_load.hpp"
 #include "tests/bench/kv/etcd_members.hpp"
 #include "tests/bench/kv/load_series.hpp"
@@ -48,7 +48,7 @@ double median(std::vector<double> all) {
   return all.empty() ? 0 : (all[(all.size() - 1) / 2] + all[all.size() / 2]) / 2;
 }
 
-/// "clients": leaderless, and clients send to all owners.
+/// Starts a cluster. The value "clients" selects leaderless replication with client coordination.
 std::unique_ptr<process_cluster> start_kv(const std::string& replication) {
   const auto settings =
       replication == "clients" ? "leaderless\"\ncoordinator = \"client" : replication;
@@ -61,10 +61,10 @@ std::unique_ptr<process_cluster> start_kv(const std::string& replication) {
 
 // -- gaps
 
-struct seen {
-  double gap_ms = 0;             ///< the longest
-  clock_type::time_point began;  ///< that one
-  double began_ms = 0;           ///< the same, after the fault; negative: before it
+struct gap_result {
+  double gap_ms = 0;             ///< The longest gap between successful writes.
+  clock_type::time_point began;  ///< The start of the longest gap.
+  double began_ms = 0;           ///< The start relative to the fault. Negative if earlier.
   int failed = 0;
 };
 
@@ -72,11 +72,11 @@ double in_ms(clock_type::duration length) {
   return std::chrono::duration<double, std::milli>(length).count();
 }
 
-/// Makes one write; whether it succeeded.
+/// Performs one write. Returns true on success.
 using writer = std::function<bool()>;
 
-seen write_on(const writer& write, const std::atomic<bool>& stop) {
-  seen all;
+gap_result write_until_stopped(const writer& write, const std::atomic<bool>& stop) {
+  gap_result all;
   for (auto last = clock_type::now(); !stop;) {
     const bool good = write();
     const auto now = clock_type::now();
@@ -90,38 +90,39 @@ seen write_on(const writer& write, const std::atomic<bool>& stop) {
   return all;
 }
 
-/// Of these clients, while `fault` strikes.
-seen worst_of(const std::vector<writer>& clients, const std::function<void()>& fault,
-              std::chrono::milliseconds after) {
+/// Runs the clients concurrently and injects `fault`. Returns the longest gap of any client and the
+/// total number of failed writes.
+gap_result worst_of(const std::vector<writer>& clients, const std::function<void()>& fault,
+                    std::chrono::milliseconds after) {
   std::atomic<bool> stop{false};
-  std::vector<seen> all(clients.size());
-  clock_type::time_point struck;
+  std::vector<gap_result> all(clients.size());
+  clock_type::time_point fault_at;
   {
     std::vector<std::jthread> threads;
     for (std::size_t i = 0; i < all.size(); ++i)
-      threads.emplace_back([&, i] { all[i] = write_on(clients[i], stop); });
+      threads.emplace_back([&, i] { all[i] = write_until_stopped(clients[i], stop); });
     std::this_thread::sleep_for(500ms);
-    struck = clock_type::now();
+    fault_at = clock_type::now();
     fault();
     std::this_thread::sleep_for(after);
     stop = true;
   }
-  auto worst = std::ranges::max(all, {}, &seen::gap_ms);
-  worst.began_ms = in_ms(worst.began - struck);
+  auto worst = std::ranges::max(all, {}, &gap_result::gap_ms);
+  worst.began_ms = in_ms(worst.began - fault_at);
   worst.failed = 0;
   for (const auto& each : all) worst.failed += each.failed;
   return worst;
 }
 
-void print_gaps(const std::string& name, int signal, const std::vector<seen>& all) {
+void print_gaps(const std::string& name, int signal, const std::vector<gap_result>& all) {
   std::vector<double> gaps;
   int failed = 0;
   for (const auto& each : all) {
     gaps.push_back(each.gap_ms);
     failed += each.failed;
   }
-  if (gaps.empty()) return (void)std::printf("%s: nobody executes\n", name.c_str());
-  const auto worst = std::ranges::max(all, {}, &seen::gap_ms);
+  if (gaps.empty()) return (void)std::printf("%s: no node executes requests\n", name.c_str());
+  const auto worst = std::ranges::max(all, {}, &gap_result::gap_ms);
   std::printf(
       "%-15s %-8s gap: median %6.1f ms, worst %6.1f ms of %zu (from %+.0f ms); %d requests "
       "failed\n",
@@ -130,12 +131,12 @@ void print_gaps(const std::string& name, int signal, const std::vector<seen>& al
   std::fflush(stdout);
 }
 
-std::vector<seen> kv_gaps(const std::string& replication, int signal) {
+std::vector<gap_result> kv_gaps(const std::string& replication, int signal) {
   const auto cluster = start_kv(replication);
-  std::vector<seen> all;
+  std::vector<gap_result> all;
   for (int i = 0; i < rounds; ++i) {
     const auto victim = replication == "leader-follower" ? cluster->wait_for_leader()
-                                                         : cluster->wait_for_first_owner();
+                                                         : cluster->wait_for_first_replica();
     if (victim.empty()) return {};
     std::this_thread::sleep_for(500ms);
     std::vector<writer> clients;
@@ -155,9 +156,9 @@ std::vector<seen> kv_gaps(const std::string& replication, int signal) {
   return all;
 }
 
-std::vector<seen> etcd_gaps(int signal) {
+std::vector<gap_result> etcd_gaps(int signal) {
   auto members = understudy::bench::etcd_members::start();
-  std::vector<seen> all;
+  std::vector<gap_result> all;
   for (int i = 0; members && i < rounds; ++i) {
     const auto victim = members->leader();
     if (victim == 3) return {};
@@ -199,44 +200,49 @@ const std::vector<load> loads{{"1", false},     {"16", false}, {"64", false},  {
 using rates = std::map<std::string, std::vector<double>>;
 
 struct contender {
-  std::vector<std::uint16_t> ports;  ///< none: it is not installed
+  std::vector<std::uint16_t> ports;  ///< Empty if the system is not installed.
   understudy::bench::load_runner run;
-  rates& into;
+  rates& results;
   bool reads = true;
 };
 
-/// The machine's speed changes within seconds. So each load runs on all contenders in short turns.
+/// Runs each load on all contenders in short alternating turns, because the speed of the machine
+/// varies within seconds.
 void run_loads(std::vector<const contender*> all) {
   constexpr int turns = 4;
   for (const auto& each : loads) {
-    understudy::bench::load_options how{.ports = {}, .seconds = 0.4, .read = each.read};
-    const auto name = understudy::bench::take_shape(each.shape, how);
+    understudy::bench::load_options options{.ports = {}, .seconds = 0.4, .read = each.read};
+    const auto name = understudy::bench::parse_shape(each.shape, options);
     std::map<const contender*, double> sums;
     for (int turn = 0; turn < turns; ++turn) {
       for (const auto* one : all) {
-        how.ports = one->ports;
-        if (!how.ports.empty() && (one->reads || !each.read)) sums[one] += one->run(how).per_second;
+        options.ports = one->ports;
+        if (!options.ports.empty() && (one->reads || !each.read))
+          sums[one] += one->run(options).per_second;
       }
       std::swap(all[0], all[1]);
     }
-    for (const auto& [one, sum] : sums) one->into[name].push_back(sum / turns);
+    for (const auto& [one, sum] : sums) one->results[name].push_back(sum / turns);
   }
 }
 
 void run_round(rates& leaderless, rates& follower, rates& redis) {
-  const auto owners = start_kv("leaderless");
-  const contender first{{owners->redis_port(owners->wait_for_first_owner())},
-                        understudy::bench::run_load,
-                        leaderless};
-  const auto led = start_kv("leader-follower");
+  const auto leaderless_cluster = start_kv("leaderless");
+  const contender first{
+      {leaderless_cluster->redis_port(leaderless_cluster->wait_for_first_replica())},
+      understudy::bench::run_load,
+      leaderless};
+  const auto leader_follower_cluster = start_kv("leader-follower");
   const contender second{
-      {led->redis_port(led->wait_for_leader())}, understudy::bench::run_load, follower};
+      {leader_follower_cluster->redis_port(leader_follower_cluster->wait_for_leader())},
+      understudy::bench::run_load,
+      follower};
   const understudy::test::temporary_directory files;
   std::vector<std::unique_ptr<kv::test::redis_process>> servers;
-  contender third{{}, understudy::bench::run_copies_load, redis, false};
+  contender third{{}, understudy::bench::run_client_quorum_load, redis, false};
   for (const auto* name : {"/1", "/2", "/3"}) {
     std::filesystem::create_directory(files.path() + name);
-    // No rewrite of its file: that would go on in the turns of the others.
+    // Disable AOF rewrites, which would continue during the turns of the other contenders.
     servers.push_back(kv::test::redis_process::start({"--dir", files.path() + name, "--appendonly",
                                                       "yes", "--appendfsync", "always",
                                                       "--auto-aof-rewrite-percentage", "0"}));
@@ -246,13 +252,14 @@ void run_round(rates& leaderless, rates& follower, rates& redis) {
   run_loads({&first, &second, &third});
 }
 
-/// The median of the rounds' ratios, with the lowest and the highest.
-void print_ratio(const std::vector<double>& own, const std::vector<double>& other, const char* of) {
+/// Prints the median, the minimum and the maximum of the per-round ratios.
+void print_ratio(const std::vector<double>& own, const std::vector<double>& other,
+                 const char* baseline_name) {
   if (other.size() != own.size()) return;
   std::vector<double> all;
   for (std::size_t i = 0; i < own.size(); ++i) all.push_back(own[i] / other[i]);
   std::printf("   %.2f (%.2f to %.2f) of %s", median(all), std::ranges::min(all),
-              std::ranges::max(all), of);
+              std::ranges::max(all), baseline_name);
 }
 
 void measure_rates() {

@@ -1,5 +1,5 @@
 #pragma once
-/// The loads that kv and its peers are compared under, and how their figures are printed.
+/// The standard loads for comparing kv with the baselines, and the output format of the results.
 
 #include "tests/bench/kv/closed_loop.hpp"
 
@@ -11,13 +11,16 @@ namespace understudy::bench {
 
 using load_runner = std::function<load_result(const load_options&)>;
 
-/// Runs a load `runs` times and prints one line: the run with the median rate.
-void measure(const std::string& what, const load_options& how, int runs, const load_runner& run);
+/// Runs a load `runs` times and prints one line for the run with the median rate.
+void measure(const std::string& label, const load_options& options, int runs,
+             const load_runner& run);
 
-/// SETs of 1, 16, 64 and 256 clients, of 50 clients with 16 under way each, and GETs.
-void measure_series(load_options how, int runs, const load_runner& run);
+/// Measures SETs with 1, 16, 64 and 256 clients and with 50 clients at pipeline depth 16, then GETs
+/// with 50 clients at depths 1 and 16.
+void measure_series(load_options options, int runs, const load_runner& run);
 
-/// "64" or "50x16", clients and how many requests each has under way, into `how`; the load's name.
-std::string take_shape(const std::string& text, load_options& how);
+/// Parses a load shape, "CLIENTS" or "CLIENTSxDEPTH" (such as "50x16"), into `options`. Returns the
+/// display name of the load.
+std::string parse_shape(const std::string& text, load_options& options);
 
 }  // namespace understudy::bench

@@ -1,13 +1,20 @@
-// Writes through three kv processes on loopback, and reads; median of the runs.
+// Measures the write and read throughput of three kv processes on loopback. Prints the median run.
 //
-// usage: kv_throughput_bench [RUNS=3] [SECONDS=2] [WORD...] [PORT...]
+// Usage: kv_throughput_bench [RUNS=3] [SECONDS=2] [WORD...] [PORT...]
 //
-// Without words writes wait for the synced disks of a majority; "async", "all": the mode of
-// acknowledgement; "interval": disks are synced every 100 ms; "witness": the third node keeps no
-// records; "leaderless": nobody leads, "clients": and clients coordinate; "leaders": every node
-// takes writes (leader-leader), one of them is written to; "everywhere": all three are; "load=64"
-// or, 16 deep, "load=50x16": just these SETs. With ports it measures what listens there, e.g. a
-// redis-server ("wait" adds WAIT 1): baselines.sh measures kv and its peers in turns.
+// By default, a write is acknowledged once a majority has synced the write. The words are:
+//   async, all   Selects the acknowledgement mode.
+//   interval     Syncs the disks every 100 ms.
+//   witness      Makes the third node a witness, which stores no records.
+//   leaderless   Uses leaderless replication.
+//   clients      Uses leaderless replication with client coordination.
+//   leaders      Uses leader-leader replication and writes to one leader.
+//   everywhere   Sends requests to all three nodes.
+//   load=64      Runs only SETs from 64 clients. load=50x16 means 50 clients at pipeline depth 16.
+//   wait         Sends WAIT 1 after each SET.
+//
+// With ports, the benchmark measures the servers that listen on the ports, such as redis-server.
+// baselines.sh uses this mode to compare kv with Redis.
 #include "tests/bench/kv/load_series.hpp"
 #include "tests/cluster/process_cluster.hpp"
 
@@ -18,8 +25,8 @@
 
 namespace {
 
-struct what_to_run {
-  understudy::bench::load_options how;
+struct bench_options {
+  understudy::bench::load_options load;
   std::string acknowledge = "quorum";
   std::string durability = "fsync";
   std::string witnesses;
@@ -27,60 +34,60 @@ struct what_to_run {
   bool leaderless = false;
   bool clients = false;
   bool everywhere = false;
-  std::string only;  ///< the one load; empty: all
+  std::string only;  ///< The shape of the only load to run. Empty runs all loads.
 };
 
-what_to_run read_words(int argc, char** argv) {
-  what_to_run what;
+bench_options parse_arguments(int argc, char** argv) {
+  bench_options bench;
   for (int i = 3; i < argc; ++i) {
     const std::string word = argv[i];
     if (word == "wait")
-      what.how.wait = true;
+      bench.load.wait = true;
     else if (word == "async" || word == "all")
-      what.acknowledge = word;
+      bench.acknowledge = word;
     else if (word == "interval")
-      what.durability = word;
+      bench.durability = word;
     else if (word == "leaders" || word == "everywhere")
-      (word == "leaders" ? what.leaders : what.everywhere) = true;
+      (word == "leaders" ? bench.leaders : bench.everywhere) = true;
     else if (word == "leaderless" || word == "clients")
-      what.leaderless = true, what.clients = word == "clients";
+      bench.leaderless = true, bench.clients = word == "clients";
     else if (word == "witness")
-      what.witnesses = "witnesses = [\"c\"]\n";
+      bench.witnesses = "witnesses = [\"c\"]\n";
     else if (word.starts_with("load="))
-      what.only = word.substr(5);
+      bench.only = word.substr(5);
     else
-      what.how.ports.push_back(static_cast<std::uint16_t>(std::atoi(argv[i])));
+      bench.load.ports.push_back(static_cast<std::uint16_t>(std::atoi(argv[i])));
   }
-  return what;
+  return bench;
 }
 
-std::unique_ptr<understudy::test::process_cluster> start_cluster(what_to_run& what) {
+std::unique_ptr<understudy::test::process_cluster> start_cluster(bench_options& bench) {
   auto cluster = std::make_unique<understudy::test::process_cluster>(
       std::vector<std::string>{"a", "b", "c"}, "",
-      "acknowledge = \"" + what.acknowledge + "\"\ndurability = \"" + what.durability + "\"\n" +
-          what.witnesses +
-          (what.leaders      ? "replication = \"leader-leader\"\n"
-           : what.clients    ? "replication = \"leaderless\"\ncoordinator = \"client\"\n"
-           : what.leaderless ? "replication = \"leaderless\"\n"
-                             : ""));
+      "acknowledge = \"" + bench.acknowledge + "\"\ndurability = \"" + bench.durability + "\"\n" +
+          bench.witnesses +
+          (bench.leaders      ? "replication = \"leader-leader\"\n"
+           : bench.clients    ? "replication = \"leaderless\"\ncoordinator = \"client\"\n"
+           : bench.leaderless ? "replication = \"leaderless\"\n"
+                              : ""));
 
-  std::printf("acknowledge %s, durability %s%s%s\n", what.acknowledge.c_str(),
-              what.durability.c_str(), what.witnesses.empty() ? "" : ", one of three a witness",
-              what.leaders      ? ", every node leads"
-              : what.clients    ? ", clients coordinate"
-              : what.leaderless ? ", nobody leads"
-                                : "");
+  std::printf("acknowledge %s, durability %s%s%s\n", bench.acknowledge.c_str(),
+              bench.durability.c_str(), bench.witnesses.empty() ? "" : ", one of three a witness",
+              bench.leaders      ? ", every node leads"
+              : bench.clients    ? ", clients coordinate"
+              : bench.leaderless ? ", nobody leads"
+                                 : "");
 
   cluster->start_all();
-  const auto first = what.leaders      ? cluster->nodes().front()
-                     : what.leaderless ? cluster->wait_for_first_owner()
-                                       : cluster->wait_for_leader();
+  const auto first = bench.leaders      ? cluster->nodes().front()
+                     : bench.leaderless ? cluster->wait_for_first_replica()
+                                        : cluster->wait_for_leader();
   for (const auto& node : cluster->nodes()) {
-    if (what.leaders)  // each takes requests by itself
+    if (bench.leaders)  // Each leader becomes ready independently.
       understudy::test::eventually([&] {
         return cluster->http_get(node, "/readyz").find("\"ready\"") != std::string::npos;
       });
-    if (node == first || what.everywhere) what.how.ports.push_back(cluster->redis_port(node));
+    if (node == first || bench.everywhere) bench.load.ports.push_back(cluster->redis_port(node));
   }
   return cluster;
 }
@@ -89,15 +96,15 @@ std::unique_ptr<understudy::test::process_cluster> start_cluster(what_to_run& wh
 
 int main(int argc, char** argv) {
   const int runs = argc > 1 ? std::atoi(argv[1]) : 3;
-  auto what = read_words(argc, argv);
-  what.how.seconds = argc > 2 ? std::atof(argv[2]) : 2;
+  auto bench = parse_arguments(argc, argv);
+  bench.load.seconds = argc > 2 ? std::atof(argv[2]) : 2;
   std::unique_ptr<understudy::test::process_cluster> cluster;
-  if (what.how.ports.empty()) cluster = start_cluster(what);
-  if (what.only.empty()) {
-    understudy::bench::measure_series(what.how, runs, understudy::bench::run_load);
+  if (bench.load.ports.empty()) cluster = start_cluster(bench);
+  if (bench.only.empty()) {
+    understudy::bench::measure_series(bench.load, runs, understudy::bench::run_load);
   } else {
-    const auto name = understudy::bench::take_shape(what.only, what.how);
-    understudy::bench::measure(name, what.how, runs, understudy::bench::run_load);
+    const auto name = understudy::bench::parse_shape(bench.only, bench.load);
+    understudy::bench::measure(name, bench.load, runs, understudy::bench::run_load);
   }
   return 0;
 }

@@ -1,4 +1,5 @@
-# The change log's two candidates, measured against the same contract.
+# Compares two change log implementations, the segmented log and a RocksDB log, under the same
+# contract.
 understudy_test(rocks_log_test LABEL unit
                 SOURCES rocks_log.cpp rocks_log_test.cpp ${PROJECT_SOURCE_DIR}/tests/log/change_log_contract.cpp
                         ${PROJECT_SOURCE_DIR}/tests/log/change_log_compaction.cpp

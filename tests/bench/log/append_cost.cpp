@@ -8,7 +8,7 @@
 namespace understudy::bench {
 namespace {
 
-/// Takes everything and keeps nothing.
+/// A file that accepts and discards all writes.
 class null_file final : public file {
  public:
   result<std::size_t> read_at(std::uint64_t, std::span<std::byte>) override {

@@ -1,6 +1,6 @@
 #pragma once
-/// What an append costs in CPU time without the disk and without a thread: encoding,
-/// checksum, bookkeeping, cache. For finding out what our own code adds to a write.
+/// Measures the CPU cost of a log append without a disk or a thread: encoding, checksum,
+/// bookkeeping and caching. The result is the overhead that the log's own code adds to a write.
 
 #include "runtime/ports/clock.hpp"
 
@@ -8,7 +8,7 @@
 
 namespace understudy::bench {
 
-/// CPU nanoseconds per entry, with `group` entries to a write.
+/// Returns the CPU nanoseconds per entry when each write holds `group` entries.
 double append_cost_ns(std::size_t entry_bytes, std::size_t group);
 
 }  // namespace understudy::bench

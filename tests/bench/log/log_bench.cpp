@@ -1,6 +1,8 @@
-// The change log's candidates against the same contract: our segments and RocksDB.
-// Usage: log_bench [SECONDS_A_RUN=1] [ROUNDS=3] [DIRECTORY, on the disk to be measured]
-// The rounds are interleaved; of each figure's runs the one with the median rate is printed.
+// Compares two change log implementations with the same contract: the segmented log and RocksDB.
+//
+// Usage: log_bench [SECONDS_A_RUN=1] [ROUNDS=3] [DIRECTORY on the disk to measure]
+//
+// The rounds are interleaved. For each load, the benchmark prints the run with the median rate.
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
@@ -29,7 +31,7 @@ class bench {
 
   int run() {
     auto opened = live_disk::open_directory(directory_);
-    if (!opened) return complain(opened.error());
+    if (!opened) return report_error(opened.error());
     disk_ = *opened;
     for (std::size_t bytes : {std::size_t{128}, std::size_t{4096}})
       for (std::size_t group : {std::size_t{1}, std::size_t{64}})
@@ -48,52 +50,53 @@ class bench {
   }
 
  private:
-  static int complain(const failure& why) {
-    fmt::print(stderr, "log_bench: {}\n", why.text);
+  static int report_error(const failure& cause) {
+    fmt::print(stderr, "log_bench: {}\n", cause.text);
     return 2;
   }
 
   template <class Run>
   void report(const std::string& name, const Run& once) {
-    std::vector<figures> all;
+    std::vector<load_metrics> all;
     for (int i = 0; i < rounds_; ++i) all.push_back(once());
     print(name, std::move(all));
   }
-  void compare(const load& what) {
-    std::vector<figures> segments, rocks;
+  void compare(const load& spec) {
+    std::vector<load_metrics> segments, rocks;
     for (int i = 0; i < rounds_; ++i) {
-      segments.push_back(run_segments(what));
-      rocks.push_back(run_rocks(what));
+      segments.push_back(run_segments(spec));
+      rocks.push_back(run_rocks(spec));
     }
-    auto label = fmt::format("{:5} B x {:2}", what.entry_bytes, what.outstanding);
+    auto label = fmt::format("{:5} B x {:2}", spec.entry_bytes, spec.outstanding);
     print("segments " + label, std::move(segments));
     print("rocksdb  " + label, std::move(rocks));
   }
-  static void print(const std::string& name, std::vector<figures> all) {
-    std::sort(all.begin(), all.end(),
-              [](const figures& a, const figures& b) { return a.per_second < b.per_second; });
+  static void print(const std::string& name, std::vector<load_metrics> all) {
+    std::sort(all.begin(), all.end(), [](const load_metrics& a, const load_metrics& b) {
+      return a.per_second < b.per_second;
+    });
     fmt::print("{:42} {}\n", name, to_string(all[all.size() / 2]));
     std::fflush(stdout);
   }
 
-  figures run_segments(const load& what) {
+  load_metrics run_segments(const load& spec) {
     auto opened =
         open_segmented_log(disk_, std::make_shared<live_executor>(), time_, "segments", {});
-    if (!opened) return refused(opened.error());
-    return finish("segments", std::move(*opened), what);
+    if (!opened) return failed_run(opened.error());
+    return finish("segments", std::move(*opened), spec);
   }
-  figures run_rocks(const load& what) {
+  load_metrics run_rocks(const load& spec) {
     auto opened = open_rocks_log(directory_ + "/rocks", std::make_shared<live_executor>(), {});
-    if (!opened) return refused(opened.error());
-    return finish("rocks", std::move(*opened), what);
+    if (!opened) return failed_run(opened.error());
+    return finish("rocks", std::move(*opened), spec);
   }
-  figures finish(const std::string& name, std::unique_ptr<change_log> log, const load& what) {
-    auto f = run_load(system_, time_, std::move(log), what);
+  load_metrics finish(const std::string& name, std::unique_ptr<change_log> log, const load& spec) {
+    auto f = run_load(system_, time_, std::move(log), spec);
     std::filesystem::remove_all(directory_ + "/" + name);
     return f;
   }
-  static figures refused(const failure& why) {
-    complain(why);
+  static load_metrics failed_run(const failure& cause) {
+    report_error(cause);
     return {.failed = true};
   }
 

@@ -1,5 +1,5 @@
 #pragma once
-/// One actor that keeps a number of appends outstanding in a change log: closed loop.
+/// A closed-loop load for a change log: one actor keeps a fixed number of appends outstanding.
 
 #include "runtime/storage/log/change_log.hpp"
 
@@ -16,22 +16,23 @@ struct load {
   duration length{0};
 };
 
-struct figures {
+struct load_metrics {
   double per_second = 0;
   double p50_us = 0;
   double p99_us = 0;
-  double cpu_us = 0;  ///< of the whole process, user and system, per entry
+  double cpu_us = 0;  ///< The user and system CPU time of the process per entry.
   bool failed = false;
 };
 
-/// Blocks until the load has run. `open` is called in this thread before it starts.
-figures run_load(caf::actor_system& system, const std::shared_ptr<understudy::clock>& time,
-                 std::unique_ptr<change_log> log, const load& what);
+/// Runs the load against `log` in a new actor and blocks until the load has finished.
+load_metrics run_load(caf::actor_system& system, const std::shared_ptr<understudy::clock>& time,
+                      std::unique_ptr<change_log> log, const load& spec);
 
-/// The same figures of write and sync without a log: one file, one thread, no hand-off.
-figures run_raw(disk& where, understudy::clock& time, std::size_t bytes, bool reserved,
-                duration length);
+/// Measures plain writes and syncs as a baseline: one file, one thread and no log. If `reserved` is
+/// true, the file is preallocated.
+load_metrics run_raw(disk& where, understudy::clock& time, std::size_t bytes, bool reserved,
+                     duration length);
 
-std::string to_string(const figures& f);
+std::string to_string(const load_metrics& f);
 
 }  // namespace understudy::bench

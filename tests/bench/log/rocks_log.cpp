@@ -20,8 +20,9 @@
 namespace understudy::bench {
 namespace {
 
-constexpr std::uint64_t vote_key = 0;            // before every entry
-constexpr std::uint64_t begin_key = UINT64_MAX;  // what is before the first entry
+constexpr std::uint64_t vote_key = 0;  // Sorts before every entry.
+// Stores the index and epoch that precede the first entry.
+constexpr std::uint64_t begin_key = UINT64_MAX;
 constexpr std::size_t head_bytes = 16;
 
 std::string key_of(std::uint64_t index) {
@@ -60,7 +61,8 @@ struct store {
   std::unique_ptr<rocksdb::DB> db;
 };
 
-/// A log that was let go may still have a job in flight, which holds the database and its lock.
+/// Opens the database, or reuses an open instance. A destroyed log may still have a job in flight
+/// that holds the database and the database lock.
 result<std::shared_ptr<store>> open_store(const std::string& path) {
   static std::map<std::string, std::weak_ptr<store>> known;
   auto& slot = known[path];
@@ -70,7 +72,7 @@ result<std::shared_ptr<store>> open_store(const std::string& path) {
   options.compression = rocksdb::kNoCompression;
   options.write_buffer_size = 64u << 20;
   options.recycle_log_file_num = 4;
-  options.allow_concurrent_memtable_write = false;  // one writer
+  options.allow_concurrent_memtable_write = false;  // There is only one writer.
   options.enable_write_thread_adaptive_yield = false;
   options.avoid_flush_during_recovery = true;
   options.avoid_unnecessary_blocking_io = true;

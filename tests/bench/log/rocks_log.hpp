@@ -1,9 +1,10 @@
 #pragma once
-/// The other candidate for the change log, kept to be measured: entries in RocksDB.
+/// A change log that stores entries in RocksDB. The class exists only as a benchmark baseline.
 ///
-/// An entry's key is its index, big endian, so that they are stored in order; its value is
-/// epoch, commit and bytes. What is pending is one WriteBatch; a group is one Write() with a
-/// synced WAL, one in flight. WAL files are recycled, so that they overwrite space they have.
+/// The key of an entry is the big-endian log index, so keys sort in log order. The value holds the
+/// epoch, the commit index and the payload. Pending changes accumulate in one WriteBatch, and each
+/// group commit is one Write() with a synced WAL. At most one Write() is in flight. WAL files are
+/// recycled, so that writes overwrite space that is already allocated.
 
 #include "runtime/storage/log/change_log.hpp"
 

@@ -1,4 +1,5 @@
-// The candidate must keep the same contract before it is measured.
+// Runs the change log contract tests against the RocksDB log, so that log_bench compares equivalent
+// implementations.
 #include "tests/bench/log/rocks_log.hpp"
 #include "tests/log/change_log_contract.hpp"
 
@@ -8,8 +9,8 @@
 namespace understudy::test {
 namespace {
 
-/// A crash is that of the process only.
-class rocks_world final : public log_world {
+/// A log environment on a real disk. A crash ends only the process and loses no unsynced data.
+class rocks_world final : public log_backend {
  public:
   rocks_world() {
     auto path = std::filesystem::temp_directory_path() / "understudy-rocks-XXXXXX";
@@ -30,7 +31,7 @@ class rocks_world final : public log_world {
 };
 
 INSTANTIATE_TEST_SUITE_P(RocksDb, ChangeLog,
-                         testing::Values(world_kind{
+                         testing::Values(log_backend_factory{
                              "Candidate", [] { return std::make_unique<rocks_world>(); }, false}),
                          [](const auto& about) { return about.param.name; });
 

@@ -1,6 +1,8 @@
-// Requests that fail when one of three backend processes dies or hangs, as seen through a router,
-// and through HAProxy where that is installed: one request every 5 ms for 1.8 s, given up after 500
-// ms, the fault after 0.6 s. usage: router_failover_bench [RUNS=5]
+// Counts the requests that fail when one of three backend processes dies or hangs, behind a router
+// and, if installed, behind HAProxy. The client sends a request every 5 ms for 1.8 s with a timeout
+// of 500 ms. The fault occurs after 0.6 s.
+//
+// Usage: router_failover_bench [RUNS=5]
 #include "tests/bench/router/haproxy_load.hpp"
 
 #include <cstdio>
@@ -26,7 +28,8 @@ void measure(const char* through, const send_load& send, int runs) {
     for (int run = 0; run < runs; ++run) {
       live_backends backends{ECHO_PROGRAM};
       auto& faulty = backends.process("a");
-      const auto result = send(backends, {.act = [&, what = signal] { faulty.signal(what); }});
+      const auto result =
+          send(backends, {.inject_fault = [&, what = signal] { faulty.signal(what); }});
       if (signal == SIGSTOP) faulty.signal(SIGCONT);
       std::printf("%-20s %-8s sent %u, failed %u, slowest answer %lld ms\n", through, name,
                   result.sent, result.sent - result.done,
@@ -45,11 +48,11 @@ int main(int argc, char** argv) {
   measure(
       "router", [](auto& to, const auto& plan) { return to.run(plan); }, runs);
   if (::access(understudy::bench::haproxy_program, X_OK) != 0) {
-    std::printf("HAProxy is not installed: nothing stands beside it\n");
+    std::printf("HAProxy is not installed: skipping the baseline\n");
     return 0;
   }
-  const auto through = [](proxying how) {
-    return [how](auto& to, const auto& plan) { return run_haproxy(to, how, plan); };
+  const auto through = [](proxying mode) {
+    return [mode](auto& to, const auto& plan) { return run_haproxy(to, mode, plan); };
   };
   measure("haproxy, connections", through(proxying::connections), runs);
   measure("haproxy, requests", through(proxying::requests), runs);

@@ -1,6 +1,6 @@
 #pragma once
-/// HAProxy before the same processes as the router has: a request over HTTP, on a connection of its
-/// own, every few milliseconds.
+/// Runs HAProxy as a baseline in front of the router's backend processes. Each request uses HTTP on
+/// a new connection.
 
 #include "tests/router/live_load.hpp"
 
@@ -11,14 +11,14 @@ namespace understudy::bench {
 constexpr const char* haproxy_program = "/usr/sbin/haproxy";
 
 enum class proxying {
-  connections,  ///< passes connections on; tries another server when it cannot connect
-  requests,     ///< reads the requests, and asks another server when one fails or is slow
+  connections,  ///< TCP mode. Tries another server if the connect fails.
+  requests,     ///< HTTP mode. Retries on another server after an error or a timeout.
 };
 
-/// Runs HAProxy, checking each server every 100 ms (2 failures: it is out), and sends requests as
-/// planned. Those not answered in time, or with an error, count as unknown. Throws when HAProxy
-/// does not start.
-test::load_result run_haproxy(test::live_backends& backends, proxying how,
+/// Starts HAProxy and sends requests according to `plan`. HAProxy checks each server every 100 ms
+/// and excludes a server after two failures. A request that times out or fails counts as unknown.
+/// Throws if HAProxy does not start.
+test::load_result run_haproxy(test::live_backends& backends, proxying mode,
                               const test::load_plan& plan);
 
 }  // namespace understudy::bench

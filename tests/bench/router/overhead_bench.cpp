@@ -1,6 +1,8 @@
-// What a request through a router costs more than the same request sent straight to its seat: one
-// node, its loop, the same seat; rounds alternate, the best of each kind counts. usage:
-// router_overhead_bench [REQUESTS per round=100000]
+// Measures the overhead of a router: a routed request compared with the same request sent directly
+// to the stateless worker. Both kinds use one node, one event loop and the same worker. The kinds
+// alternate, and the best round of each kind counts.
+//
+// Usage: router_overhead_bench [REQUESTS per round=100000]
 #include <understudy/actor.hpp>
 
 #include "actors/router/router.hpp"
@@ -26,7 +28,7 @@ using namespace std::chrono_literals;
 struct round {
   std::uint64_t requests = 0;
   std::size_t window = 1;
-  std::shared_ptr<std::promise<double>> into;  ///< nanoseconds each
+  std::shared_ptr<std::promise<double>> result;  ///< Receives the nanoseconds per request.
 };
 
 void fill(message::Request::Builder request, std::uint64_t number) {
@@ -34,24 +36,24 @@ void fill(message::Request::Builder request, std::uint64_t number) {
   request.getBody().initAs<test::Echo>().setNumber(number);
 }
 
-/// Sends one request for each that is answered.
+/// A closed-loop client that sends a new request for each reply.
 class driver : public node_actor {
  public:
-  driver(caf::actor_config& config, node_ptr with, const round& what)
-      : node_actor(config, std::move(with)), round_(what) {}
+  driver(caf::actor_config& config, node_ptr context, const round& spec)
+      : node_actor(config, std::move(context)), round_(spec) {}
 
  protected:
   virtual void submit(std::uint64_t number) = 0;
 
   void begin() {
-    begun_ = now();
+    started_at_ = now();
     for (std::size_t i = 0; i < round_.window; ++i) submit(++sent_);
   }
-  void answered() {
-    if (++back_ == round_.requests) {
-      const auto took = now() - begun_;
-      round_.into->set_value(static_cast<double>(took.count()) /
-                             static_cast<double>(round_.requests));
+  void on_reply() {
+    if (++received_ == round_.requests) {
+      const auto took = now() - started_at_;
+      round_.result->set_value(static_cast<double>(took.count()) /
+                               static_cast<double>(round_.requests));
       return quit();
     }
     if (sent_ < round_.requests) submit(++sent_);
@@ -59,9 +61,9 @@ class driver : public node_actor {
 
  private:
   round round_;
-  time_point begun_;
+  time_point started_at_;
   std::uint64_t sent_ = 0;
-  std::uint64_t back_ = 0;
+  std::uint64_t received_ = 0;
 };
 
 class direct_driver final : public driver {
@@ -79,7 +81,7 @@ class direct_driver final : public driver {
                         }),
                         on<message::ReplyBatch>([this](auto replies, const understudy::sender&) {
                           for (auto reply : replies.getReplies())
-                            if (reply.getOutcome() == message::Outcome::DONE) answered();
+                            if (reply.getOutcome() == message::Outcome::DONE) on_reply();
                         })}});
   }
   void submit(std::uint64_t number) override {
@@ -114,7 +116,7 @@ class routed_driver final : public driver {
     router_ = router::make(shared_node(), handle(), key(),
                            {.service = "echo", .idempotent_types = {capnp::typeId<test::Echo>()}},
                            [this](request_sequence, const outcome& o) {
-                             if (o.kind == outcome_kind::done) answered();
+                             if (o.kind == outcome_kind::done) on_reply();
                            });
     wait();
     return serve(dispatch_table{router_->handlers()});
@@ -147,10 +149,10 @@ node_ptr make_node(live_system& system) {
 }
 
 template <class Driver>
-double measure(live_system& system, const node_ptr& node, round what) {
-  what.into = std::make_shared<std::promise<double>>();
-  auto future = what.into->get_future();
-  system.actors().spawn<Driver>(node, what);
+double measure(live_system& system, const node_ptr& node, round spec) {
+  spec.result = std::make_shared<std::promise<double>>();
+  auto future = spec.result->get_future();
+  system.actors().spawn<Driver>(node, spec);
   return future.get();
 }
 

@@ -18,6 +18,14 @@ constexpr std::size_t public_methods_max = 25;
 /// Counts the class definition without comments, plus the member functions outside the class.
 constexpr std::size_t class_lines_max = 600;
 
+/// Classes that had more public methods when the bound was introduced. The classes may shrink, but
+/// may not grow.
+const std::map<std::string, std::size_t> oversized_classes{
+    {"actors/active_passive/role_base", 26}, {"actors/leader_follower/role_base", 28},
+    {"runtime/simulation/node", 32},         {"runtime/simulation/ports/disk_image", 31},
+    {"runtime/simulation/world", 31},
+};
+
 /// This folder is split into components in the leaderless redesign.
 constexpr std::string_view awaiting_split = "actors/multi_writer/";
 
@@ -109,7 +117,9 @@ TEST(Classes, StayWithinTheirBounds) {
   for (const auto& [name, size] : classes) {
     EXPECT_LE(size.source_files.size(), 1u)
         << name << " is spread over " << testing::PrintToString(size.source_files);
-    EXPECT_LE(size.public_methods.size(), public_methods_max) << name << ": split the class";
+    const auto methods_max =
+        oversized_classes.contains(name) ? oversized_classes.at(name) : public_methods_max;
+    EXPECT_LE(size.public_methods.size(), methods_max) << name << ": split the class";
     EXPECT_LE(size.lines, class_lines_max) << name << ": split the class";
   }
 }

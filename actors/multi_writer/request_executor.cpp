@@ -144,6 +144,28 @@ void request_executor::open_session(message::OpenSession::Reader request, const 
       8);
 }
 
+namespace {
+
+/// Encodes the part of `context` that exceeds `stable`. Returns an empty string if there is none.
+std::string encode_unstable_part(const crdt::version_vector& context,
+                                 const crdt::version_vector& stable) {
+  std::string encoded;
+  if (const auto part = context.difference(stable); !part.empty()) part.encode(encoded);
+  return encoded;
+}
+
+rejection missing_client_writes() {
+  return {message::Reason::UNREACHABLE,
+          "no reachable replica has all writes that this client has seen"};
+}
+
+/// Returns true if `written` names a write that `latest` does not already cover.
+bool is_later_write(const crdt::dot& written, const crdt::dot& latest) {
+  return !written.none() && (written.origin != latest.origin || written.number > latest.number);
+}
+
+}  // namespace
+
 void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t bytes,
                                const sender& from, const execute_options& options) {
   now_ms_ = now_ms();
@@ -169,9 +191,7 @@ void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t b
   const bool counts = batch.getExecutor() != 0;  // its client counts the disks of all owners
   bool all_logged = counts;
   if (!batch_state.reject_with && !store_.records().applied().covers(batch_state.context))
-    batch_state.reject_with =
-        rejection{message::Reason::UNREACHABLE,
-                  "no reachable replica has all writes that this client has seen"};
+    batch_state.reject_with = missing_client_writes();
   if (group_.strict && !reads) batch_state.last_executed = last_executed(store_, batch);
   for (unsigned i = 0; i < batch_requests.size(); ++i) {
     if (i % prefetch_window == 0 && !options.entries_only)
@@ -189,9 +209,7 @@ void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t b
     const auto written = reads ? read_one(batch_state, request, options.quorum_confirmed, reply)
                                : execute_one(batch_state, request, before, reply);
     batch_state.context.advance_to(written);  // whoever has it has all that its handler had seen
-    const bool newer =
-        written.origin != pending.written.origin || written.number > pending.written.number;
-    if (!written.none() && newer) pending.written = written;
+    if (is_later_write(written, pending.written)) pending.written = written;
     // Not those that were known by their name: other owners look for an entry of this request.
     const bool logged =
         counts && store_.requests().first_executed_from(session, sequence) == sequence;
@@ -200,18 +218,15 @@ void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t b
   }
   pending.required_index = batch_state.required_index;
   if (replies.empty()) return;
-  std::string encoded_context;
-  if (const auto some = batch_state.context.difference(anti_entropy_.stable_vector());
-      !some.empty())
-    some.encode(encoded_context);
+  const auto context = encode_unstable_part(batch_state.context, anti_entropy_.stable_vector());
   // What was asked of a majority is as new as its question.
   const auto age = !reads                     ? std::nullopt
                    : options.quorum_confirmed ? duration{0}
                                               : anti_entropy_.staleness();
   const auto disks = counts ? group_.required_acks(pending.ack_level) : 0;
-  pending.frames = encode_replies({self_.node().id, self_.key()}, from, {},
-                                  {session, {}, age, encoded_context, disks}, replies,
-                                  group_.limits.frame_bytes / 4);
+  pending.frames =
+      encode_replies({self_.node().id, self_.key()}, from, {}, {session, {}, age, context, disks},
+                     replies, group_.limits.frame_bytes / 4);
   if (counts && !options.entries_only)
     batch_ack_level_ = std::max(batch_ack_level_, pending.ack_level);
   pending.counted = all_logged;

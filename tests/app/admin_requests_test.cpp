@@ -1,6 +1,7 @@
 // Tests service requests through the HTTP admin API against a fake replica: JSON bodies,
 // acknowledgement and read options, status codes, and rejection of invalid requests.
 #include "actors/node/admin/admin_client.hpp"
+#include "actors/node/admin/admin_responses.hpp"
 #include "tests/app/admin_fixture.hpp"
 
 namespace understudy::test {
@@ -213,6 +214,13 @@ TEST(NodeCall, RejectsAResponseFromAnUnrelatedHttpServer) {
   const auto answer = call_node(cluster, node, {"POST", "/x", "{}"}, std::chrono::seconds{30});
   ASSERT_FALSE(answer);
   EXPECT_THAT(answer.error().text, HasSubstr("another program responds at 127.0.0.1:"));
+}
+
+TEST(EntityTag, IsAQuotedDecimalNumber) {
+  EXPECT_EQ(format_etag(42), "\"42\"");
+  EXPECT_EQ(parse_etag("\"42\""), 42u);
+  for (const char* invalid : {"", "42", "\"\"", "\"4x\"", "W/\"42\"", "\"-1\"", "\"42"})
+    EXPECT_EQ(parse_etag(invalid), std::nullopt) << invalid;
 }
 
 }  // namespace

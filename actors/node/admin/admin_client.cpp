@@ -1,7 +1,6 @@
 #include "actors/node/admin/admin_client.hpp"
 
 #include "actors/node/admin/admin_responses.hpp"
-#include "apps/cli/commands/commands.hpp"
 #include "runtime/net/http/http_client.hpp"
 
 #include <utility>
@@ -71,12 +70,6 @@ result<http_response> call_first_reachable(const cluster_config& config,
     if (reached && !(response && is_not_serving(*response))) return response;
   }
   return response;
-}
-
-int print_response(const http_response& response) {
-  std::fprintf(response.status == 200 ? stdout : stderr, "%s\n", response.body.c_str());
-  if (response.status == 200) return exit_ok;
-  return response.status == 400 || response.status == 404 ? exit_usage : exit_failed;
 }
 
 std::chrono::milliseconds call_timeout(const cluster_config& config) {

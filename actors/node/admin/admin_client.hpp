@@ -38,10 +38,6 @@ result<http_response> call_first_reachable(const cluster_config& config,
                                            const http_request& request,
                                            std::chrono::milliseconds timeout);
 
-/// Prints the response body, to stdout for status 200 and to stderr otherwise. Returns the matching
-/// process exit code.
-int print_response(const http_response& response);
-
 /// Returns the HTTP timeout for a service request: the cluster's request timeout plus 2 s.
 std::chrono::milliseconds call_timeout(const cluster_config& config);
 

@@ -4,6 +4,7 @@
 
 #include <understudy/app.hpp>
 
+#include "runtime/net/http/message.hpp"
 #include "runtime/ports/log_sink.hpp"
 
 #include <cstdint>
@@ -26,6 +27,14 @@ inline int report_failure(const std::string& text, int code = exit_failed) {
 /// Prints an error in the command line or configuration file to stderr and returns exit_usage.
 inline int usage_error(const std::string& text) {
   return report_failure(text, exit_usage);
+}
+
+/// Prints the body of a node's HTTP response, to stdout for status 200 and to stderr otherwise.
+/// Returns the exit code that corresponds to the status.
+inline int print_response(const http_response& response) {
+  std::fprintf(response.status == 200 ? stdout : stderr, "%s\n", response.body.c_str());
+  if (response.status == 200) return exit_ok;
+  return response.status == 400 || response.status == 404 ? exit_usage : exit_failed;
 }
 
 struct logging_options {

@@ -78,7 +78,7 @@ TEST_P(LeaseFile, IsTrustedAgainAfterNextSave) {
 
 INSTANTIATE_TEST_SUITE_P(On, LeaseFile,
                          testing::Values(test::disk_kind::simulated, test::disk_kind::live),
-                         [](const auto& info) { return test::to_string(info.param); });
+                         [](const auto& instance) { return test::to_string(instance.param); });
 
 }  // namespace
 }  // namespace understudy::active_passive

@@ -9,16 +9,16 @@
 
 namespace {
 
-const understudy::config_schema kv_schema{{"kv"}, {"redis"}};
+const understudy::config_schema redis_schema{{"kv"}, {"redis"}};
 
-std::string error_of(std::string_view text) {
-  auto config = understudy::parse_config(text, "demo.toml", kv_schema);
+std::string parse_error_of(std::string_view text) {
+  auto config = understudy::parse_config(text, "demo.toml", redis_schema);
   return config ? "accepted" : config.error().text;
 }
 
 // Returns the error for `text` appended to a valid three-line header, so `text` starts in line 4.
 std::string after_cluster(const std::string& text) {
-  return error_of("[cluster]\nname = \"demo\"\n[service.kv]\n" + text);
+  return parse_error_of("[cluster]\nname = \"demo\"\n[service.kv]\n" + text);
 }
 
 // Returns the error for `text` appended to a valid header and node, so `text` starts in line 8.
@@ -30,9 +30,10 @@ std::string after_node(const std::string& text) {
 TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
   EXPECT_EQ(after_cluster("[[node]]\nname = \"a\"\nadress = \"127.0.0.1:7101\"\n"),
             "demo.toml:6: node.adress: unknown key; did you mean address?");
-  EXPECT_EQ(error_of("[cluster]\nname = \"x\"\nprofil = \"lan\"\n"),
+  EXPECT_EQ(parse_error_of("[cluster]\nname = \"x\"\nprofil = \"lan\"\n"),
             "demo.toml:3: cluster.profil: unknown key; did you mean profile?");
-  EXPECT_EQ(error_of("[custer]\n"), "demo.toml:1: custer: unknown key; did you mean cluster?");
+  EXPECT_EQ(parse_error_of("[custer]\n"),
+            "demo.toml:1: custer: unknown key; did you mean cluster?");
   EXPECT_EQ(after_node("rediss = \"127.0.0.1:6101\"\n"),
             "demo.toml:8: node.rediss: unknown key; did you mean redis?");
   EXPECT_EQ(after_node("zone = \"x\"\n"),
@@ -105,7 +106,7 @@ TEST(ConfigError, RejectsInvalidPartitionCounts) {
       after_cluster("failover = \"active-passive\"\npartitions = 8\n"),
       "demo.toml:5: service.kv.partitions: virtual addresses follow a single leader, but each "
       "partition has its own leader; remove this key or use failover = \"active-active\"");
-  auto unpartitioned = kv_schema;
+  auto unpartitioned = redis_schema;
   unpartitioned.unpartitionable["kv"] = "Sum";
   const auto config = understudy::parse_config(
       "[cluster]\nname = \"x\"\n[service.kv]\npartitions = 2\n", "demo.toml", unpartitioned);
@@ -116,29 +117,30 @@ TEST(ConfigError, RejectsInvalidPartitionCounts) {
 }
 
 TEST(ConfigError, ReportsTheFirstUnknownKeyOfATable) {
-  EXPECT_EQ(error_of("[cluster]\nzz = 1\naa = 2\n"),
+  EXPECT_EQ(parse_error_of("[cluster]\nzz = 1\naa = 2\n"),
             "demo.toml:2: cluster.zz: unknown key; known are name, profile, insecure or existing");
 }
 
 TEST(ConfigError, ReportsWrongTypes) {
-  EXPECT_EQ(error_of("[cluster]\nname = 7\n"),
+  EXPECT_EQ(parse_error_of("[cluster]\nname = 7\n"),
             "demo.toml:2: cluster.name: must be a string, is an integer");
-  EXPECT_EQ(error_of("[cluster]\nname = \"x\"\ninsecure = \"yes\"\n"),
+  EXPECT_EQ(parse_error_of("[cluster]\nname = \"x\"\ninsecure = \"yes\"\n"),
             "demo.toml:3: cluster.insecure: must be true or false, is a string");
-  EXPECT_EQ(error_of("cluster = 3\n"),
+  EXPECT_EQ(parse_error_of("cluster = 3\n"),
             "demo.toml:1: cluster: must be a table: [cluster], is an integer");
   EXPECT_EQ(after_cluster("[node]\nname = \"a\"\n"),
             "demo.toml:4: node: must be an array of tables: [[node]], is a table");
   EXPECT_EQ(after_cluster("[timing]\nheartbeat_ms = 1.5\n"),
             "demo.toml:5: timing.heartbeat_ms: must be an integer, is a floating-point number");
-  EXPECT_EQ(error_of("[cluster]\nname = \"x\"\n[service]\nkv = 1\n"),
+  EXPECT_EQ(parse_error_of("[cluster]\nname = \"x\"\n[service]\nkv = 1\n"),
             "demo.toml:4: service.kv: must be a table: [service.kv], is an integer");
 }
 
 TEST(ConfigError, ReportsMissingKeysAndTables) {
-  EXPECT_EQ(error_of(""), "demo.toml:1: cluster: missing; a configuration begins with [cluster]");
-  EXPECT_EQ(error_of("[cluster]\nprofile = \"lan\"\n"), "demo.toml:1: cluster.name: missing");
-  EXPECT_EQ(error_of("[cluster]\nname = \"x\"\n"),
+  EXPECT_EQ(parse_error_of(""),
+            "demo.toml:1: cluster: missing; a configuration begins with [cluster]");
+  EXPECT_EQ(parse_error_of("[cluster]\nprofile = \"lan\"\n"), "demo.toml:1: cluster.name: missing");
+  EXPECT_EQ(parse_error_of("[cluster]\nname = \"x\"\n"),
             "demo.toml:1: service.kv: missing; add a table [service.kv]");
   EXPECT_EQ(after_cluster(""), "demo.toml:1: node: missing; add a table [[node]] for each node");
   EXPECT_EQ(after_cluster("node = []\n"),
@@ -174,13 +176,13 @@ TEST(ConfigError, ReportsValuesOutOfRange) {
   EXPECT_EQ(after_cluster("[log]\nsnapshot_bytes = 1\n"),
             "demo.toml:5: log.snapshot_bytes: must be from 65536 to 1099511627776, is 1");
   EXPECT_EQ(
-      error_of("[cluster]\nname = \"x\"\nprofile = \"land\"\n"),
+      parse_error_of("[cluster]\nname = \"x\"\nprofile = \"land\"\n"),
       "demo.toml:3: cluster.profile: \"land\" is not fast, local, lan or wan; did you mean lan?");
 }
 
 TEST(ConfigError, RejectsNamesThatAreNotDnsLabels) {
   const std::string tail = " is not a valid name: use 1 to 63 characters from a-z, 0-9 and -";
-  EXPECT_EQ(error_of("[cluster]\nname = \"My Cluster\"\n"),
+  EXPECT_EQ(parse_error_of("[cluster]\nname = \"My Cluster\"\n"),
             "demo.toml:2: cluster.name: \"My Cluster\"" + tail);
   EXPECT_EQ(after_cluster("[[node]]\nname = \"\"\n"), "demo.toml:5: node.name: \"\"" + tail);
   auto longest = std::string(64, 'a');
@@ -189,7 +191,7 @@ TEST(ConfigError, RejectsNamesThatAreNotDnsLabels) {
 }
 
 TEST(ConfigError, RejectsUnknownService) {
-  EXPECT_EQ(error_of("[cluster]\nname = \"x\"\n[service.counter]\n"),
+  EXPECT_EQ(parse_error_of("[cluster]\nname = \"x\"\n[service.counter]\n"),
             "demo.toml:3: service.counter: this program has no such service; it has kv");
 }
 
@@ -320,16 +322,16 @@ TEST(ConfigError, RejectsWildcardOrMalformedNodeAddress) {
 }
 
 TEST(ConfigError, ReportsLineOfTomlSyntaxError) {
-  auto text = error_of("[cluster]\nname = \n");
+  auto text = parse_error_of("[cluster]\nname = \n");
   EXPECT_EQ(text.rfind("demo.toml:2: not valid TOML: ", 0), 0u) << text;
   EXPECT_EQ(text.find('\n'), std::string::npos) << text;
 }
 
 TEST(ConfigError, ReportsUnreadableFile) {
-  auto missing = understudy::load_config("no-such.toml", kv_schema);
+  auto missing = understudy::load_config("no-such.toml", redis_schema);
   ASSERT_FALSE(missing);
   EXPECT_EQ(missing.error().text, "no-such.toml: cannot be read: No such file or directory");
-  auto directory = understudy::load_config("/", kv_schema);
+  auto directory = understudy::load_config("/", redis_schema);
   ASSERT_FALSE(directory);
   EXPECT_EQ(directory.error().text, "/: cannot be read: it is a directory");
 }
@@ -337,7 +339,7 @@ TEST(ConfigError, ReportsUnreadableFile) {
 TEST(ConfigError, ReportsMissingClusterTableInEmptyFile) {
   auto path = std::filesystem::path{testing::TempDir()} / "empty-config-test.toml";
   std::ofstream{path};
-  auto config = understudy::load_config(path.string(), kv_schema);
+  auto config = understudy::load_config(path.string(), redis_schema);
   std::filesystem::remove(path);
   ASSERT_FALSE(config);
   EXPECT_EQ(config.error().text,

@@ -429,4 +429,12 @@ node_program make_program(const app& application, const cluster_config& config,
   };
 }
 
+app_factory single_service_app(std::function<service()> make_service) {
+  return [make_service = std::move(make_service)] {
+    auto service = make_service();
+    auto name = service.name();
+    return app{std::move(name), {std::move(service)}, {}};
+  };
+}
+
 }  // namespace understudy

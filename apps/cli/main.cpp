@@ -238,14 +238,6 @@ int dispatch(const CLI::App& parser, cli_options& cli, const app& application,
 
 }  // namespace
 
-app_factory single_service_app(std::function<service()> make_service) {
-  return [make_service = std::move(make_service)] {
-    auto service = make_service();
-    auto name = service.name();
-    return app{std::move(name), {std::move(service)}, {}};
-  };
-}
-
 int main(int argc, char** argv, const app_factory& make_app) {
   reserve_standard_descriptors();
   const auto application = make_app();

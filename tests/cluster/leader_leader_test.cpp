@@ -114,7 +114,7 @@ TEST_F(LeaderLeaderProcesses, RejectsReusedIdempotencyKeysAndLinearizableReads) 
   };
   EXPECT_NE(named("\"INCR\",\"n\"").find("\"integer\":1"), std::string::npos);
   EXPECT_NE(named("\"INCR\",\"n\"").find("\"integer\":1"), std::string::npos) << "executed once";
-  EXPECT_NE(named("\"SET\",\"n\",\"7\"").find("another request"), std::string::npos);
+  EXPECT_NE(named("\"SET\",\"n\",\"7\"").find("a different request"), std::string::npos);
   const auto read = cluster_.http_post("a", std::string{path} + "?reads=linearizable",
                                        "{\"arguments\":[\"GET\",\"n\"]}");
   EXPECT_NE(read.find("every node leads kv"), std::string::npos) << read;

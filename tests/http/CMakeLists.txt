@@ -1,1 +1,1 @@
-understudy_test(http_test LABEL unit SOURCES request_reader_test.cpp LINK understudy::runtime)
+understudy_test(http_test LABEL unit SOURCES request_reader_test.cpp LINK understudy::live)

@@ -2,4 +2,4 @@ understudy_test(leader_leader_test LABEL sim
                 SOURCES counter_test.cpp disks_test.cpp kv_sweep_test.cpp losses_test.cpp
                         merging_test.cpp known_anomalies_test.cpp sessions_test.cpp sweep_test.cpp
                 LINK understudy::testkit understudy::counter_service understudy::kv_service understudy::tags_service
-                     versions_test_schemas)
+                     crdt_test_schemas)

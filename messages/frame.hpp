@@ -122,9 +122,11 @@ class frame {
   /// The segments of a message that references external memory. Only the first segment is stored in
   /// the frame's own allocation.
   struct shared_segments {
-    std::vector<std::uint32_t> table;  ///< Segment table that precedes the serialized segments.
+    /// Cap'n Proto's table of segment sizes, which starts the serialized message.
+    std::vector<std::uint32_t> table;
     std::vector<kj::ArrayPtr<const capnp::word>> segments;
-    std::vector<std::shared_ptr<const void>> owners;  ///< Keep all segments except the first alive.
+    /// Keep the external memory alive that the second and later segments point into.
+    std::vector<std::shared_ptr<const void>> owners;
   };
   /// The header of a frame's single allocation. The words of the message follow the header.
   struct block {
@@ -134,7 +136,8 @@ class frame {
     bool built_locally = false;
     envelope head;
     std::size_t word_count = 0;  ///< Payload size in words.
-    /// Null if the payload directly follows this header.
+    /// The message's segments if the frame references external memory. Null if the whole payload is
+    /// in the frame's own allocation.
     std::unique_ptr<const shared_segments> shared;
 
     capnp::word* words() { return reinterpret_cast<capnp::word*>(this + 1); }
@@ -210,8 +213,10 @@ class frame_builder final : private capnp::MessageBuilder {
 
   envelope head_;
   std::size_t words_hint_;
-  frame first_segment_;                  ///< Holds the first segment.
-  std::vector<segment> extra_segments_;  ///< Used if the message outgrows words_hint_.
+  /// The frame under construction, whose allocation is the message's first Cap'n Proto segment.
+  frame first_segment_;
+  /// Further Cap'n Proto segments, allocated if the message outgrows words_hint_.
+  std::vector<segment> extra_segments_;
   message::Envelope::Builder root_{nullptr};
 };
 
@@ -244,7 +249,8 @@ class opened_frame {
   message::Envelope::Reader root();
 
   frame frame_;
-  /// Holds monostate if this process built the message in one segment, which is read unchecked.
+  /// The bounds-checking reader of the frame. Holds monostate if this process built the message in
+  /// one segment, because such a message needs no checks.
   std::variant<std::monostate, capnp::FlatArrayMessageReader, capnp::SegmentArrayMessageReader>
       reader_;
 };

@@ -39,8 +39,9 @@ struct typed_handler {
   std::uint64_t type;
   /// Handles a frame. May throw kj::Exception if the body is malformed.
   std::function<void(const frame&, const sender&)> run;
-  /// If true, this handler ignores frames that are meant for other handlers, and the next handler
-  /// of the same type is also called.
+  /// If true, dispatch continues with the next handler of the same frame type, so that several
+  /// clients can live in one actor. Each shared handler must ignore the frames of the other
+  /// clients.
   bool is_shared = false;
 };
 

@@ -15,14 +15,16 @@ namespace understudy {
 
 enum class coverage_point : unsigned char {
   // -- Follower.
-  conflict_truncated,   ///< A follower truncated entries that conflict with the leader's log.
-  append_duplicate,     ///< A follower already had all entries of an append request.
-  append_stale_epoch,   ///< An append request came from a deposed leader.
-  append_after_gap,     ///< A follower lacked the entry that precedes an append request.
-  append_conflict,      ///< The entry that precedes an append request had a different epoch.
-  commit_held_back,     ///< The leader's commit index exceeded the follower's verified index.
+  conflict_truncated,  ///< A follower truncated entries that conflict with the leader's log.
+  append_duplicate,    ///< A follower already had all entries of an append request.
+  append_stale_epoch,  ///< An append request came from a deposed leader.
+  append_after_gap,    ///< A follower lacked the entry that precedes an append request.
+  append_conflict,     ///< The entry that precedes an append request had a different epoch.
+  /// The leader's commit index exceeded the index up to which the follower's log is known to match.
+  commit_held_back,
   election_timer_late,  ///< The election timer fired late because the node was paused.
-  leader_busy,          ///< A busy heartbeat from the leader's node postponed an election.
+  /// A follower postponed an election because the leader's node signaled that it is alive but busy.
+  leader_busy,
   // -- Elections.
   vote_rejected_already_cast,      ///< The voter had already voted in the epoch.
   vote_rejected_log_behind,        ///< The candidate's log was not up to date.
@@ -36,13 +38,14 @@ enum class coverage_point : unsigned char {
   timeout_now_sent,             ///< A leader asked a follower to take over leadership.
   leadership_transfer_aborted,  ///< The target of a leadership transfer did not take over in time.
   follower_probed,              ///< A leader backed up to find where a follower's log matches.
-  window_full,                  ///< A follower's in-flight window was full.
-  read_from_disk,               ///< A follower needed entries that were no longer cached.
-  batch_kept_open,   ///< Group commit kept a batch open while earlier entries were pending.
-  batch_split,       ///< A batch was too large for one entry.
-  entries_lingered,  ///< A leader held back async entries to send several together.
-  read_waited,       ///< A read waited for a heartbeat round.
-  group_quiesced,    ///< An idle group stopped sending heartbeats.
+  window_full,      ///< A leader reached the limit on unacknowledged bytes sent to one follower.
+  read_from_disk,   ///< A follower needed entries that were no longer cached.
+  batch_kept_open,  ///< Group commit kept a batch open while earlier entries were pending.
+  batch_split,      ///< A batch of requests was too large for one log entry.
+  /// A leader held back entries whose replication no client awaited, to send several together.
+  entries_lingered,
+  read_waited,     ///< A read waited for a heartbeat to confirm the leadership.
+  group_quiesced,  ///< An idle group stopped sending heartbeats.
   // -- Follower reads.
   stale_read_waited,   ///< A read waited for the replica to become recent enough.
   stale_read_expired,  ///< A read timed out waiting for the replica to become recent enough.
@@ -50,8 +53,10 @@ enum class coverage_point : unsigned char {
   read_by_lease,
   vote_rejected_by_lease,
   // -- Disks and witnesses.
-  disk_stalled,                ///< A leader transferred leadership because of a stalled disk.
-  witness_directory_mismatch,  ///< A full replica was started on a witness's directory.
+  disk_stalled,  ///< A leader transferred leadership because of a stalled disk.
+  /// A replica that must store records was started on the data directory of a witness, which has
+  /// none.
+  witness_directory_mismatch,
   witness_snapshot_sent,
   // -- Acknowledgement modes.
   replied_before_commit,  ///< An async write was acknowledged before a majority had the entry.
@@ -60,19 +65,24 @@ enum class coverage_point : unsigned char {
   loss_journaled,
   loss_survived,    ///< A truncated entry was committed from another replica's log.
   loss_reexecuted,  ///< A lost write was executed again by a client retry.
-  loss_uncertain,   ///< A snapshot made the fate of a lost write unknown.
+  /// After installing a snapshot, a replica could not tell whether a truncated write was committed.
+  loss_uncertain,
   // -- Client requests.
-  retry_deduplicated,    ///< A retry received the reply from the committed session table.
-  retry_before_commit,   ///< A retry received the reply from the uncommitted state.
+  retry_deduplicated,  ///< A retry received the reply from the committed session table.
+  /// A retry received the stored reply of a request that was not committed yet.
+  retry_before_commit,
   late_request_dropped,  ///< A duplicate arrived after the client had received the reply.
-  no_op_outcome_logged,  ///< The outcome of a write without effect was logged.
+  /// The reply to a write that changed no record was stored in the Raft log.
+  no_op_outcome_logged,
   client_retried,
   client_timed_out,        ///< A request timed out with an unknown outcome.
   client_found_no_leader,  ///< A request was rejected because no leader was found.
   // -- Snapshots.
   snapshot_created,
-  snapshot_fuzzy,        ///< The state changed while a snapshot was being taken.
-  snapshot_aborted,      ///< A role change or an installation abandoned a snapshot in progress.
+  snapshot_fuzzy,  ///< The state changed while a snapshot was being taken.
+  /// A role change, or a snapshot received from the leader, aborted the writing of a local
+  /// snapshot.
+  snapshot_aborted,
   snapshot_corrupted,    ///< A corrupted snapshot was found at startup.
   snapshot_without_log,  ///< A crash occurred between a snapshot installation and the log reset.
   chunk_of_another_snapshot,  ///< A chunk of a different snapshot arrived during a download.
@@ -81,9 +91,10 @@ enum class coverage_point : unsigned char {
   snapshot_obsolete,  ///< The log caught up before a downloaded snapshot was installed.
   snapshot_rejected,  ///< A snapshot failed verification on the follower.
   snapshot_transfer_started,
-  snapshot_transfer_resumed,  ///< A download resumed from a partial file.
-  snapshot_transfer_queued,   ///< A transfer waited because of the concurrency limit.
-  snapshot_transfer_aborted,  ///< The follower became unreachable during a transfer.
+  snapshot_transfer_resumed,  ///< A snapshot download resumed from a partial file.
+  /// A snapshot transfer to a follower waited because too many others were running.
+  snapshot_transfer_queued,
+  snapshot_transfer_aborted,  ///< A follower became unreachable while being sent a snapshot.
   // -- Lost disks.
   disk_lost,
   data_corrupted,
@@ -94,7 +105,8 @@ enum class coverage_point : unsigned char {
   member_added,
   member_promoted,
   member_removed,
-  conf_change_deferred,  ///< A change had to wait, for example for the previous change to commit.
+  /// A membership change had to wait, for example for the previous one to commit.
+  conf_change_deferred,
   conf_change_rejected,
   conf_change_reverted,         ///< A configuration entry was truncated.
   configuration_from_snapshot,  ///< A follower learned a newer configuration from a snapshot.
@@ -106,9 +118,9 @@ enum class coverage_point : unsigned char {
   disk_rolled_back,     ///< A replica found copied files or a missing acknowledged entry.
   committed_log_diverged,  ///< A leader lacked entries that a follower had committed.
   // -- Change log.
-  torn_tail,          ///< A crash left the last group of log records incomplete.
-  tail_rewritten,     ///< The last group of log records was rewritten and synced again.
-  truncation_waited,  ///< A truncation waited for a write in progress.
+  torn_tail,       ///< A crash left the last batch of records written to the log file incomplete.
+  tail_rewritten,  ///< The last batch of records in the log file was rewritten and synced again.
+  truncation_waited,  ///< A log truncation waited for a disk write in progress.
   owner_changed_during_write,
   disk_failed,
   count,

@@ -21,16 +21,22 @@ namespace understudy::active_passive {
 
 struct active_state {
   time_point started_at{};
-  time_point held_until{};                  ///< The hold deadline last passed to the VIP manager.
-  std::optional<rules::lease_tally> tally;  ///< Set only in lease mode.
-  node_id successor;                      ///< The target of the handover in progress, or a null id.
-  std::string handover_reason;            ///< The reason for the handover in progress.
-  std::uint64_t handover_generation = 0;  ///< Invalidates the timers of earlier handovers.
-  node_id rival;  ///< A peer that is also active with a lower-ranked claim, or a null id.
-  /// Invalidates the timers of earlier announcement bursts.
+  /// The time until which the VIP manager was last told to hold the virtual IPs.
+  time_point held_until{};
+  /// Counts the lease grants of the group's nodes. Set only in lease mode.
+  std::optional<rules::lease_tally> tally;
+  /// The node to which this node is handing over the virtual IPs, or a null id.
+  node_id successor;
+  std::string handover_reason;  ///< The reason for the handover in progress.
+  /// Incremented per handover, so that the timers of earlier handovers are ignored.
+  std::uint64_t handover_generation = 0;
+  /// A peer that is also active but must step down in favor of this node, or a null id.
+  node_id rival;
+  /// Incremented per burst of virtual IP announcements on the network, so that the timers of
+  /// earlier bursts are ignored.
   std::uint64_t announce_generation = 0;
-  /// True while a graceful release of the addresses is in progress. The node keeps extending the
-  /// hold deadline meanwhile.
+  /// True while this node releases the virtual IPs gracefully. Until the release ends, the node
+  /// keeps extending the deadline at which the VIP manager removes the virtual IPs.
   bool draining = false;
 };
 

@@ -16,7 +16,8 @@ namespace understudy::active_passive {
 
 struct candidate_state {
   time_point started_at{};
-  std::optional<rules::lease_tally> tally;  ///< Set only in lease mode.
+  /// Counts the lease grants of the group's nodes. Set only in lease mode.
+  std::optional<rules::lease_tally> tally;
   bool fencing = false;
 };
 

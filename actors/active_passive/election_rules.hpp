@@ -43,22 +43,23 @@ struct takeover_timing {
 
   /// Returns the time without a heartbeat after which the active node is presumed dead.
   duration timeout() const { return heartbeat * missed_heartbeats; }
-  /// Returns the additional takeover delay (VRRP's skew time): two heartbeat intervals per
-  /// preceding contender.
+  /// Returns the additional takeover delay (VRRP's skew time): two heartbeat intervals for each of
+  /// the `rank` nodes that precede this node in the takeover order.
   duration skew(std::size_t rank) const { return heartbeat * 2 * static_cast<int>(rank); }
-  /// Returns the timer lateness above which a node assumes a local pause instead of suspecting the
-  /// peers.
+  /// Returns how late a timer may fire. After a longer delay, a node assumes that its own process
+  /// was paused, and does not suspect the peers of having failed.
   duration pause_max() const { return heartbeat + heartbeat / 2; }
 };
 
 /// The observations of a passive node about the active node.
 struct active_observation {
-  /// The start of the observation. Missing heartbeats before this time, for example during a local
-  /// pause, do not count.
+  /// The time at which the passive node began to wait for heartbeats. Heartbeats missed before this
+  /// time, for example while the local process was paused, do not count.
   time_point listening_since{};
   /// The arrival time of the active node's last heartbeat.
   std::optional<time_point> last_contact;
-  /// The time at which the active node announced its departure or its port refused a datagram.
+  /// The time at which the active node announced its shutdown or the node's UDP port refused a
+  /// datagram.
   std::optional<time_point> left_at;
 };
 /// Returns the time at which a passive node with the given `rank` takes over if no further

@@ -53,11 +53,12 @@ using fence_callback = std::function<void(bool succeeded, const std::string& rea
 using fence_function =
     std::function<void(const fence_request&, caf::actor receiver, fence_callback callback)>;
 
-/// The most recent activation that a node knows of.
+/// The last node that became active (took the virtual IPs), as far as the local node knows.
 struct previous_active {
-  node_id node;  ///< A null id if no activation is known.
+  node_id node;  ///< The node that last became active, or a null id if no such node is known.
   understudy::epoch epoch;
-  /// True if the node released the addresses voluntarily and without a local fault.
+  /// True if the previously active node released the virtual IPs voluntarily and without a local
+  /// fault.
   bool graceful = false;
 
   /// Replaces this value with `other` if `other` has a higher epoch. For the same activation,
@@ -79,20 +80,22 @@ struct group {
   /// If true, a passive node with a higher priority requests a handover from the active node.
   bool preempt = false;
   bool witness = false;  ///< If true, this node grants leases but never becomes active.
-  /// The display name of an external selector that chooses the active node, such as "the leader of
-  /// kv". The selector sends selection_changed to the role supervisor, and the node does not
-  /// campaign before being selected. If empty, the group elects the active node by priority.
+  /// The display name of a component outside the group that selects the active node, such as "the
+  /// leader of kv". The component sends selection_changed to the role supervisor, and this node
+  /// tries to become active only while selected. If the name is empty, the group elects the active
+  /// node by priority.
   std::string selector_name;
   /// If true, the active node releases the addresses before handing over, even in heartbeat mode.
   /// No node holds the addresses during the handover.
   bool release_before_handover = false;
-  std::shared_ptr<vip_manager> vip;  ///< Null on a witness.
-  fence_function fence;              ///< Null if fencing is not configured.
+  /// Adds and removes the virtual IPs. Null on a witness, which never becomes active.
+  std::shared_ptr<vip_manager> vip;
+  fence_function fence;  ///< Null if fencing is not configured.
   /// Called when this node becomes active, before the addresses are added. May be null.
   std::function<void(const activation&)> on_activation;
-  /// Receives the liveness of the peers. May be null.
+  /// The table in which the group publishes which peers are alive. May be null.
   std::shared_ptr<node_status_table> node_table;
-  caf::actor listener;  ///< Receives role_changed. May be null.
+  caf::actor listener;  ///< The actor that receives role_changed on every role change. May be null.
   /// The directory of the lease file, relative to the node's data directory.
   std::string directory;
   actor_key supervisor_key;

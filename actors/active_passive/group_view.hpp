@@ -20,7 +20,7 @@ struct peer_view {
   unsigned priority = 0;
   std::optional<time_point> last_contact;
   std::optional<time_point> active_since;  ///< The start of the peer's current active period.
-  /// The time at which the peer announced its departure or its port refused a datagram.
+  /// The time at which the peer announced its shutdown or the peer's UDP port refused a datagram.
   std::optional<time_point> left_at;
   hardware_address mac_address{};
 };
@@ -37,11 +37,12 @@ struct group_view {
   understudy::epoch highest_epoch;  ///< The highest epoch that this node has seen or used.
   std::map<node_id, peer_view> peers;
   node_conditions local;
-  /// Describes a holder of the virtual IP outside the group, as found by a probe. Empty if there is
-  /// no conflict.
+  /// Describes a host outside the group that replied to a network probe for the virtual IP. Empty
+  /// if no such host was found.
   std::string address_conflict;
   time_point listening_since{};
-  /// The end of the backoff after a failed campaign or a failure to add an address.
+  /// The earliest time at which this node may try to become active again, after a failed takeover
+  /// or a failure to add a virtual IP.
   time_point campaign_not_before{};
   /// The last time at which a previously active peer advertised another role, which shows that the
   /// peer has released the addresses.
@@ -49,11 +50,12 @@ struct group_view {
   /// True once the network has been probed for an address conflict.
   bool conflict_probe_done = false;
   std::optional<active_period> last_active_period;
-  previous_active previous;  ///< The most recent known activation, possibly of this node.
+  previous_active previous;  ///< The last node known to have become active, which may be this node.
   rules::flap_damper damper{0, {}};
 
-  /// Returns the active peer with the highest-ranked claim among the peers that sent a heartbeat
-  /// within `timeout`, or a null id if there is no such peer.
+  /// Returns the peer that reported the active role in a heartbeat within `timeout`, or a null id
+  /// if no peer did. Among several active peers, the highest epoch wins, then the highest priority,
+  /// then the lowest node id.
   node_id current_active(time_point now, duration timeout) const;
   /// Returns the passive and candidate peers that sent a heartbeat within `timeout`.
   std::vector<rules::contender> contenders(time_point now, duration timeout) const;

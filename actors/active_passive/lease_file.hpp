@@ -1,14 +1,16 @@
 #pragma once
 /// The file that stores the last lease grant of a node.
 ///
-/// The file has two slots that are written alternately, so a torn write leaves the previous record
-/// intact. The functions block, so call the functions only at startup or from an executor job.
+/// The file has room for two records, which are overwritten alternately, so a torn write leaves the
+/// previous record intact. Loading and saving block, so call both functions only at startup or from
+/// an executor job.
 ///
 /// A file that was restored from a backup may lack the latest grant. A record from such a copy is
-/// loaded without a holder, so that the node grants no lease for one full lease duration.
+/// loaded without a lease holder, so that the node grants no lease for one full lease duration.
 ///
-/// The functions return disk errors. Loading returns errc::corrupted if a record was written but no
-/// slot is readable. The node's last grant is then unknown, and the node must not grant leases.
+/// Both functions return disk errors. Loading returns errc::corrupted if the file was written but
+/// neither record is readable. The node's last grant is then unknown, and the node must not grant
+/// leases.
 
 #include "actors/active_passive/lease_rules.hpp"
 #include "runtime/ports/disk.hpp"
@@ -16,7 +18,8 @@
 namespace understudy::active_passive {
 
 struct lease_record {
-  std::uint64_t sequence = 0;  ///< 0 if no record has ever been saved.
+  /// Counts the writes of the lease file. 0 if no record has ever been saved.
+  std::uint64_t sequence = 0;
   rules::lease_grant grant;
   bool maintenance = false;
 };

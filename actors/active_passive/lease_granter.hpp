@@ -45,12 +45,13 @@ class lease_granter {
 
   node_actor& host_;
   group_ptr group_;
-  lease_record durable_;  ///< The record that was last synced to disk.
+  lease_record durable_;  ///< The lease record that was last synced to disk.
   rules::lease_ledger ledger_;
   bool maintenance_;
   bool writing_ = false;
-  std::optional<rules::lease_grant> unsaved_grant_;  ///< A grant that is not durable yet.
-  /// The request that waits for the write in progress.
+  /// A lease grant that has not been synced to the lease file yet.
+  std::optional<rules::lease_grant> unsaved_grant_;
+  /// The lease request whose reply waits until the current write of the lease file completes.
   std::optional<grant_request> waiting_request_;
 };
 

@@ -41,15 +41,16 @@ struct lease_grant {
 enum class grant_decision : unsigned char {
   granted,
   rejected,
-  /// The caller must persist the grant, call on_persisted(), and evaluate the request again.
+  /// The caller must write the lease grant to disk, call lease_ledger::on_persisted(), and evaluate
+  /// the lease request again.
   persist_first,
 };
 
 /// The granter's side of the lease protocol: the durable grant and the expiry of the current grant.
 class lease_ledger {
  public:
-  /// Creates a ledger from the grant stored on disk. `now` is the startup time, from which the
-  /// stored grant counts as valid for one more `lease`.
+  /// Creates a ledger from the lease grant stored on disk. The stored grant counts as valid for the
+  /// duration `lease` after the startup time `now`.
   lease_ledger(const lease_grant& durable, time_point now, duration lease)
       : durable_(durable), current_(durable), lease_(lease), expires_at_(now + lease) {}
 
@@ -66,7 +67,7 @@ class lease_ledger {
 
  private:
   lease_grant durable_;
-  lease_grant current_;  ///< The grant that is valid until `expires_at_`.
+  lease_grant current_;  ///< The lease grant that this node has issued, valid until `expires_at_`.
   duration lease_;
   time_point expires_at_;
 };
@@ -75,14 +76,16 @@ class lease_ledger {
 /// expiry of the lease.
 class lease_tally {
  public:
-  /// Creates a tally for a group of `member_count` granters. `first_round` should be random, so
-  /// that replies to an earlier actor's requests do not match this tally's rounds.
+  /// Creates a counter of lease grants for a group of `member_count` nodes. `first_round` starts
+  /// the numbering of the rounds of lease requests. The value should be random, so that late
+  /// replies to an earlier role actor match no round.
   lease_tally(std::size_t member_count, duration hold, std::uint64_t first_round)
       : member_count_(member_count), hold_time_(hold), round_(first_round) {}
 
   /// Starts a round of lease requests and returns the round number.
   std::uint64_t start_round(time_point now);
-  /// Records a grant. Returns true if a majority has granted the lease in `round`.
+  /// Records a lease grant from the node `granter`. Returns true if a majority has granted the
+  /// lease in the request round `round`.
   bool record_grant(std::uint64_t round, node_id granter);
   /// Returns the expiry of the lease, or time_point{} if no majority has granted the lease yet.
   time_point held_until() const { return held_until_; }

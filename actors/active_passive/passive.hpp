@@ -18,7 +18,8 @@ namespace understudy::active_passive {
 struct passive_state {
   time_point started_at{};
   time_point handover_requested_at{};  ///< The time of the last HandoverRequest.
-  std::uint64_t timer_generation = 0;  ///< Invalidates earlier takeover timers.
+  /// Incremented per takeover timer, so that earlier takeover timers are ignored.
+  std::uint64_t timer_generation = 0;
   bool probing = false;
 };
 

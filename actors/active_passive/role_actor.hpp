@@ -34,8 +34,9 @@ struct role_args {
 /// The role-specific handlers for the events that every role receives. Each callback may be empty.
 struct role_callbacks {
   std::function<void(node_id, const peer_view&)> on_heartbeat;
-  /// Called once per heartbeat interval. `lateness` is 0 unless the tick was more than
-  /// takeover_timing::pause_max() late.
+  /// Called once per heartbeat interval. `lateness` is the delay of the heartbeat timer if the
+  /// delay exceeds takeover_timing::pause_max(), which indicates a paused process. Otherwise
+  /// `lateness` is 0.
   std::function<void(duration lateness)> on_tick;
   std::function<void()> on_conditions_changed;
   std::function<void()> on_handover;
@@ -57,7 +58,7 @@ class role_base : public node_actor {
     return {timing().heartbeat, timing().missed_heartbeats};
   }
   bool is_exiting() const { return exiting_; }
-  /// Returns the epoch for which this role campaigns or is active.
+  /// Returns the epoch in which this node is active or is trying to become active.
   understudy::epoch epoch() const { return epoch_; }
   void set_epoch(understudy::epoch e) { epoch_ = e; }
 
@@ -88,8 +89,8 @@ class role_base : public node_actor {
   /// Records when this node became active. Heartbeats report the time elapsed since then.
   void set_active_since(time_point when) { active_since_ = when; }
 
-  /// Returns `reason`, prefixed with the reason of the external selector (see group::selector_name)
-  /// if the group has a selector.
+  /// Returns the takeover reason `reason`. If a component outside the group selects the active node
+  /// (see group::selector_name), that component's reason is prepended.
   std::string takeover_reason(const std::string& reason) const;
   /// Describes an address conflict, given the MAC addresses that replied to a probe for the virtual
   /// IP. Returns an empty string if all `holders` are peers in this group.
@@ -104,8 +105,8 @@ class role_base : public node_actor {
   /// receiving exit_permitted.
   void transition_to(role next, std::string reason,
                      understudy::active_passive::role_handoff next_handoff = {});
-  /// Stops the ticks and defers all further messages to the next role. Only the completions of
-  /// operations in progress still run.
+  /// Stops the heartbeat timer and queues all further messages for the next role actor. Only the
+  /// completion callbacks of operations in progress still run.
   void begin_exit();
   /// Queues `message` for the next role, which receives the queue before any newer message.
   template <class Message>

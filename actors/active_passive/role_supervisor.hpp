@@ -62,7 +62,8 @@ class role_supervisor final : public node_actor {
   understudy::active_passive::role current_role_ = role::passive;
   /// The epoch of this node while active, otherwise the highest known epoch.
   understudy::epoch epoch_;
-  node_id active_node_;  ///< The active peer according to the forwarded heartbeats.
+  /// The peer that holds the virtual IPs, according to the received heartbeats.
+  node_id active_node_;
   std::string transition_reason_;
   std::map<node_id, node_status> nodes_;
   std::optional<role_finished> pending_transition_;

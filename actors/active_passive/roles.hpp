@@ -51,7 +51,8 @@ using view_box = std::shared_ptr<std::unique_ptr<group_view>>;
 
 /// The data that a finishing role passes to the next role.
 struct role_handoff {
-  /// The epoch to campaign for or to be active in. 0 means the next unused epoch.
+  /// The epoch in which the next role is active or tries to become active. 0 means the next unused
+  /// epoch.
   understudy::epoch epoch;
   bool handed_over = false;  ///< True if the active node initiated the takeover.
   node_id previous;          ///< The previously active node.
@@ -77,8 +78,8 @@ struct role_finished {
   std::shared_ptr<message_list> deferred;
 };
 
-/// The decision of an external selector on whether this node should be active (see
-/// group::selector_name).
+/// The decision on whether this node should be active, made by a component outside the group, such
+/// as a service's leader election (see group::selector_name).
 struct selection {
   bool selected = true;
   std::string reason;  ///< Human-readable, for example "b leads kv, epoch 7".
@@ -88,14 +89,15 @@ struct selection {
 /// The local conditions that can prevent a node from being active. The supervisor owns the
 /// conditions, and sends a copy to the role actor at the start and after every change.
 struct node_conditions {
-  /// True during a graceful shutdown. An active node hands over and then announces its departure.
+  /// True during a graceful shutdown. An active node then hands the virtual IPs over to a peer and
+  /// announces the shutdown to the group.
   bool stopping = false;
   bool witness = false;
   bool maintenance = false;
   std::string health_error;  ///< The failure of a health check. Empty if all checks pass.
   std::string link_error;    ///< The failure of the network interface. Empty if the link is up.
-  /// The decision of the external selector. An unselected node stays eligible but does not
-  /// campaign.
+  /// Whether a component outside the group, such as a service's leader election, has selected this
+  /// node to be active. An unselected node stays eligible but does not try to take over.
   active_passive::selection selection;
 
   /// Returns the first condition that prevents this node from being active, or an empty string if

@@ -18,13 +18,15 @@ class attempt_history {
   /// The number of crashed leaders that makes a batch a poison request.
   static constexpr unsigned leader_crashes_max = 2;
 
-  /// Records a send. A send that did not leave the node only restarts the retry interval.
+  /// Records an attempt to send the batch. If the batch did not leave the node (`succeeded` is
+  /// false), the attempt is not counted and only restarts the retry interval.
   void record_send(time_point now, bool succeeded) {
     last_send_ = now;
     if (succeeded) ++sent_;
   }
 
-  /// Records that one attempt was certainly not executed.
+  /// Records that a replica redirected one attempt to send the batch, so that attempt was certainly
+  /// not executed.
   void record_redirect() {
     if (any_in_doubt()) ++redirected_;
   }
@@ -50,13 +52,15 @@ class attempt_history {
   }
 
  private:
-  /// The bound is low because every leader change causes an attempt, too. Such attempts say nothing
-  /// about how long a reply takes.
+  /// The maximum number of retry intervals between two attempts to send a batch. The bound is low
+  /// because every leader change also causes an attempt, and such attempts say nothing about how
+  /// long a reply takes.
   static constexpr unsigned backoff_steps_max = 3;
 
   time_point last_send_;
   unsigned sent_ = 0;
-  unsigned redirected_ = 0;  ///< Never exceeds `sent_`.
+  /// The number of attempts that a replica redirected without executing them. At most `sent_`.
+  unsigned redirected_ = 0;
   unsigned leader_crashes_ = 0;
 };
 

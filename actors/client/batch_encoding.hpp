@@ -17,10 +17,12 @@ namespace understudy {
 
 /// The fields of a SubmitBatch that come from the client and not from the batch.
 struct batch_header {
-  request_sequence first_open;  ///< The client needs no reply below this sequence number.
+  /// The client needs no reply to any request with a lower sequence number than this.
+  request_sequence first_open;
   std::uint64_t timestamp = 0;  ///< The current time, for `SubmitBatch.firstSentAt`.
   std::chrono::milliseconds timeout{0};
-  /// Applies if the batch's options name no acknowledgement level; nullopt: the service's level.
+  /// The acknowledgement level for a batch whose own options set no level. nullopt selects the
+  /// level that is configured for the service.
   std::optional<acknowledgement> default_acknowledge;
 };
 
@@ -30,10 +32,11 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
                    const std::function<void(std::size_t, message::Request::Builder)>& fill,
                    std::size_t words_hint);
 
-/// Builds a frame for a retry from `batch.encoded`, with the batch's current session and executor.
-/// Omits the requests that have an outcome: another leader could execute a request that the client
-/// has already reported as rejected. Uses `timestamp` only if the session has changed.
-/// The batch must need a session, because the new frame has no read policy.
+/// Builds the SubmitBatch frame for a retry of `batch`. Copies the requests from `batch.encoded`,
+/// and sets the batch's current session and executing replica. Omits the requests that have an
+/// outcome: another leader could execute a request that the client has already reported as
+/// rejected. Uses `timestamp` only if the session has changed.
+/// Requires `batch.needs_session`, because the new frame has no read policy.
 frame reencode_batch(const pending_batch& batch, request_sequence first_open,
                      std::uint64_t timestamp);
 

@@ -24,7 +24,8 @@ class client_channel {
   time_point now() const { return node_->ports.clock->now(); }
   actor_key destination() const { return destination_; }
 
-  /// Returns the envelope of a frame from the client. See `envelope::overtakes`.
+  /// Returns the envelope (sender and destination) for a frame from the client. See
+  /// `envelope::overtakes` for the parameter.
   envelope make_envelope(bool overtakes = false) const {
     return {0, {node_->id, client_}, destination_, {}, overtakes};
   }

@@ -24,10 +24,11 @@ namespace understudy {
 
 class client_coordinator {
  public:
-  /// The coordinator's state for one batch. The caller stores the state with the batch, and resets
-  /// the state when the copies at the replicas become useless.
+  /// Records how one write batch was sent to all leaderless replicas. The caller stores this record
+  /// with the batch, and resets the record when the replicas' copies of the batch become useless.
   struct fanout {
-    node_id executor;    ///< The replica last asked to execute the batch; none: no copies exist.
+    /// The replica last asked to execute the batch. None if no replica has a copy of the batch.
+    node_id executor;
     time_point sent_at;  ///< When the batch was last sent to all replicas.
   };
 
@@ -36,18 +37,21 @@ class client_coordinator {
   /// Adopts the list of the replicas that currently accept requests.
   void update_replicas(message::LeaderChanged::Reader notice);
 
-  /// Returns the executor for a write batch of `bytes`, or none if the client does not coordinate
-  /// the batch. `leader` is the replica that currently executes the service's requests.
+  /// Returns the replica that should execute a write batch of size `bytes`. Returns none if the
+  /// client should send the batch only to the replica on its own node. `leader` is the replica that
+  /// currently executes the service's requests.
   node_id choose_executor(node_id leader, std::size_t bytes) const;
 
-  /// Returns true if `replica` holds a standby copy that it has not been asked to execute yet. The
-  /// replica that the batch's frame names as executor (`frame_executor`) keeps no copy.
+  /// Returns true if `replica` has stored a copy of the batch for failover, and has not been asked
+  /// to execute that copy yet. `frame_executor` is the replica that the batch's frame names to
+  /// execute the batch. That replica keeps no copy.
   bool has_standby_copy(const fanout& state, node_id replica, node_id frame_executor) const;
 
   /// Sends `batch` to all replicas. Returns the result of the send to `executor`.
   [[nodiscard]] errc send_to_replicas(fanout& state, node_id executor, const frame& batch);
 
-  /// Asks `executor` to execute its standby copy of the batch that begins with request `first`.
+  /// Asks the replica `executor` to execute a batch that it has so far only stored for failover.
+  /// `session` and `first`, the sequence number of the batch's first request, identify the batch.
   [[nodiscard]] errc execute_standby_copy(fanout& state, node_id executor, session_id session,
                                           request_sequence first);
 

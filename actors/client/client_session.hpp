@@ -49,7 +49,8 @@ class client_session {
   client_channel channel_;
   session_id id_;
   session_id sessionless_id_;
-  std::uint64_t nonce_ = 0;             ///< Identifies the pending OpenSession; 0 if there is none.
+  /// The random number that identifies the unanswered OpenSession request, or 0.
+  std::uint64_t nonce_ = 0;
   std::uint64_t newest_timestamp_ = 0;  ///< The highest timestamp received from the service.
 };
 

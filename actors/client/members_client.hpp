@@ -48,8 +48,9 @@ class members_client : public std::enable_shared_from_this<members_client> {
   };
   using callback = std::function<void(const change_outcome&)>;
 
-  /// Creates a client. `key` is the host's key in the node's actor registry. The host must dispatch
-  /// frames to handler() and must run `understudy::task` messages.
+  /// Creates a client that lives inside the actor `host`. `key` is that actor's key in the node's
+  /// actor registry. The actor must dispatch frames to handler() and must run `understudy::task`
+  /// messages.
   static std::shared_ptr<members_client> make(node_ptr node, caf::actor host, actor_key key);
 
   /// Returns the handler for ConfChangeReply, which the host must add to its dispatch table.
@@ -62,8 +63,9 @@ class members_client : public std::enable_shared_from_this<members_client> {
     change_request change;
     time_point deadline;
     callback on_done;
-    std::set<std::uint64_t> outstanding_nonces;  ///< The attempts that have no reply yet.
-    std::string last_reply_text;                 ///< The text of the most recent reply.
+    /// Identifies each ConfChangeRequest that was sent for this change and has no reply yet.
+    std::set<std::uint64_t> outstanding_nonces;
+    std::string last_reply_text;  ///< The text of the most recent reply.
   };
 
   members_client(node_ptr node, caf::actor host, actor_key key)

@@ -17,7 +17,7 @@
 
 namespace understudy {
 
-/// The requests of one submit. The requests have consecutive sequence numbers.
+/// The requests of one call of `service_client::submit`, with consecutive sequence numbers.
 class pending_batch {
  public:
   pending_batch(request_sequence first, std::size_t count)
@@ -34,18 +34,21 @@ class pending_batch {
   }
   /// Returns the first request without an outcome, or `end()` if the batch is complete.
   request_sequence first_pending() const;
-  /// Returns true if `encoded` still contains requests that already have an outcome.
+  /// Returns true if the frame that is kept for retries (`encoded`) still contains requests that
+  /// already have an outcome.
   bool frame_is_stale() const { return requests_in_frame > pending_count_; }
   /// Records that the pending `request` has an outcome. Call `pending_batches::complete` instead
   /// while the batch is in a table.
   void mark_completed(request_sequence request);
 
-  session_id session;         ///< The session of all attempts; none: the batch waits for a session.
+  /// The client session in which the batch is sent. None while the batch waits for a session.
+  session_id session;
   bool needs_session = true;  ///< False for reads that are not linearizable.
   bool read_only = false;     ///< Executing the batch twice, or never, changes nothing.
   frame encoded;              ///< The SubmitBatch frame, kept for retries.
   std::size_t requests_in_frame;
-  node_id frame_executor;  ///< `SubmitBatch.executor` in `encoded`.
+  /// The leaderless replica that the frame `encoded` names to execute the batch.
+  node_id frame_executor;
   time_point deadline;
   attempt_history attempts;
   client_coordinator::fanout fanout;

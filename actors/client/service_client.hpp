@@ -71,10 +71,11 @@ struct outcome {
   /// If done by a read that is not linearizable: the staleness of the read, or nullopt if unknown.
   /// The read saw every write that was acknowledged at least this long before the request arrived.
   std::optional<duration> age = {};
-  /// Replaces `index` for leader-leader and leaderless services. Pass the value as
-  /// read_policy::min_vector.
+  /// Identifies the writes that the request saw or made, in leader-leader and leaderless services,
+  /// which do not use `index`. Pass the token as read_policy::min_vector to get read-your-writes.
   std::string_view session_token = {};
-  /// If done with submit_options::if_match: the digest of the records after the request.
+  /// The digest of the request's records after execution, like an HTTP ETag. Set only if the
+  /// request was executed with submit_options::if_match.
   std::uint64_t etag = 0;
 };
 
@@ -93,18 +94,20 @@ class service_client : public std::enable_shared_from_this<service_client> {
     std::size_t pending_max = 100'000;
     /// The request timeout. 0 selects the node's `request_timeout`.
     std::chrono::milliseconds timeout{0};
-    /// Set this if the receiver rejects every attempt of a request once it has rejected one attempt
-    /// (except for an expired session). The client then trusts a rejection even after a retry.
+    /// Makes the client trust a rejection even if the client has sent the request more than once.
+    /// Set this only if the receiving actor, once it has rejected a request, also rejects all other
+    /// attempts of that request. Rejections for an expired session are exempt.
     bool final_rejections = false;
     /// The acknowledgement level (leader-follower only). nullopt selects the service's level.
     std::optional<acknowledgement> acknowledge = {};
   };
-  /// Runs once per request, in the host's context, in any order. The callback may call `submit`.
+  /// Receives the sequence number and the outcome of a request. Runs once per request, in any
+  /// order, in the context of the actor that owns the client. The callback may call `submit`.
   using outcome_callback = std::function<void(request_sequence, const outcome&)>;
 
-  /// Creates a client and starts to open its session. `key` is the host's key in the node's actor
-  /// registry. The host must dispatch frames to `handlers()` and must run `understudy::task`
-  /// messages.
+  /// Creates a client that lives inside the actor `host`, and starts to open the client's session.
+  /// `key` is that actor's key in the node's actor registry. The actor must dispatch frames to
+  /// `handlers()` and must run `understudy::task` messages.
   static std::shared_ptr<service_client> make(node_ptr node, caf::actor host, actor_key key,
                                               options config, outcome_callback on_outcome);
 
@@ -162,8 +165,10 @@ class service_client : public std::enable_shared_from_this<service_client> {
   client_session session_;
   pending_batches batches_;
   client_coordinator coordinator_;
-  node_id leader_;                ///< None while the local replica knows no leader.
-  std::string no_leader_reason_;  ///< The local replica's explanation, for error messages.
+  /// The node that leads the service. None while the local replica knows no leader.
+  node_id leader_;
+  /// Why the local replica knows no leader. Used in error messages.
+  std::string no_leader_reason_;
   std::uint64_t tick_count_ = 0;
   bool tick_scheduled_ = false;
 };

@@ -28,8 +28,8 @@ class write_quorum {
     time_point serving_since;  ///< When the client learned that the replica accepts requests.
   };
 
-  /// Replaces the list of serving replicas, and drops the acknowledgements of all replicas that are
-  /// not in `nodes`.
+  /// Sets the replicas that currently accept requests to `nodes`, and drops the write
+  /// acknowledgements of all other replicas.
   void set_replicas(const std::vector<node_id>& nodes, time_point now);
   const std::vector<replica>& replicas() const { return replicas_; }
   /// Returns true if `node` has been serving continuously since before `sent_at`, and so was a

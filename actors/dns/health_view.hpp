@@ -38,7 +38,8 @@ class health_view {
   struct view_version {
     /// Identifies one start of the sending process. Incarnations are not ordered.
     std::uint64_t incarnation = 0;
-    std::uint64_t sequence = 0;  ///< Increases with each report of an incarnation.
+    /// Increases with each health report that the sending process sends after its start.
+    std::uint64_t sequence = 0;
   };
   /// Stores the report of a peer. Returns false, and changes nothing, if the report is stale or a
   /// duplicate.
@@ -59,9 +60,11 @@ class health_view {
   std::map<node_id, peer_view> peers_;
   struct peer_history {
     view_version newest;
-    std::set<std::uint64_t> past_incarnations;  ///< The incarnations seen before `newest`.
+    /// The ids of the peer's earlier process starts, seen before the start in `newest`.
+    std::set<std::uint64_t> past_incarnations;
   };
-  std::map<node_id, peer_history> history_;  ///< Outlives the expiry of a peer's report.
+  /// The report versions seen from each peer. Kept even after the peer's health report expires.
+  std::map<node_id, peer_history> history_;
 };
 
 }  // namespace understudy::dns

@@ -33,7 +33,8 @@ struct backend_info {
   bool healthy = true;  ///< The result of the majority vote of all nodes.
   check_state local_state = check_state::unknown;  ///< The result of this node's own health check.
   health_votes votes;
-  std::string reason;  ///< The probe failure that made `local_state` down.
+  /// The error of the failed health check, if this node sees the backend as down.
+  std::string reason;
 };
 
 /// The backend states that the status API reports. Thread-safe: the zone actor writes the table and

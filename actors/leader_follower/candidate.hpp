@@ -32,7 +32,8 @@ struct candidate_state {
   enum class phase : unsigned char { pre_vote, vote };
   phase current_phase = phase::pre_vote;
   rules::vote_tally tally{std::vector<node_id>{}};
-  std::optional<time_point> requested_at;  ///< When the votes in the current tally were requested.
+  /// When the candidate sent the vote requests whose replies `tally` counts.
+  std::optional<time_point> requested_at;
   /// True if the leader requested this election attempt (leadership transfer).
   bool by_transfer = false;
   bool own_vote_durable = false;  ///< True once the candidate's vote for itself is on disk.

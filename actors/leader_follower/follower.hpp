@@ -34,13 +34,15 @@ struct follower_state {
   /// When the follower campaigns unless a leader message arrives first.
   time_point election_deadline;
   bool timer_armed = false;  ///< True while a timer for `election_deadline` is pending.
-  /// True if the follower expects no leader heartbeats because the group is idle (quiescence.hpp).
+  /// True if the Raft group is idle and the leader has announced that it stops sending heartbeats
+  /// (quiescence.hpp).
   bool quiescent = false;
   std::set<node_id> alive_nodes;  ///< The nodes that the heartbeat monitor reports as alive.
   /// The highest index up to which the local log is known to match the current leader's log. The
   /// follower acknowledges entries up to this index as the entries become durable.
   log_index verified_index;
-  /// The newest heartbeat round received from the current leader, echoed in acknowledgements.
+  /// The number of the newest heartbeat broadcast received from the current leader. The follower
+  /// echoes the number in append replies.
   std::uint64_t round = 0;
   /// True once an append from the current leader has passed the log consistency check.
   bool log_matched = false;
@@ -49,20 +51,25 @@ struct follower_state {
   std::optional<rules::snapshot_download> incoming_snapshot;
   pending_reads reads;
   time_point started_at;
-  /// True once the follower has begun to persist its readmission to the quorum (message Admitted).
+  /// True once the follower has begun to write to disk that it counts toward quorums again after a
+  /// data loss. The leader grants this with an Admitted message.
   bool admission_pending = false;
-  bool witness_flag_pending =
-      false;  ///< True while the witness flag of the data directory is being written.
+  /// True during the disk write that records whether this replica is a witness (a voter that stores
+  /// no records).
+  bool witness_flag_pending = false;
   /// True once the follower has logged that the leader expects a full replica, but the data
   /// directory belongs to a witness.
   bool witness_mismatch_reported = false;
-  /// True while a detected disk rollback is being persisted in the recovery state.
+  /// True while the follower writes to the recovery state file that its disk was rolled back, that
+  /// is, reverted to older contents.
   bool rollback_pending = false;
   /// True if the leader lacks entries that this replica has committed (truncation_journal.hpp).
   bool diverged = false;
-  /// True while entries that are about to be truncated are being written to the loss journal.
+  /// True while log entries that are about to be truncated are copied to the loss journal, the
+  /// on-disk record of discarded writes.
   bool journaling = false;
-  /// Callbacks to run when the pending write to the loss journal completes.
+  /// Callbacks to run once the log entries that are about to be truncated have been copied to the
+  /// loss journal, the on-disk record of discarded writes.
   std::vector<std::function<void(bool journaled)>> journal_waiters;
 };
 

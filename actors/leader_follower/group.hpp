@@ -40,13 +40,14 @@ struct group_limits {
   /// How much of the log to keep even though a snapshot covers the entries.
   log_retention retention{};
   log_options log{};
-  std::uint64_t loss_journal_bytes = 64u << 20;  ///< Maximum size of the loss journal.
+  /// Maximum size of the loss journal, the on-disk record of discarded writes.
+  std::uint64_t loss_journal_bytes = 64u << 20;
   std::size_t frame_bytes = 64u << 20;  ///< Maximum size of a frame on a link between nodes.
   /// Size at which the leader closes a log entry or a reply message and starts the next.
   std::size_t entry_bytes = 16u << 20;
 
-  /// Returns the maximum combined size of one request's changes and reply. A request of this size
-  /// still fits in a frame when added to a nearly full entry.
+  /// Returns the maximum bytes of one request's record changes plus its reply. A nearly full log
+  /// entry that grows by this many bytes still fits in one network message (`frame_bytes`).
   std::size_t request_changes_bytes() const { return frame_bytes / 8 * 5; }
 };
 
@@ -70,8 +71,8 @@ inline group_limits partition_limits(group_limits limits, std::uint32_t partitio
 /// Determines when the leader replies to a client. A request may override `mode`.
 struct acknowledge_policy {
   acknowledgement mode = acknowledgement::quorum;
-  /// Maximum lag of an in-sync follower. With acknowledgement `all`, the leader stops waiting for a
-  /// follower that lags longer.
+  /// Maximum time by which a follower may lag behind the leader and still count as in sync. A write
+  /// with acknowledgement `all` waits only for in-sync followers.
   duration in_sync_lag = std::chrono::seconds{1};
   /// Enables lease reads: the leader serves reads without a heartbeat round to confirm its
   /// leadership. Safe only if no clock drifts from real time by more than `clock_drift_ppm`
@@ -90,7 +91,8 @@ struct group {
   group_limits limits = {};
   acknowledge_policy acknowledge{};
   engine_ptr engine = memory_engine();  ///< The storage engine that holds the records.
-  std::vector<node_id> witnesses = {};  ///< The initial members that are witnesses.
+  /// The initial members that are witnesses: voters that store no records.
+  std::vector<node_id> witnesses = {};
   /// Leader election priorities from this node's configuration file.
   rules::priority_map priorities = {};
   /// Node addresses from this node's configuration file.

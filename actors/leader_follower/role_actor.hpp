@@ -30,11 +30,13 @@ struct role_args {
   caf::actor supervisor;
   std::shared_ptr<std::unique_ptr<replica_store>> store;
   std::string reason;  ///< Why the previous role ended.
-  /// For a candidate: true if the leader requested the election (leadership transfer).
+  /// Used only by the candidate role: true if the leader requested the election in order to
+  /// transfer leadership.
   bool transfer = false;
 };
 
-/// Optional callbacks of a role for events other than frames. Each callback may be null.
+/// Optional callbacks of a Raft role actor for events other than incoming protocol messages. Each
+/// callback may be null.
 struct role_hooks {
   std::function<void(const node_status_changed&)> on_node_status = {};
   std::function<void()> on_stop = {};  ///< Called on shutdown. If null, the role ends immediately.
@@ -47,8 +49,9 @@ class role_base : public node_actor, public inspectable {
   role_base(caf::actor_config& config, role_args args, role kind);
   ~role_base() override;
 
-  /// Releases the store, the supervisor and the heartbeat monitor. All three hold references to
-  /// this actor, so a killed role would otherwise leak through a reference cycle.
+  /// Drops this actor's references to the replica's store, the role supervisor and the heartbeat
+  /// monitor. All three refer back to this actor, so a killed role actor would otherwise leak
+  /// through a reference cycle.
   void on_exit() override;
 
   replica_store& store() { return *store_; }
@@ -71,8 +74,8 @@ class role_base : public node_actor, public inspectable {
   /// data.
   bool is_removed() const;
   std::string removed_text() const;
-  /// Sends the member addresses in the current configuration to the link manager and the heartbeat
-  /// monitor. Call whenever the configuration may have changed.
+  /// Sends the addresses of the current Raft group members to the actor that manages connections
+  /// between nodes and to the heartbeat monitor. Call whenever the membership may have changed.
   void publish_member_addresses();
   /// Returns the name of `node`, even for a member that the configuration file does not list.
   std::string name_of(node_id node) const;
@@ -83,9 +86,11 @@ class role_base : public node_actor, public inspectable {
   /// Returns the group's replicated clock in milliseconds since 1970 (group_clock.hpp).
   std::int64_t group_time_ms() { return store_->clock.now_ms(*node().ports.clock, *node().clocks); }
 
-  /// Returns how long each read lease grant prevents this replica from voting.
+  /// Returns how long this replica promises not to vote after each append request. The leader's
+  /// read lease rests on these promises (lease.hpp).
   duration lease_grant_duration() const { return node().timing.election_timeout_min; }
-  /// Returns true while a read lease grant prevents this replica from voting.
+  /// Returns true while this replica must not vote because it has granted the leader a read lease
+  /// (lease.hpp).
   bool has_granted_lease() const;
 
   /// Returns a randomized election timeout between the configured minimum and twice that minimum
@@ -112,19 +117,20 @@ class role_base : public node_actor, public inspectable {
       if (other != node().id) (void)node().send(other, f);
   }
 
-  /// Returns the envelope for a frame addressed to this group's replica on another node.
+  /// Returns the message header (sender, recipient and epoch) for a message to this Raft group's
+  /// replica on another node.
   envelope replica_envelope(bool overtakes = false) const {
     return {0, {node().id, group_->replica}, group_->replica, epoch(), overtakes};
   }
 
-  /// Delays the end of the role until a matching call to release_store(). Use while a disk write
-  /// that will update the store is in progress.
+  /// Prevents this role actor from ending until a matching call to release_store(). Use during a
+  /// disk write whose completion will update the replica's store.
   void hold_store() { ++store_holds_; }
   void release_store();
 
-  /// Ends this role and asks the supervisor to start the role `next`. Waits for pending disk
-  /// writes, returns the store to the supervisor and quits. The next role handles the frame
-  /// `pending` first.
+  /// Ends this Raft role and asks the role supervisor to start the role `next`. Waits for pending
+  /// disk writes, hands the replica's store back to the supervisor and quits. The next role handles
+  /// the message `pending` first.
   void transition_to(role next, std::string reason, frame pending = {}, bool transfer = false);
 
   /// Runs snapshot and memory maintenance. Call after entries were applied or became durable.

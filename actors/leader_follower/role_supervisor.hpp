@@ -59,7 +59,8 @@ class role_supervisor final : public node_actor {
   std::deque<frame> stash_;
   leader_watchers watchers_{*this};
   leader_update leader_;
-  bool is_leader_ = false;  ///< True if the leader gauge currently counts this replica.
+  /// True if this replica is currently counted in the metric of partitions that this node leads.
+  bool is_leader_ = false;
   std::unique_ptr<replica_store> closing_store_;
 };
 

@@ -50,14 +50,15 @@ using follower_actor = role_actor<struct follower_state>;
 using candidate_actor = role_actor<struct candidate_state>;
 using leader_actor = role_actor<struct leader_state>;
 
-/// The final message from a role actor to the supervisor. Returns the store and names the next
-/// role.
+/// The final message from a Raft role actor to the role supervisor. The message hands back the
+/// replica's store and names the role to start next.
 struct role_ended {
   role next;
   std::string reason;  ///< Human-readable cause of the transition.
   /// If true, the next role is a candidate in a leadership transfer and skips the pre-vote.
   bool transfer = false;
-  /// Frames for the next role: the frame that caused the transition, and waiting reads.
+  /// Messages that the next role must handle: the message that caused the role change, and read
+  /// requests that are still waiting.
   std::vector<frame> pending;
   std::shared_ptr<std::unique_ptr<replica_store>> store;
 };

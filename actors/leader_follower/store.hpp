@@ -38,45 +38,53 @@ struct replica_store {
   client_sessions sessions;
   rejected_requests rejected;  ///< Recently rejected requests. Not replicated.
   staleness_bound staleness;   ///< How recent the local state is known to be. Not replicated.
-  group_clock clock;           ///< The group's time, extrapolated between updates from the leader.
+  /// The Raft group's replicated clock, which advances locally between timestamps from the leader.
+  group_clock clock;
   epoch_history history;
   /// Group configurations in the log, including uncommitted configurations.
   configuration_history configurations;
-  durable_marks marks;            ///< The newest rollback detection mark of each node in the log.
-  std::uint64_t incarnation = 0;  ///< Random id that changes each time the store is opened.
+  /// For each node, the newest mark in the log of what that node had made durable. Used to detect a
+  /// disk that was reverted to older contents.
+  durable_marks marks;
+  std::uint64_t incarnation = 0;     ///< Random id that changes each time the store is opened.
   std::uint64_t epochs_to_skip = 0;  ///< Number of epochs to skip in this replica's next election.
-  std::unique_ptr<loss_journal> losses;  ///< The loss journal. Null in unit tests of the rules.
+  /// The on-disk record of writes that were discarded from the log. Null in unit tests.
+  std::unique_ptr<loss_journal> losses;
   log_index commit;
   log_index applied;
   std::deque<log_entry> unapplied;
   time_point opened_at{};
-  /// The last epoch with a known leader. Later epochs count as failed elections for the election
-  /// backoff.
+  /// The last epoch (Raft term) in which this replica knew a leader. Each later epoch counts as a
+  /// failed election and lengthens the election timeout.
   understudy::epoch last_leader_epoch;
   /// Time taken to persist the latest vote. Reset when a leader becomes known.
   duration vote_sync_latency{};
   /// The epoch in which an operator chose this node as leader. Disables leader balancing for that
   /// epoch.
   understudy::epoch pinned_epoch;
-  /// End of the read lease grant, before which this replica does not vote (lease.hpp).
+  /// The time before which this replica must not vote, because it has granted the leader a read
+  /// lease (lease.hpp).
   time_point lease_granted_until{};
-  /// The latest epoch that this replica won without a majority of voters with intact logs.
+  /// The latest epoch in which this replica won an election although the voters with intact logs
+  /// were no majority. Such an election may lose committed entries.
   understudy::epoch lossy_election_epoch;
-  /// The index at which the state loaded from a fuzzy snapshot becomes consistent.
+  /// The log index up to which entries must be applied before the state loaded from a snapshot is
+  /// consistent. Snapshots are written while the records keep changing.
   log_index consistent_index;
   std::uint64_t bytes_since_snapshot = 0;  ///< Bytes of entries applied since the last snapshot.
   std::unique_ptr<understudy::snapshot_manager> snapshots;  ///< Null in unit tests of the rules.
   understudy::recovery_state recovery;
-  /// The vote recovered from the quarantined log of a diverged replica. The follower writes the
-  /// vote into the new log before replying to a leader. Otherwise the replica could vote twice in
-  /// one epoch.
+  /// The Raft vote rescued from a log that was set aside because it had diverged from the leader's
+  /// log. The follower writes the vote into its new log before replying to a leader. Otherwise the
+  /// replica could vote twice in one epoch.
   struct salvaged_vote {
     understudy::vote last_vote;
     bool votes_intact;
     bool rolled_back;
   };
   std::optional<salvaged_vote> salvaged;
-  bool last_vote_intact = false;  ///< True once the salvaged vote is stored in the new log.
+  /// True once `salvaged`, the vote rescued from a diverged log, is stored in the new log.
+  bool last_vote_intact = false;
   /// Path of the recovery state file. Empty in unit tests of the rules.
   std::string recovery_path;
 
@@ -105,13 +113,14 @@ struct replica_store {
     commit_up_to(index, [](const log_entry&) {});
   }
   void apply(const log_entry& entry);
-  /// Records the group configuration and the rollback detection marks that `entry` contains, if
-  /// any. The entry must already be in the log.
+  /// Records the membership change in `entry`, if any, and the marks in `entry` that serve to
+  /// detect a disk reverted to older contents. `entry` must already be in the log.
   void track_metadata(const log_entry& entry);
   /// Replaces the state with a snapshot received from the leader and resets the log to start after
   /// the snapshot.
   void install(loaded_snapshot& snapshot);
-  /// Re-evaluates the open losses in the loss journal after a snapshot has replaced the state.
+  /// Re-evaluates the discarded writes in the loss journal whose fate is still undecided. Call
+  /// after a snapshot from the leader has replaced the replica's state.
   void resolve_losses_from_snapshot();
   void check_invariants() const;
 

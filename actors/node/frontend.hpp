@@ -20,10 +20,12 @@ namespace understudy {
 struct frontend {
   /// The key in a `[[node]]` table whose value is the listen address, such as "redis".
   std::string config_key;
-  /// The name of the service whose configuration `start` receives. Empty if there is no service.
+  /// The name of the service whose configuration is passed to the `start` function. Empty if the
+  /// frontend belongs to no service.
   std::string service;
-  /// Opens the listen address and spawns the actor. The supervisor calls the function again after
-  /// the actor has failed. An error, such as a port in use, is one line of text for an operator.
+  /// Opens the listen address and spawns the frontend's actor. The supervisor calls `start` again
+  /// after the actor has failed. An error, such as a TCP port in use, is one line of text for an
+  /// operator.
   std::function<result<caf::actor>(caf::actor_system&, const node_ptr&, const endpoint&,
                                    const service_config&)>
       start;

@@ -13,9 +13,9 @@
 namespace understudy {
 
 /// Calls `run` for each periodic task of `svc` at the task's interval, or sooner while the task
-/// reports more work. If `run` returns nullopt, the task is not scheduled again. A failure is
-/// logged once until the error text changes. `svc` must outlive the actor. `group` is the name used
-/// in log messages.
+/// reports more work. If `run` returns nullopt, the task is not scheduled again. A task's failure
+/// is logged only if the error text has changed. `svc` must outlive the actor `self`. `group` names
+/// the replica group in log messages.
 void start_periodic_tasks(
     node_actor& self, const service& svc, const std::string& group,
     std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run);

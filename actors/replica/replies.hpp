@@ -24,8 +24,8 @@ struct request_reply {
   /// If not null, replaces `body` with a reply stored in a log entry or the session table. Must
   /// stay valid until the reply is encoded.
   const std::string* body_ref = nullptr;
-  /// The index that must be committed before the reply is sent. nullopt means all writes executed
-  /// so far.
+  /// The log index that must be committed before the reply is sent. If nullopt, all writes executed
+  /// so far must be committed.
   std::optional<log_index> required_commit = {};
   std::uint64_t etag = 0;   ///< See message::Reply::etag.
   std::uint64_t entry = 0;  ///< See message::Reply::entryId.

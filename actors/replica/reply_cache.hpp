@@ -56,7 +56,8 @@ class reply_cache {
 
   session_id open();
   bool contains(session_id session) const { return sessions_.contains(session); }
-  /// Discards the session's requests below `first_open`, for which the client no longer waits.
+  /// Discards the session's requests below `first_open`, the lowest sequence number for which the
+  /// client still awaits a reply.
   void advance(session_id session, request_sequence first_open);
 
   request_state state_of(session_id session, request_sequence sequence) const;

@@ -20,8 +20,8 @@ namespace understudy {
 std::string waiting_for_nodes_text(
     const std::vector<std::string>& missing,
     const std::string& reason = "a new cluster begins once all nodes were reached");
-/// Returns the status text for a service that has no data on any node, when `existing = true`
-/// forbids starting empty.
+/// Returns the status text for a service that has no data on any node, when the configuration
+/// setting `existing = true` forbids starting empty.
 std::string no_data_text(const std::string& service);
 /// Returns the log message for a service that starts without data.
 std::string starts_empty_text(const std::string& service);

@@ -29,7 +29,8 @@ struct target_load {
   std::size_t target = 0;  ///< The node's index in the router's `target_table`.
   /// The number of requests that were sent to the node and have no outcome yet.
   std::size_t in_flight = 0;
-  /// The node's weight, in (0, 1]. The weight is below 1 during slow start.
+  /// The node's relative share of requests, in (0, 1]. The weight is below 1 during slow start,
+  /// while the traffic to a node that has just become available ramps up.
   double weight = 1;
 };
 
@@ -39,8 +40,9 @@ struct target_load {
 std::size_t choose_round_robin(std::span<const target_load> candidates,
                                std::vector<double>& credit);
 
-/// Chooses the candidate with the fewest in-flight requests per weight. `rotation` breaks ties, so
-/// the caller increments `rotation` for each call.
+/// Chooses the candidate node with the lowest ratio of in-flight requests to weight. `rotation`
+/// selects among nodes with equal ratios. The caller increments `rotation` for each call, so that
+/// such nodes take turns.
 std::size_t choose_least_in_flight(std::span<const target_load> candidates, std::size_t rotation);
 
 /// Chooses the less loaded of two distinct random candidates. `random_bits` must hold 64 random

@@ -53,16 +53,18 @@ struct call {
 struct call_timing {
   duration attempt_timeout{0};
   duration hedge_delay{0};  ///< 0 disables hedging.
-  /// The interval at which a call that awaits a retry polls the retry budget.
+  /// How often a request that waits to be retried checks whether the router's retry budget (a token
+  /// bucket) allows the retry.
   duration budget_poll_interval{0};
-  /// The interval between tries to send a call that has no attempt in doubt.
+  /// The interval between tries to send a request that no node has received, or that every
+  /// receiving node has rejected.
   duration unsent_retry_interval{0};
 };
 
 enum class call_step : unsigned char {
   wait,    ///< Do nothing until next_step_at().
   expire,  ///< Complete the call, because the deadline has passed.
-  send,    ///< Send the request to any node, because no attempt is in doubt.
+  send,    ///< Send the request to any node, because no earlier attempt can be executed.
   retry,   ///< Retry at another node after a timeout, if the retry budget allows a retry.
   hedge,   ///< Also send the request to a second node, if the retry budget allows a hedge.
   resend,  ///< Send the same request id to the same node again.
@@ -70,9 +72,9 @@ enum class call_step : unsigned char {
 
 constexpr std::size_t attempts_max = 64;
 
-/// Returns true if the call has made no attempt for a quarter of the call's timeout. An overdue
-/// call bypasses the retry budget, so an exhausted budget delays a request but still allows four
-/// attempts.
+/// Returns true if the router has made no attempt to send the request `c` for a quarter of the
+/// request's timeout. Such a request may be retried even if the retry budget is exhausted. An
+/// exhausted budget therefore delays a request but still allows four attempts.
 bool is_overdue(const call& c, time_point now);
 
 /// Returns the action that the router must take for the call at time `now`.

@@ -31,7 +31,8 @@ class call_dispatcher {
  public:
   using fill_request = std::function<void(message::Request::Builder)>;
 
-  /// The attempt that a reply refers to. A new attempt of the call invalidates `replied`.
+  /// Identifies the pending request, and the attempt to send it, that a node's reply refers to. A
+  /// new attempt for the same request invalidates the reference `replied`.
   struct match {
     request_sequence id;
     call& pending;
@@ -43,15 +44,16 @@ class call_dispatcher {
   call_dispatcher(client_channel channel, target_table& targets, target_monitor& monitor,
                   const std::set<std::uint64_t>& idempotent_types);
 
-  /// Adds call `id` and makes the first attempt if a target is available. `fill` sets the type and
-  /// body of the request. `affinity` is the request's position on the hash ring.
+  /// Adds the request `id` and sends the request to a node, if a node is available. `fill` sets the
+  /// type and body of the request. `affinity` is the position of the request's key on the
+  /// consistent-hashing ring.
   call& start(request_sequence id, const fill_request& fill, std::chrono::milliseconds timeout,
               std::uint64_t affinity, std::size_t words_hint);
 
-  /// Makes a new attempt at a target from which the call does not await a timely reply. Prefers
-  /// healthy targets, and among equally healthy targets prefers targets that the call has not
-  /// tried.
-  /// @returns false if no target could be reached.
+  /// Sends the request `pending` to one more node. Skips nodes where an earlier attempt of the
+  /// request has neither timed out nor been rejected. Prefers healthy nodes, and among equally
+  /// healthy nodes prefers those that the request has not tried.
+  /// @returns false if no node could be reached.
   bool send_to_any(request_sequence id, call& pending);
 
   /// Repeats the newest attempt with the same session and sequence number, so that the target
@@ -71,10 +73,12 @@ class call_dispatcher {
   /// Returns the call `id`, or null if the call is complete.
   call* find(request_sequence id);
 
-  /// Returns the attempt with `sequence` at the target, or nullopt if that attempt is closed.
+  /// Returns the attempt that was sent to the node `target_index` with the number `sequence`.
+  /// Returns nullopt if the router no longer expects a reply to that attempt.
   std::optional<match> find_attempt(std::size_t target_index, request_sequence sequence);
 
-  /// Returns the id of the call for each open attempt at the target, oldest attempt first.
+  /// Returns the request id of each attempt that still awaits a reply from the node `target_index`,
+  /// oldest attempt first.
   std::vector<request_sequence> calls_at(std::size_t target_index) const;
 
   /// Gives access to the pending calls as pairs of id and call.

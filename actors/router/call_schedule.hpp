@@ -21,17 +21,22 @@ class call_schedule {
  public:
   struct wakeup {
     time_point when;
-    bool postponed = false;  ///< The wakeup follows a local pause and is not postponed again.
+    /// True if this timer replaces one that fired late because the process was paused. Such a timer
+    /// is not postponed again.
+    bool postponed = false;
   };
 
   /// Makes call `id` due at `when`.
   void add(request_sequence id, time_point when) { queue_.push({when, id}); }
 
-  /// Returns the timer to set for the earliest entry, or nullopt if no new timer is needed.
+  /// Returns the timer that the caller must set for the request that is due first, or nullopt if no
+  /// new timer is needed.
   [[nodiscard]] std::optional<wakeup> arm();
 
-  /// Records that the timer for `fired` has fired.
-  /// @returns a replacement timer after a local pause, or nullopt if the due calls can run now.
+  /// Records that the timer `fired` has fired.
+  /// @returns nullopt if the due requests can be processed now. If the timer fired very late
+  ///   because the process was paused, returns a new timer, so that the router first reads the
+  ///   waiting replies.
   [[nodiscard]] std::optional<wakeup> on_wakeup(wakeup fired, time_point now);
 
   /// Removes and returns the earliest call that is due at `now`, or nullopt if no call is due.
@@ -46,7 +51,8 @@ class call_schedule {
   };
 
   std::priority_queue<entry> queue_;
-  std::optional<time_point> armed_for_;  ///< The time of the newest timer, until that timer fires.
+  /// When the most recently set timer will fire; nullopt after it has fired.
+  std::optional<time_point> armed_for_;
 };
 
 }  // namespace understudy

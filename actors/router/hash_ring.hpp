@@ -32,7 +32,8 @@ class hash_ring {
   static std::uint64_t hash_key(std::string_view key);
 
  private:
-  /// Pairs of ring position and target index, in ascending order.
+  /// The points of the hash ring in ascending order. Each pair holds a position on the ring and the
+  /// index of the node that owns the position.
   std::vector<std::pair<std::uint64_t, std::size_t>> points_;
 };
 

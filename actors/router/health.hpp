@@ -23,9 +23,11 @@ struct health_options {
   duration check_interval{0};
   /// A node that misses more consecutive health checks than this limit is down.
   unsigned missed_checks_max = 3;
-  /// The number of consecutive failed requests that ejects a node.
+  /// The number of consecutive failed requests after which the router ejects a node, that is, stops
+  /// using the node for a while.
   unsigned failures_max = 5;
-  /// The duration of the first ejection. The n-th ejection lasts n times as long.
+  /// How long the router avoids a node after ejecting the node for failed requests the first time.
+  /// The n-th ejection lasts n times as long.
   duration ejection_time_base = std::chrono::seconds{1};
   duration ejection_time_max = std::chrono::seconds{30};
   /// The maximum fraction of the known nodes that may be ejected at the same time.
@@ -35,9 +37,10 @@ struct health_options {
   duration slow_start = std::chrono::seconds{1};
 };
 
-/// Returns true if one more of the `known` nodes may be ejected. The last node is never ejected. At
-/// most the fraction `ratio_max` of the nodes is ejected, but one ejection is always allowed among
-/// two or more nodes.
+/// Returns true if the router may eject (temporarily stop using) one more node, when `ejected` of
+/// the `known` nodes are already ejected. At most the fraction `ratio_max` of the nodes may be
+/// ejected, but one ejection is always allowed among two or more nodes. The last node is never
+/// ejected.
 bool can_eject(std::size_t ejected, std::size_t known, double ratio_max);
 
 /// Returns true if so few nodes are usable that the router should ignore the health checks (panic
@@ -77,7 +80,8 @@ class target_health {
   unsigned consecutive_failures_ = 0;
   unsigned ejections_ = 0;
   time_point ejected_until_{};
-  /// The start of the slow start, or the clock's epoch if the node has never failed.
+  /// When the node's weight starts to ramp up after a failure (slow start). The clock's epoch if
+  /// the node has never failed.
   time_point recovered_at_{};
 };
 

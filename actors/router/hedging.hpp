@@ -41,8 +41,8 @@ class latency_window {
   duration estimate_{0};
 };
 
-/// Returns the time after which an unanswered request is hedged. The delay is at most half of
-/// `attempt_timeout`.
+/// Returns how long the router waits for a reply before it also sends the request to a second node
+/// (hedging). The delay is at most half of `attempt_timeout`.
 duration hedge_delay(const latency_window& latencies, const hedge_options& options,
                      duration attempt_timeout);
 

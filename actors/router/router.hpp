@@ -45,7 +45,8 @@ class router : public std::enable_shared_from_this<router> {
   struct options {
     std::string service;
     std::set<std::uint64_t> idempotent_types{};  ///< Cap'n Proto type ids; see `idempotent_types`.
-    std::vector<peer> targets{};  ///< An empty list selects all nodes of the cluster.
+    /// The nodes to route to. Empty selects all nodes of the cluster.
+    std::vector<peer> targets{};
     balancing_options balancing{};
     health_options health{};
     retry_options retries{};
@@ -53,12 +54,14 @@ class router : public std::enable_shared_from_this<router> {
     /// The time that one node has to reply before a retry. 0 selects half of the node's
     /// `heartbeat_timeout`.
     duration attempt_timeout{0};
-    std::chrono::milliseconds timeout{0};  ///< 0 selects the node's `request_timeout`.
-    std::size_t pending_max = 100'000;     ///< The maximum number of requests without an outcome.
+    /// The request timeout; 0: the node's `request_timeout`.
+    std::chrono::milliseconds timeout{0};
+    std::size_t pending_max = 100'000;  ///< The maximum number of requests without an outcome.
   };
   struct request_options {
     std::string_view key{};  ///< With consistent hashing, equal keys go to the same node.
-    std::chrono::milliseconds timeout{0};  ///< Shortens the router's timeout, unless 0.
+    /// A shorter timeout for this request, or 0 for the router's timeout.
+    std::chrono::milliseconds timeout{0};
   };
   using outcome_callback = service_client::outcome_callback;
   using fill_function = call_dispatcher::fill_request;

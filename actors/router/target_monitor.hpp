@@ -45,11 +45,13 @@ class target_monitor {
   void on_draining(node_id from);
   void on_member(const node_status_changed& change);
 
-  /// Replaces the target's session if `expired` is still the current session.
+  /// Replaces the router's session with the node `index` if `expired` is still the id of that
+  /// session.
   void on_session_expired(std::size_t index, session_id expired);
 
   void record_success(std::size_t index) { targets_[index].health.record_success(); }
-  /// Records a failed or overdue request, which may eject the target.
+  /// Records that a request to the node `index` failed or took too long. After several consecutive
+  /// failures, the router may stop using the node for a while.
   void record_failure(std::size_t index);
   /// Records that the target has rejected a request because the target is shutting down.
   void record_stopping(std::size_t index) { targets_[index].draining = true; }

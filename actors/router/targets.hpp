@@ -29,7 +29,8 @@ struct target {
   node_id node;
   std::string name;
   target_health health;
-  session_id session;  ///< The open session. Without a session, no request can be sent.
+  /// The router's session with this node. Without one, no request can be sent.
+  session_id session;
   std::uint64_t session_nonce = 0;     ///< The nonce of the pending OpenSession request, or 0.
   std::uint64_t last_check_nonce = 0;  ///< The nonce of the newest health check. Nonces count up.
   /// The value of `last_check_nonce` when the session opened.
@@ -38,7 +39,8 @@ struct target {
   bool draining = false;
   /// The sequence number of the next attempt. The numbers keep increasing across sessions.
   request_sequence next_sequence{1};
-  /// Maps the sequence number of each open attempt to the id of the router's call.
+  /// The attempts that await a reply from this node. Maps each attempt's sequence number to the id
+  /// that `router::submit` returned for the request.
   std::map<request_sequence, request_sequence> in_flight;
 
   /// Returns the lowest sequence number for which the router may still need a reply.
@@ -49,7 +51,8 @@ struct target {
 
 struct balancing_options {
   balancing_strategy strategy = balancing_strategy::two_choices;
-  /// The load bound for consistent hashing (see hash_ring.hpp). 0 disables the bound.
+  /// With consistent hashing, the router skips a node whose in-flight requests would exceed this
+  /// multiple of the average (see hash_ring.hpp). 0 disables the bound.
   double load_factor = 1.25;
   /// The maximum number of in-flight requests per target. A target at the limit is not chosen.
   std::size_t in_flight_max = 10'000;
@@ -76,7 +79,8 @@ class target_table {
                                     const exclusion_filter& is_excluded = {},
                                     tier lowest_tier = tier::any);
 
-  /// Records a failed request at the target. Returns true if the failure ejects the target.
+  /// Records a failed request at the node `index`. Returns true if the router now ejects
+  /// (temporarily stops using) the node.
   bool record_failure(std::size_t index, time_point now);
 
   std::size_t healthy_count(time_point now) const;

@@ -22,7 +22,8 @@
 
 namespace understudy::singletons {
 
-/// Identifies one incarnation of a proxy. A restarted proxy is a new origin.
+/// Identifies one start of a singleton's proxy, the per-node actor that forwards requests to the
+/// singleton's instance. A restarted proxy is a new origin.
 struct origin {
   node_id node;
   std::uint64_t incarnation = 0;
@@ -46,22 +47,23 @@ class execution_table {
  public:
   struct limits {
     std::size_t origins_max = 1024;
-    std::size_t requests_max = 100'000;  ///< The limit per origin.
+    std::size_t requests_max = 100'000;  ///< The maximum number of requests per sending proxy.
     std::size_t bytes_max = 64u << 20;   ///< The limit for all stored results together.
   };
   enum class request_state {
     unseen,
     in_progress,  ///< Delivered to the instance, but not completed yet.
     completed,    ///< find_result() returns the result.
-    stale,        ///< The origin already has the outcome, and the entry has been evicted.
-    full,         ///< A limit is reached. The origin may retry.
+    stale,  ///< The sending proxy already has the outcome, so the table has evicted the request.
+    full,   ///< The table is at a size limit. The sending proxy may retry.
   };
 
   execution_table() : execution_table(limits{}) {}
   explicit execution_table(limits table_limits) : limits_(table_limits) {}
 
-  /// Returns the state of the request `id`. Also evicts the origin's requests below `first_open`,
-  /// the lowest sequence number for which the origin still needs an outcome.
+  /// Returns how far the request `id` has been executed. `first_open` is the lowest sequence number
+  /// for which the proxy that sent the request still needs an outcome. Also evicts that proxy's
+  /// requests below `first_open`.
   request_state lookup(const request_id& id, request_sequence first_open);
   /// Records that a request in the state `unseen` was delivered to the instance.
   void mark_started(const request_id& id);

@@ -29,7 +29,7 @@ namespace understudy {
 
 /// The reason why a singleton instance was started.
 enum class start_reason : unsigned char {
-  first,  ///< No node that this node has contacted knows of an earlier instance.
+  first,  ///< Neither this node nor any node that it has contacted knows of an earlier instance.
   /// The instance on `previous_node` ended without a handover, or may still be running behind a
   /// network partition.
   failover,
@@ -76,7 +76,8 @@ struct singleton_context {
   start_reason reason = start_reason::first;
   /// The node of the previous instance. None if `reason` is start_reason::first.
   node_id previous_node;
-  /// The epoch of this activation. The epoch increases when the singleton moves to another node.
+  /// The epoch (like Raft's term) in which this node runs the singleton. The epoch increases when
+  /// the singleton moves to another node.
   understudy::epoch epoch;
   /// The deadline until which the instance may act.
   std::shared_ptr<const understudy::singleton_lease> lease;

@@ -1,9 +1,11 @@
 #pragma once
-/// Adapts a singleton's manager to the vip_manager port, so that an active-passive group starts and
-/// stops an instance instead of acquiring and releasing virtual addresses.
+/// Lets an active-passive group start and stop a singleton's instance instead of acquiring and
+/// releasing virtual IP addresses. The adapter implements vip_manager, the interface through which
+/// the group normally controls these addresses.
 ///
-/// The adapter forwards the group's calls to the manager as tasks. A lease extension is written
-/// directly to the shared singleton_lease, so the instance sees the extension immediately.
+/// The adapter forwards the group's calls as tasks to the manager, the actor that runs the instance
+/// on this node. A lease extension is written directly to the shared singleton_lease, so the
+/// instance sees the extension immediately.
 ///
 /// The address-specific operations are stubs: announce() does nothing, probe() finds no conflict,
 /// and the link is always up.
@@ -18,7 +20,8 @@ class instance_adapter final : public vip_manager {
  public:
   explicit instance_adapter(manager* target_manager);
 
-  /// Sets the epoch and the predecessor for the next instance. Must be called before acquire().
+  /// Sets the epoch and the previously active node that the next singleton instance receives at its
+  /// start. Must be called before acquire().
   void set_activation(const active_passive::activation& activation);
 
   void watch(caf::actor watcher, event_callback f) override;
@@ -36,8 +39,8 @@ class instance_adapter final : public vip_manager {
   template <class F>
   void post_to_manager(F f);
 
-  /// Dereferenced only in tasks that run in the manager's context, hence only while the manager is
-  /// alive.
+  /// The actor that starts and stops the singleton's instance on this node. The pointer is
+  /// dereferenced only in tasks that this actor runs, hence only while the actor is alive.
   manager* manager_;
   caf::actor actor_;  ///< The actor handle of `manager_`.
   std::shared_ptr<singleton_lease> lease_;

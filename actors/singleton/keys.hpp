@@ -10,7 +10,8 @@
 
 namespace understudy::singletons {
 
-/// Returns the key of the singleton's manager.
+/// Returns the registry key of the manager, the actor that starts and stops the instance of the
+/// singleton `name` on each node.
 inline actor_key manager_key(std::string_view name) {
   return actor_key_of("singleton-host/" + std::string{name});
 }

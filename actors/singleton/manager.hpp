@@ -68,7 +68,8 @@ class manager final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  /// The identity and execution table of a running or terminated instance.
+  /// Identifies a running or terminated singleton instance, and holds the results of its requests
+  /// for deduplication.
   struct instance_record {
     std::uint64_t instance_id = 0;
     understudy::epoch epoch;
@@ -119,7 +120,8 @@ class manager final : public node_actor {
   std::deque<instance_record_ptr> past_;  ///< The records of terminated instances, newest first.
   std::map<std::uint64_t, delivery> deliveries_;
   std::uint64_t last_ticket_ = 0;
-  /// Incremented when the lease is replaced or dropped, which invalidates older timers.
+  /// Incremented when the instance's lease is replaced or dropped. Timers that were set under an
+  /// older value are ignored.
   std::uint64_t generation_ = 0;
 
   /// The release() calls that complete once the instance is down.

@@ -37,8 +37,8 @@ class pending_request {
  public:
   /// Creates an empty handle. Assign a request to the handle before calling any other function.
   pending_request() = default;
-  /// @internal Wraps the SingletonRequest frame `request`. The result is reported to `manager`
-  ///   under `ticket`.
+  /// @internal Wraps the SingletonRequest frame `request`. The result is reported to `manager`, the
+  ///   actor that runs the singleton's instance. `ticket` is that actor's id for the request.
   pending_request(frame request, caf::actor manager, std::uint64_t ticket);
 
   /// Returns the Cap'n Proto type id of the request.
@@ -64,8 +64,9 @@ class pending_request {
   /// request had no effect. Does nothing if the request is already complete.
   void reject(message::Reason reason, std::string text) const;
 
-  /// @internal Returns the shared phase, through which the manager tracks the request without
-  ///   keeping a copy of the handle.
+  /// @internal Returns the request's progress as a shared atomic value. The actor that runs the
+  ///   singleton's instance tracks the request through this value without keeping a copy of the
+  ///   handle.
   std::shared_ptr<std::atomic<request_phase>> phase() const;
 
  private:
@@ -78,10 +79,10 @@ class pending_request {
   std::shared_ptr<state> state_;
 };
 
-/// @internal The message that notifies the manager that a request was replied to, rejected or
-///   dropped.
+/// @internal The message that reports that a singleton instance has replied to, rejected or dropped
+///   a request. The receiver is the manager, the actor that starts and stops the instance.
 struct request_completed {
-  /// The manager's identifier of the request.
+  /// The id that the actor running the singleton's instance assigned to the request.
   std::uint64_t ticket = 0;
   /// The outcome and the reply.
   singletons::request_result result;

@@ -27,7 +27,8 @@
 
 namespace understudy::singletons {
 
-/// Identifies a singleton instance and the manager that receives its requests.
+/// Identifies a singleton instance and its manager, the actor that receives requests for the
+/// instance on the instance's node.
 struct instance_address {
   understudy::epoch epoch;
   std::uint64_t instance = 0;  ///< The random id of the instance; 0 means no instance.
@@ -51,7 +52,8 @@ class instance_locator {
   /// Processes an announcement that `instance` is live or has stopped, and returns the resulting
   /// change.
   change observe(const instance_address& instance, bool live, time_point now);
-  /// Records that `instance` accepts no more requests, after a NOT_ACCEPTED reply from its manager.
+  /// Records that the singleton instance `instance` accepts no more requests. Called after the
+  /// instance's node has replied NOT_ACCEPTED to a request.
   void mark_stopped(std::uint64_t instance);
   /// Returns the live instance, or none if no live instance was announced within the timeout. New
   /// requests must then wait.
@@ -71,9 +73,11 @@ class pending_requests {
  public:
   struct options {
     std::size_t requests_max = 10'000;
-    /// The base of a linear backoff: attempt n is followed by a wait of n intervals.
+    /// The step of the linear retry backoff. After the n-th attempt to send a request, the proxy
+    /// waits n times this interval.
     duration retry_interval = std::chrono::milliseconds{100};
-    /// How long a request waits for a reply after its instance has been replaced.
+    /// How long the proxy still waits for a reply after the singleton instance that got the request
+    /// has been replaced by a newer instance.
     duration failover_grace = std::chrono::milliseconds{500};
   };
   enum class reply_action {
@@ -118,7 +122,8 @@ class pending_requests {
     std::optional<instance_address> instance;
     time_point sent_at{};
     unsigned attempts = 0;
-    std::optional<time_point> replaced_at;  ///< When the instance was found to be replaced.
+    /// When the proxy noticed that a newer singleton instance has replaced `instance`.
+    std::optional<time_point> replaced_at;
   };
 
   options options_;

@@ -51,8 +51,8 @@ class stateless_worker final : public node_actor {
 
  private:
   void handle_submit_batch(message::SubmitBatch::Reader batch, const understudy::sender& from);
-  /// Executes a request or returns the cached reply. Returns nullopt if the request is stale and
-  /// needs no reply.
+  /// Executes a request, or returns the cached reply if the request is a duplicate. Returns nullopt
+  /// for an old duplicate whose reply the client no longer needs.
   std::optional<reply_cache::cached_reply> execute_one(session_id session,
                                                        message::Request::Reader request);
   reply_cache::cached_reply run_handler(message::Request::Reader request);
@@ -67,7 +67,7 @@ class stateless_worker final : public node_actor {
   reply_cache replies_;
   /// The time of each router's last HealthCheck.
   std::map<understudy::address, time_point> routers_;
-  /// Routers that have not acknowledged Draining yet.
+  /// The routers that have not yet acknowledged this worker's shutdown notice (Draining).
   std::set<understudy::address> awaiting_drain_ack_;
   bool stopped_ = false;
 };

@@ -69,12 +69,14 @@ class cluster_invariants {
     time_point opened_at{};
     understudy::epoch epoch;
     log_index commit;
-    std::int64_t last_entry_ms = 0;  ///< The group clock time of the last checked entry.
+    /// The timestamp of the last checked log entry, on the clock that the group's replicas share.
+    std::int64_t last_entry_ms = 0;
     duration checked_at{0};
     /// How long the replica has kept leading although a newer leader exists.
     duration stale_leader_time{0};
     std::vector<node_id> voters = {};
-    /// Multi-writer patterns: the digest of the applied entries at the last check.
+    /// Leader-leader and leaderless only: the digest of the log entries that the replica had
+    /// applied at the last invariant check.
     std::uint64_t entries = 0;
   };
   // Groups and replicas are looked up after every event. There are few of each, so a linear search
@@ -85,7 +87,8 @@ class cluster_invariants {
     /// The digest of each committed entry, from index 1 on; 0 if the digest is not known yet.
     std::vector<std::uint64_t> entry_digests;
     std::vector<replica_state> replicas;
-    /// Multi-writer patterns: maps the digest of a set of entries to the digest of the records.
+    /// Leader-leader and leaderless only: maps the digest of a set of applied log entries to the
+    /// digest of the resulting records. All replicas must match this mapping.
     std::map<std::uint64_t, std::uint64_t> state_digests;
   };
 

@@ -42,13 +42,14 @@ struct call_state {
   std::optional<outcome_kind> outcome;
   /// A copy of outcome::reason.
   message::Reason reason = message::Reason::NONE;
-  /// A copy of outcome::text.
+  /// The explanation of a rejected or unknown outcome; a copy of outcome::text.
   std::string error_message;
-  /// A copy of outcome::index.
+  /// The log index that covers what the request read or wrote; a copy of outcome::index.
   log_index index;
-  /// A copy of outcome::age.
+  /// The staleness of a read that is not linearizable; a copy of outcome::age.
   std::optional<duration> age;
-  /// A copy of outcome::session_token.
+  /// The token for read-your-writes with leader-leader or leaderless replication; a copy of
+  /// outcome::session_token.
   std::string session_token;
   /// The bytes of the reply.
   kj::Array<capnp::word> reply;
@@ -82,11 +83,13 @@ class simulated_call {
   bool handler_failed() const { return state_->reason == message::Reason::FAILED; }
   /// Returns the explanation for a rejected or unknown outcome.
   const std::string& error_message() const { return state_->error_message; }
-  /// Returns outcome::index of a call that is done.
+  /// Returns the log index that covers everything the executed request read or wrote. See
+  /// outcome::index.
   log_index index() const { return state_->index; }
   /// Returns outcome::age, the staleness of a read that is done.
   std::optional<duration> age() const { return state_->age; }
-  /// Returns outcome::session_token of a call that is done.
+  /// Returns the token that gives later reads read-your-writes with leader-leader or leaderless
+  /// replication. Requires an executed request. See outcome::session_token.
   const std::string& session_token() const { return state_->session_token; }
   /// Returns the reply. The Reader is valid while any copy of this handle exists.
   /// @throws std::logic_error if the call is not done.
@@ -169,7 +172,8 @@ class simulated_client {
   sim::node& node_;
   std::string service_;
   unsigned client_index_;
-  actor_key target_;  ///< None selects the service's replica.
+  /// The local actor that receives the requests. None selects the service's replica.
+  actor_key target_;
   partitioning partitions_;
   std::uint64_t connection_count_ = 0;
   std::shared_ptr<connection> connection_;

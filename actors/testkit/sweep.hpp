@@ -25,14 +25,15 @@ using checked_scenario = std::function<scenario_error(const cluster_options&)>;
 scenario_error run_scenario(const std::function<void(const cluster_options&)>& scenario,
                             const cluster_options& options);
 
-/// A failing seed with its shrunk fault plan.
+/// A random seed for which a simulation failed, with the list of injected faults shrunk to a
+/// shorter list that still fails.
 struct seed_failure {
   /// The seed of the failing run.
   std::uint64_t seed;
   fault_plan plan;                   ///< The shortest failing plan that was found.
   std::size_t original_fault_count;  ///< The number of faults before shrinking.
   std::string message;               ///< The failure message of the run with `plan`.
-  std::string timeline;              ///< The end of the timeline of that run.
+  std::string timeline;              ///< The last lines of the event log of the run with `plan`.
 
   /// Formats all fields as a multi-line report. `replay_command` is the command that repeats the
   /// run.

@@ -44,7 +44,7 @@ struct trace_frame {
 
 /// Everything that was recorded during one run.
 struct trace_record {
-  /// The names of the nodes, one per lane.
+  /// The names of the nodes. The trace page draws one row per node.
   std::vector<std::string> nodes;
   /// The virtual duration of the run.
   duration length{0};
@@ -54,7 +54,7 @@ struct trace_record {
   std::vector<fault> faults;
   /// The frames between nodes, up to the recorder's limit.
   std::vector<trace_frame> frames;
-  /// The number of frames that exceeded the recorder's limit.
+  /// The number of frames between nodes that were not recorded because `frames` was full.
   std::uint64_t frames_omitted = 0;
   /// The log entries of the nodes with severity event, warning or error.
   std::vector<sim::timeline_entry> events;

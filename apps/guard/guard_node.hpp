@@ -62,13 +62,15 @@ class guard_node {
 
 /// The external dependencies of a guard node's actors.
 struct node_dependencies {
-  std::shared_ptr<understudy::vip_manager> vip;  ///< Null on a witness.
+  /// Adds and removes the virtual IPs. Null on a witness, which never becomes active.
+  std::shared_ptr<understudy::vip_manager> vip;
   std::shared_ptr<understudy::executor> hook_executor;
   std::shared_ptr<understudy::prober> prober;
 };
 
-/// Returns the program of a guard node. One supervisor runs the hook runner, the health checker,
-/// the role supervisor, the cluster id actor and the admin actor.
+/// Returns the set of actors that a guard node runs. One supervisor owns the actors that run the
+/// user's hook commands, check health, change the failover role, keep the cluster id and serve the
+/// admin API.
 understudy::node_program make_program(const config& settings, const std::string& name,
                                       node_dependencies dependencies);
 

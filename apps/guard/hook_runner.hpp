@@ -22,14 +22,14 @@ namespace guard {
 /// labels.
 constexpr const char* group_name = "vip";
 
-/// Spawns the hook runner. Hooks run on `hook_executor`, which is separate from the node's
-/// executor.
+/// Spawns the actor that runs the user's hook commands on role changes. The commands run on
+/// `hook_executor`, which is separate from the node's executor.
 caf::actor spawn_hook_runner(caf::actor_system& system, understudy::node_ptr node,
                              const config& settings,
                              std::shared_ptr<understudy::executor> hook_executor);
 
-/// Wraps the fence hook as a fence_function. Returns an empty function if no fence hook is
-/// configured.
+/// Wraps the user's fence command, which shuts out the previously active node, as a fence_function.
+/// Returns an empty function if no fence command is configured.
 understudy::active_passive::fence_function make_fence(
     const understudy::node_ptr& node, const config& settings,
     std::shared_ptr<understudy::executor> hook_executor);

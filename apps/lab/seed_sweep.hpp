@@ -11,7 +11,7 @@
 namespace lab {
 
 struct sweep_result {
-  std::uint64_t seeds = 0;  ///< The number of completed seeds.
+  std::uint64_t seeds = 0;  ///< The number of seeds whose simulation run has finished.
   load_counts requests;
   understudy::duration length{0};  ///< The total virtual time of all runs.
   std::uint64_t events = 0;

@@ -9,13 +9,14 @@
 
 namespace understudy {
 
-/// The base class for a frontend's broker.
+/// The base class for the broker (CAF's socket-handling actor) of a frontend, which is a server for
+/// one client protocol.
 class counted_broker : public caf::io::broker {
  public:
   using broker::broker;
 
-  /// Counts one iteration and then processes up to `messages_max` messages. Only CAF calls this
-  /// function.
+  /// Counts one event loop iteration and then processes up to `messages_max` messages from the
+  /// broker's mailbox. Only CAF calls this function.
   resume_result resume(caf::execution_unit* unit, std::size_t messages_max) final {
     ++iterations_;
     return broker::resume(unit, messages_max);

@@ -36,9 +36,10 @@ class loop_actor : public caf::event_based_actor {
   caf::invoke_message_result consume(caf::mailbox_element& element) final;
 
  protected:
-  /// Enables or disables direct dispatch. With direct dispatch, the actor passes frames to
-  /// receive() and runs tasks immediately, and only other messages reach the CAF behavior. CAF's
-  /// handler lookup costs more than most handlers do.
+  /// Enables or disables direct dispatch, which bypasses CAF's handler lookup because the lookup
+  /// costs more than most handlers do. With direct dispatch, the actor passes frames (serialized
+  /// protocol messages) to receive() and runs tasks (closures) immediately. Only other messages
+  /// reach the CAF behavior.
   void set_direct_dispatch(bool enabled) { direct_dispatch_ = enabled; }
   /// Sets a function that the actor calls before handling each message.
   void set_message_hook(std::function<void()> f) { message_hook_ = std::move(f); }

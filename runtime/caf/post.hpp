@@ -105,7 +105,8 @@ template <class T>
 void post(const caf::actor& to, T msg) {
   post(to, local_message{std::move(msg)});
 }
-/// Sends `msg` after `delay`, measured by CAF's clock instead of the node's clock port.
+/// Sends the closure `msg` to the actor `to` after `delay`. CAF's own clock measures the delay, not
+/// the node's `clock` interface, which simulations replace.
 void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const caf::actor& to,
                 task msg);
 

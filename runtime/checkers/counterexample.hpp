@@ -11,8 +11,9 @@
 
 namespace understudy::checkers {
 
-/// Returns a counterexample for the operations `subset` of `hist`. `blocked` is the operation at
-/// whose completion the frontier search of the whole history ran out of candidates.
+/// Returns a counterexample that shows why the operations of `hist` with the indexes `subset` are
+/// not linearizable. `blocked` is the index of the operation that the search of the whole history
+/// could not linearize before the operation completed.
 search_result find_counterexample(const history& hist, const std::vector<std::size_t>& subset,
                                   object_model model, std::size_t blocked);
 

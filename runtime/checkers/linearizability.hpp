@@ -29,7 +29,8 @@ struct linearizability_result {
   std::string key;
   /// A multi-line, human-readable explanation. Empty if the history is linearizable.
   std::string explanation;
-  /// The search result for `key`. Operation indexes refer to the whole history.
+  /// The details of the linearizability search for the offending key, `key`. Operation indexes
+  /// refer to the whole history.
   search_result details;
 };
 
@@ -39,7 +40,8 @@ linearizability_result check_linearizable(const history& hist, object_model mode
                                           const search_limits& limits = {});
 
 /// Groups the indexes of the operations in `hist` by key, in key order. Omits the operations that
-/// cannot affect the verdict: failed operations other than cas, and open reads.
+/// cannot affect linearizability: reads with an unknown outcome, and failed operations other than
+/// compare-and-set.
 std::vector<std::pair<std::string, std::vector<std::size_t>>> operations_by_key(
     const history& hist);
 

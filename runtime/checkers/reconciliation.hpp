@@ -49,10 +49,12 @@ using replica_contents = std::map<std::string, std::string>;
 struct convergence_result {
   /// True if all replicas have the same contents.
   bool converged = true;
-  std::string first_replica;  ///< The replica with the lowest name, which serves as the reference.
+  /// The name of the replica that sorts first. All other replicas are compared with this replica.
+  std::string first_replica;
   /// The first replica, in name order, that differs from `first_replica`.
   std::string second_replica;
-  /// The first key on which the two replicas differ. Empty if digests were compared.
+  /// The first key on which `first_replica` and `second_replica` differ. Empty if only digests of
+  /// the replicas were compared.
   std::string key;
   /// A human-readable description of the difference. Empty if `converged` is true.
   std::string explanation;

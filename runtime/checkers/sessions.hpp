@@ -23,10 +23,13 @@ struct session_violation {
     monotonic_reads,   ///< A read returns no older version than an earlier read of the session.
     read_your_writes,  ///< A read returns no older version than an earlier write of the session.
   };
-  /// The violated guarantee.
+  /// The session guarantee that the read `later` violated.
   enum guarantee guarantee = guarantee::monotonic_reads;
-  history::index earlier = 0;  ///< The earlier read or write, which has the newer version.
-  history::index later = 0;    ///< The read that returned the older version.
+  /// The index of the session's earlier read or write, which had a newer version than the read
+  /// `later`.
+  history::index earlier = 0;
+  /// The index of the read that returned an older version than the operation `earlier`.
+  history::index later = 0;
 };
 
 /// The result of check_sessions().

@@ -36,9 +36,9 @@ class cluster_identity {
   /// Records that a handshake with a node that identifies itself as `node` was rejected, by either
   /// side, because the two nodes belong to different clusters.
   void record_foreign_node(node_id node, std::string reason, time_point time);
-  /// Returns the reason recorded for `node` in the last 10 seconds, or an empty string if there is
-  /// no such record. A foreign node that is still running reconnects often enough to renew the
-  /// record.
+  /// Returns why a handshake with `node` was rejected in the last 10 seconds as coming from another
+  /// cluster, or an empty string if there was no such rejection. A running node of another cluster
+  /// reconnects often enough to keep the reason current.
   std::string foreign_reason(node_id node, time_point now) const;
 
  private:
@@ -67,7 +67,8 @@ namespace rules {
 struct node_identity {
   std::string name;
   cluster_id id;
-  /// The address in the node's own configuration file. Empty if the address is already verified.
+  /// The node's address according to the node's own configuration file. Empty if the address is
+  /// already verified and needs no comparison.
   std::string address;
 };
 

@@ -19,7 +19,7 @@ namespace understudy {
 /// The health check settings of one target. A probe starts every `interval`. `timeout` must not
 /// exceed `interval`, so that at most one probe per target is in flight.
 struct check_config {
-  /// The request that each probe makes.
+  /// The request that each health probe sends to the checked server.
   understudy::probe_request probe;
   /// The time between the starts of two probes.
   std::chrono::milliseconds interval{1000};
@@ -32,13 +32,14 @@ struct check_config {
 /// A server to check, with the settings of the check.
 struct check_target {
   std::string name;  ///< Unique among the targets of one health checker.
-  /// The probe, the interval and the thresholds.
+  /// How to check the server: the probe request, the probe interval, and the numbers of consecutive
+  /// results that mark the server up or down.
   check_config check;
 };
 
 /// The health of a target, according to the probes of one node.
 enum class check_state : unsigned char {
-  unknown,  ///< No probe has completed yet.
+  unknown,  ///< No health probe of the checked server has completed yet.
   up,       ///< The target is healthy.
   down,     ///< The target is unhealthy.
 };
@@ -59,7 +60,8 @@ class check_history {
   std::uint32_t rise_;
   std::uint32_t fall_;
   check_state state_ = check_state::unknown;
-  /// The number of consecutive results that contradict `state_`.
+  /// The number of consecutive probe results that contradict `state_`, such as failures while the
+  /// checked server is marked up.
   std::uint32_t contrary_results_ = 0;
 };
 

@@ -15,8 +15,9 @@ struct node_discovered {
   std::string address;  ///< "host:port"
 };
 
-/// Returns the key of the link broker in the actor registry. Only live nodes with TCP links have a
-/// link broker.
+/// Returns the key under which the link broker (the actor that owns the TCP connections to other
+/// nodes) is registered in the node's actor registry. Nodes that do not communicate over real TCP
+/// connections have no link broker.
 inline actor_key links_key() {
   return actor_key_of("links");
 }

@@ -24,11 +24,12 @@ namespace understudy {
 
 /// The failure detector's opinion of another node.
 enum class node_state : unsigned char {
-  /// No heartbeat has arrived since this node started. Early watchers (see watch_nodes::early) also
-  /// receive this state for an alive node that may have failed.
+  /// No heartbeat from the other node has arrived since this node started. Subscribers that set
+  /// watch_nodes::early also receive this state when a previously alive node may have failed.
   unknown,
   alive,  ///< The node's heartbeats arrive.
-  /// The node's heartbeats have stopped, the process has exited, or the node has sent Leave.
+  /// The node is presumed failed: its heartbeats have stopped, its process has exited, or it has
+  /// announced its shutdown with a Leave message.
   suspected,
 };
 /// Returns the name of `state` for status output and log messages.
@@ -38,11 +39,13 @@ std::string to_string(node_state state);
 struct node_status_changed {
   /// The node whose state has changed.
   node_id node;
-  /// The new state.
+  /// The failure detector's new opinion of `node`.
   node_state state = node_state::unknown;
-  /// Orders the changes that one monitor reports. A later change has a higher version.
+  /// Orders the node state changes that one heartbeat monitor reports. A later change has a higher
+  /// version.
   std::uint64_t version = 0;
-  /// A human-readable explanation of the change, phrased to follow the node's name in a sentence.
+  /// A human-readable explanation of the node's state change, phrased to follow the node's name in
+  /// a sentence.
   std::string reason;
   /// True if the node's previously known process appears to have exited.
   bool process_ended = false;
@@ -53,9 +56,10 @@ struct node_status_changed {
 struct watch_nodes {
   /// The local actor that receives the node_status_changed messages.
   caf::actor watcher;
-  /// If true, the watcher receives the state `unknown` as soon as the connection to a node closes,
-  /// or after half of the usual time without heartbeats. Early notifications have more false
-  /// positives, so they suit watchers for which a false alarm is cheap.
+  /// If true, the subscriber is warned before a node is suspected of failure. The warning is the
+  /// state `unknown`, sent when the connection to the node closes or after half of the heartbeat
+  /// timeout. Such warnings are wrong more often, so they suit subscribers for which a false alarm
+  /// is cheap.
   bool early = false;
 };
 
@@ -84,7 +88,8 @@ struct node_status {
   node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;
-  std::optional<time_point> last_contact;  ///< Measured by this node's clock.
+  /// When this node last heard from `node`, measured by this node's clock.
+  std::optional<time_point> last_contact;
 };
 
 /// Holds the current status of every other node. Thread-safe.

@@ -19,8 +19,8 @@ struct address_config : group_config {
   /// The lifetime of an address in the kernel, in seconds. The kernel removes an address that is
   /// not renewed within this time, for example after a crash of the process. 0 means no expiry.
   unsigned kernel_lifetime_s = 2;
-  /// The interval at which the active node announces the addresses to the network again (the key
-  /// `announce_every_s`).
+  /// The interval at which the active node repeats the announcement of the virtual IP addresses to
+  /// the local network (the configuration key `announce_every_s`).
   std::chrono::seconds announce_interval{60};
 };
 
@@ -39,8 +39,9 @@ std::vector<ip_prefix> read_addresses(const toml_reader& from);
 void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix>& addresses,
                             const std::vector<node_config>& nodes);
 
-/// Reads all `address_keys` except `interface` from the table `from`. The defaults depend on the
-/// number of nodes and on `timings`; see default_group().
+/// Reads the virtual IP addresses and their failover settings (all `address_keys` except
+/// `interface`) from the TOML table `from`. The defaults depend on the number of nodes and on
+/// `timings`; see default_group().
 /// @throws config_error if a value is invalid.
 address_config read_address_group(const toml_reader& from, std::size_t nodes,
                                   const timing& timings);

@@ -13,8 +13,9 @@ class toml_reader;
 
 /// The failover settings of an active-passive group.
 struct group_config {
-  /// True for `safety = "lease"`: the active node needs a lease from a majority. False for `safety
-  /// = "heartbeat"`, which allows an active node on each side of a network partition (split brain).
+  /// Selects how the active node is chosen. If true (`safety = "lease"`), the active node needs a
+  /// lease from a majority of the nodes. If false (`safety = "heartbeat"`), only heartbeats are
+  /// used, so each side of a network partition can have an active node (split brain).
   bool uses_lease = true;
   /// The interval between heartbeats (the key `heartbeat_ms`).
   std::chrono::milliseconds heartbeat{100};

@@ -22,8 +22,9 @@ endpoint read_endpoint(const config_location& place, const std::string& text);
 
 class node_validator {
  public:
-  /// `public_keys` lists the frontend keys that are meant for external clients. These endpoints may
-  /// be non-loopback addresses even if `insecure` is false.
+  /// Creates a validator. `public_keys` lists the configuration keys of the listening endpoints
+  /// that are meant for external clients. These endpoints may be non-loopback addresses even if the
+  /// cluster setting `insecure` is false.
   node_validator(bool insecure, std::vector<std::string> public_keys)
       : insecure_(insecure), public_keys_(std::move(public_keys)) {}
   /// Checks `node`, which was read from the table `from`, against all nodes added earlier.

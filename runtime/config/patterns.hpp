@@ -22,15 +22,20 @@ enum class replication_pattern : unsigned char {
 
 /// The pattern-specific terms for replicas in status output, events and error messages.
 struct pattern_labels {
-  std::string_view leader_role;    ///< The role of a replica that executes client requests.
-  std::string_view follower_role;  ///< The role of every other replica.
+  /// The role name that status output shows for a replica that executes client requests.
+  std::string_view leader_role;
+  /// The role name that status output shows for a replica that does not execute client requests.
+  std::string_view follower_role;
   /// The verb for a replica that executes requests, as in "a leads".
   std::string_view leader_verb;
-  std::string_view follower_verb;  ///< The verb for every other replica, as in "b follows".
+  /// The verb that messages use for a replica that does not execute client requests, as in "b
+  /// follows".
+  std::string_view follower_verb;
   /// The heading of the status column that names the executing replica.
   std::string_view leader_column;
-  /// The reason why the `lead` command does not apply, printed after the service name. Empty if the
-  /// pattern supports the command.
+  /// The error text, printed after the service name, that explains why the `lead` command
+  /// (leadership transfer) does not apply to this replication pattern. Empty if the pattern
+  /// supports the command.
   std::string_view lead_unsupported;
   /// The reason why the `members` command cannot change the members, printed after the service
   /// name. Empty if the pattern supports membership changes.
@@ -41,28 +46,37 @@ struct pattern_labels {
 struct pattern_traits {
   /// A key of `[service.NAME]`, or one value of such a key, that is an error with this pattern.
   struct rejected_key {
-    /// The name of the key.
+    /// The name of the configuration key that the replication pattern rejects.
     std::string_view key;
-    std::string_view value;   ///< The rejected value. Empty rejects every value.
-    std::string_view reason;  ///< The error message, including the remedy.
+    /// The value of `key` that is a configuration error. If empty, every value of `key` is an
+    /// error.
+    std::string_view value;
+    /// The error message for a configuration that uses the rejected key, including how to fix the
+    /// error.
+    std::string_view reason;
   };
 
-  /// The pattern that this entry describes.
+  /// The replication pattern whose properties this struct holds.
   replication_pattern pattern;
   /// The value of the key `replication` that selects the pattern.
   std::string_view name;
-  acknowledgement acknowledge;  ///< The default acknowledgement level.
-  /// The keys and values that are errors with this pattern.
+  /// The default for how many replicas must have a write before the client gets a reply.
+  acknowledgement acknowledge;
+  /// The configuration keys and values that are errors for a service with this replication pattern.
   std::span<const rejected_key> rejected_keys;
   /// The suffix that is appended to the service name to form the service's directory. Each pattern
   /// has a different suffix, so no pattern opens the files of another pattern. nullopt if the
   /// pattern stores no files.
   std::optional<std::string_view> directory_suffix;
-  /// The terms for status output, events and error messages.
+  /// The words that status output, events and error messages use for the replicas of this
+  /// replication pattern.
   pattern_labels labels;
-  bool read_lease = false;  ///< The default of the key `read_lease`.
-  /// True if the key `reads` selects a default read policy. If false, the key may only restate the
-  /// pattern's fixed behavior.
+  /// The default of the configuration key `read_lease`, which lets a leader serve reads under a
+  /// lease.
+  bool read_lease = false;
+  /// True if the configuration key `reads` selects the service's default read consistency. If
+  /// false, the replication pattern has only one read behavior, and `reads` may name only that
+  /// behavior.
   bool has_read_policy = false;
 
   /// Returns the directory of `service` under this pattern, relative to the node's data directory.

@@ -14,10 +14,11 @@ namespace understudy {
 struct singleton_config : group_config {
   /// The name of the singleton.
   std::string name{};
-  /// How long an instance may take to shut down gracefully before it is killed (the key
-  /// `drain_ms`).
+  /// How long the running instance of the singleton may take to shut down gracefully before the
+  /// instance is killed (the configuration key `drain_ms`).
   std::chrono::milliseconds drain_timeout{5000};
-  /// The maximum number of pending requests per node. Further requests are rejected as overloaded.
+  /// The maximum number of requests to the singleton that may await a reply on one node. Further
+  /// requests are rejected as overloaded.
   std::uint64_t requests_max = 10'000;
 };
 

@@ -27,7 +27,7 @@ struct config_error : std::runtime_error {
 
 /// The position of a value in a configuration file, for error messages.
 struct config_location {
-  /// The name of the file. Not owned.
+  /// The name of the configuration file. The string is not owned.
   const std::string* file;
   /// The line number, starting at 1.
   std::uint32_t line;

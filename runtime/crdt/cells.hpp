@@ -28,7 +28,8 @@ namespace understudy::crdt {
 /// until the record is next written.
 struct sibling {
   crdt::hlc_timestamp timestamp;
-  /// Compact id of the entry that wrote the version. See sibling_store.hpp.
+  /// Identifies the log entry that wrote this version, by writer and entry number packed into 64
+  /// bits. See sibling_store.hpp.
   std::uint64_t tag = 0;
   std::string_view value;
 };
@@ -36,10 +37,13 @@ struct sibling {
 /// The contribution of one origin (writer) to a counter cell. The contribution's value is `total -
 /// reset_total`.
 struct contribution {
-  std::uint64_t tag = 0;          ///< Tag of the entry with the origin's latest increment.
-  std::int64_t total = 0;         ///< Running total of all increments by the origin.
-  std::uint64_t reset_until = 0;  ///< The origin's increments up to this entry number were reset.
-  std::int64_t reset_total = 0;   ///< The running total at entry `reset_until`.
+  /// Packed id (writer and number) of the log entry with this writer's latest increment.
+  std::uint64_t tag = 0;
+  std::int64_t total = 0;  ///< Sum of all increments that this writer has made to the counter.
+  /// Number of this writer's last log entry whose increment a counter reset has cancelled.
+  std::uint64_t reset_until = 0;
+  /// Sum of this writer's increments that counter resets have cancelled.
+  std::int64_t reset_total = 0;
 
   std::int64_t net_value() const;
 };
@@ -55,18 +59,21 @@ struct cell {
   std::int64_t counter_value(std::int64_t base) const;
 };
 
-/// The running total of one origin's counter increments, as a resetting write observed the total.
+/// The sum of one origin's (writer's) increments to a counter, as seen by a write that resets the
+/// counter.
 struct observed_total {
   origin_id origin;
   std::int64_t total = 0;
 };
 
-/// The effect of one write on one cell. The steps apply in this order: remove the observed versions
-/// and increments (if `resets` is true), add `value`, apply `increment`.
+/// The effect of one write on one cell (an independently merged part of a record). If `resets` is
+/// true, the versions and increments that the write observed are removed first. Then `value` is
+/// added as a new version, and then `increment` is applied.
 struct cell_change {
   struct counter_increment {
     std::int64_t amount = 0;
-    std::int64_t total = 0;  ///< The origin's running total, including this increment.
+    /// Sum of all of this writer's increments to the counter, including `amount`.
+    std::int64_t total = 0;
   };
 
   std::string_view id;
@@ -78,7 +85,8 @@ struct cell_change {
 
 /// The effect of one write on all cells of a record.
 struct cell_delta {
-  bool resets_all = false;  ///< If true, cells that are not in `changes` are reset too.
+  /// If true, the write also resets the record's cells that `changes` does not list.
+  bool resets_all = false;
   std::vector<cell_change> changes = {};  ///< Sorted by cell id.
 
   void encode(std::string& out) const;
@@ -100,7 +108,8 @@ std::optional<field_numbers> changed_fields(std::string_view value);
 /// The effect of a change on a whole record, or on one independently merged part of the record (a
 /// field or a map entry).
 struct write_effect {
-  std::string path;  ///< Identifies the affected part. Empty for the whole record.
+  /// Identifies the field or map entry that the write changed. Empty for the whole record.
+  std::string path;
   change_kind kind;  ///< Never change_kind::merge.
 };
 /// Returns the effects of a change that a concurrent write could overwrite. Counter increments and
@@ -134,20 +143,22 @@ class cell_map {
     }
   }
 
-  /// Applies `delta`, which belongs to `writer_entry`. `tag` is the tag of that entry. The new cell
-  /// values point into the bytes of the delta.
+  /// Applies the cell changes in `delta`, which the log entry `writer_entry` carries. `tag` is the
+  /// packed 64-bit id of that log entry. The new cell values point into the bytes of `delta`.
   void apply(const cell_delta& delta, const entry& writer_entry, std::uint64_t tag,
              const tag_resolver& dot_of);
-  /// Removes the versions that `writer_entry` has observed. Counter contributions stay, because
-  /// resetting a counter requires the observed totals that are passed to apply().
+  /// Removes from all cells the versions that the log entry `writer_entry` has observed. Leaves
+  /// counter increments in place: a counter can be reset only by apply(), whose delta states the
+  /// sum of the observed increments.
   void remove_superseded(const entry& writer_entry, const tag_resolver& dot_of);
-  /// Returns a delta that resets all cells. The delta includes the current running totals of every
-  /// counter.
+  /// Returns a delta that resets all cells of the record. For each counter, the delta includes the
+  /// current sum of every writer's increments.
   cell_delta make_reset_delta(const tag_resolver& dot_of) const;
-  /// Returns the increment by which `origin` changes counter cell `id` from `old_value`, which the
-  /// handler read, to `new_value`. Returns nullopt if the arithmetic would overflow 64 bits, or if
-  /// `old_value` may be saturated (see cell::counter_value()). The caller must then overwrite the
-  /// counter with `new_value`.
+  /// Returns the increment with which the writer `origin` takes counter cell `id` from `old_value`,
+  /// which the request handler read, to `new_value`.
+  /// @returns nullopt if the arithmetic would overflow 64 bits, or if `old_value` may have been
+  ///   clamped to the range of int64_t (see cell::counter_value()). The caller must then overwrite
+  ///   the counter with `new_value`.
   std::optional<cell_change::counter_increment> make_increment(origin_id origin,
                                                                std::string_view id,
                                                                std::int64_t old_value,
@@ -163,13 +174,13 @@ class cell_map {
   std::vector<cell> cells_;  ///< Sorted by cell id.
 };
 
-/// Returns each origin's running total in a counter cell. A write that resets the cell must include
-/// these totals.
+/// Returns the sum of each origin's (writer's) increments to the counter cell `observed`. A write
+/// that resets the counter must include these sums.
 std::vector<observed_total> observed_totals_of(const cell& observed,
                                                const cell_map::tag_resolver& dot_of);
 
-/// Resets the increments that `until.origin` made to the cell up to entry `until.number`. `total`
-/// is the origin's running total at that entry.
+/// Cancels the increments that the writer `until.origin` made to the counter cell `target`, up to
+/// that writer's log entry `until.number`. `total` is the sum of those increments.
 void reset_contribution(cell& target, const dot& until, std::int64_t total,
                         const cell_map::tag_resolver& dot_of);
 

@@ -15,14 +15,16 @@
 
 namespace understudy::crdt {
 
-/// Returns an encoded cell_delta if the write only increments counters. Returns nullopt for any
-/// other write, which must then replace the whole record.
+/// Returns the encoded increments (a cell_delta) if `write` only increments counters of the record.
+/// Returns nullopt for any other write, which the caller must store as a replacement of the whole
+/// record.
 std::optional<std::string> encode_increments(const merge_plan& plan, const record_write& write,
                                              const cell_map& current,
                                              const cell_map::tag_resolver& dot_of);
 
-/// Returns the record with all counter contributions added. `base_record` is the last value that
-/// was written as a whole, or nullopt if the record was only ever incremented.
+/// Returns `base_record` with the increments of all writers added to the counter fields.
+/// `base_record` is the last value that was written as a whole, or nullopt if the record was only
+/// ever incremented.
 std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,
                                 const cell_map& record_cells);
 

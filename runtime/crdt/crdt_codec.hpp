@@ -34,7 +34,8 @@ struct record_write {
   std::optional<std::string_view> before;
   /// The record that the handler wrote, or nullopt if the handler erased the record.
   std::optional<std::string_view> after;
-  bool replaces_record = false;  ///< True if `after` was not derived from `before`.
+  /// True if the handler overwrote the whole record, so that `after` is not derived from `before`.
+  bool replaces_record = false;
 };
 
 /// Returns the id of a field's cell. The cell id of a set element or map entry is this id followed

@@ -35,33 +35,39 @@ struct change {
   change_kind kind = change_kind::put;
   std::string_view key;
   std::string_view value;
-  /// The version of the record that the handler read. None if the record did not exist.
+  /// Id of the record version that the request handler read before making this change. None if the
+  /// record did not exist.
   dot base;
-  /// True if the handler read all siblings that this change replaces, or a merge of those siblings.
-  /// The change is then based on every sibling, not only on `base`.
+  /// True if the request handler read all concurrent versions (siblings) that this change replaces,
+  /// or a merge of those versions. The change is then based on every sibling, not only on `base`.
   bool resolves_siblings = false;
 };
 
 struct entry {
-  dot id;  ///< The origin, and the entry's number within that origin (1, 2, 3, ...).
+  /// The writer (origin) of this entry, and the entry's number in that writer's sequence (1, 2, 3,
+  /// ...).
+  dot id;
   crdt::hlc_timestamp timestamp;  ///< Greater than the timestamp of every entry in `context`.
-  /// Name of the origin's node. If timestamps are equal, the higher name wins.
+  /// Name of the node that wrote this entry. Between concurrent versions with equal timestamps, the
+  /// higher node name wins.
   std::string_view node;
   /// The causal context: all entries that the replica had applied when the handler ran. The context
   /// always includes the previous entry of the same origin.
   version_vector context;
   std::vector<change> changes;  ///< Applied in order. A later change overrides an earlier change.
-  /// Opaque data of the replication pattern, such as replies and the requests for the loss journal.
+  /// Data that the replication layer attaches to the entry and that this module does not interpret,
+  /// such as replies, and copies of requests for the journal of lost writes.
   std::string metadata;
-  /// Set by entry_batch_reader if the context refers to a base vector that the reader does not
-  /// know. `context` then holds only the part beyond that base vector.
+  /// Id of a base vector (a shared version vector against which contexts are delta-encoded) that
+  /// entry_batch_reader needed for this entry but did not know. If set, `context` holds only the
+  /// difference from that base vector.
   dot missing_base = {};
 
   bool is_base_vector() const {
     return !changes.empty() && changes.front().kind == change_kind::base_vector;
   }
-  /// Returns true if this entry replaces the given version. That is the case if the entry's context
-  /// covers the version, or if this entry wrote the version.
+  /// Returns true if this log entry replaces the record version `version_id`. That is the case if
+  /// the entry's causal context covers the version, or if this entry wrote the version.
   bool supersedes(const dot& version_id) const {
     return version_id == id || context.covers(version_id);
   }
@@ -69,8 +75,8 @@ struct entry {
 
 constexpr std::size_t node_name_bytes_max = 255;
 
-/// The previous entry's metadata, against which the next metadata is delta-encoded. Metadata that
-/// does not fit into this array is written verbatim.
+/// Holds the metadata of the previous log entry in a batch, against which the next entry's metadata
+/// is delta-encoded. Metadata that does not fit into this array is written verbatim.
 using metadata_words = std::array<std::uint64_t, 64>;
 
 /// Encodes entries into one batch. entry.cpp describes the format.

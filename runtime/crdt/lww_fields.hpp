@@ -53,9 +53,10 @@ struct field_timestamps {
   }
 };
 
-/// Merges the siblings of the last-write-wins cell field by field, and sets the root of `out` to
-/// the result. `siblings` must be sorted newest first. Without siblings, the result has the type's
-/// default values. Returns the timestamp of each winning field.
+/// Merges the concurrent versions (`siblings`) of a record's last-write-wins fields, keeping the
+/// newest value of each field, and sets the root of `out` to the result. `siblings` must be sorted
+/// newest first. If `siblings` is empty, all fields get their default values. Returns the timestamp
+/// of each winning field.
 field_timestamps merge_lww_fields(const merge_plan& plan, const std::vector<sibling>& siblings,
                                   capnp::MessageBuilder& out);
 

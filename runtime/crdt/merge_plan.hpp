@@ -41,10 +41,12 @@ struct merge_plan {
   /// True if the record's fields merge independently (see crdt_codec.hpp). If false, the record is
   /// a single value.
   bool uses_cells = false;
-  /// True if the record is a single value that supports increments (see counter_record.hpp).
+  /// True if the record consists only of counters and an optional expiry time. Such a record is
+  /// stored as one value plus each writer's increments (see counter_record.hpp).
   bool is_counter_record = false;
   std::optional<capnp::StructSchema::Field> expiry_field = {};
-  /// The service's merge function, or null. Allowed only if merged_fields is empty.
+  /// The application's function that merges concurrent versions of a record, or null. Allowed only
+  /// if the record type has no counter, set or map fields.
   record_merger custom_merge = nullptr;
 
   /// Returns true if plain last-write-wins on the whole record is sufficient.

@@ -43,18 +43,22 @@ enum class conflict_kind : unsigned char {
 struct conflict {
   conflict_kind kind;
   std::string key;
-  dot incoming;   ///< the entry that was applied
-  dot existing;   ///< the concurrent version; none if another write had erased that version
-  dot winner_id;  ///< the winning version; none if the record no longer exists
-  /// True if the applied entry's context does not cover the stable vector (the entries that every
-  /// replica has applied), which means that the entry is old.
+  dot incoming;  ///< Id of the log entry whose application revealed the conflict.
+  /// Id of the record version that is concurrent with `incoming`. None if another write had erased
+  /// that version.
+  dot existing;
+  /// Id of the record version that reads now return. None if the record no longer exists.
+  dot winner_id;
+  /// True if the conflicting log entry arrived late: the entry's writer had not yet seen some
+  /// entries that every replica has applied by now.
   bool is_late = false;
 };
 
 enum class apply_outcome : unsigned char {
   applied,
-  duplicate,            ///< the entry is a duplicate and was ignored
-  missing_dependencies  ///< causal dependencies are missing: apply the entry again after them
+  duplicate,  ///< the entry is a duplicate and was ignored
+  /// The entry depends on entries that are not applied yet. Retry after applying those entries.
+  missing_dependencies
 };
 
 class record_store {
@@ -62,20 +66,24 @@ class record_store {
   // -- reading
   struct winner {
     record_bytes value;  ///< 8-byte aligned; valid until this record is changed
-    dot id;              ///< the version that a later change names as its base
-    /// If the form is `cells`, `value` and `id` are empty. Use cells_of() instead.
+    /// Id of the winning version. A later change stores this id as the version that was read.
+    dot id;
+    /// How the record is stored. For a record of independently merged parts (`cells`), `value` and
+    /// `id` are empty: use cells_of() instead.
     record_form form = record_form::single;
   };
   winner get(std::string_view key) const;
   bool contains(std::string_view key) const { return siblings_.find(key).has_value(); }
   /// Prefetches the records with these key_hash() values. See prefetch_keys().
   void prefetch(std::span<const std::uint64_t> hashes) const { siblings_.prefetch(hashes); }
-  /// Returns all siblings, the winner first. Returns nothing for a record of cells.
+  /// Returns all concurrent versions of a record, starting with the version that reads return.
+  /// Returns an empty vector for a record whose parts merge independently (see cells_of()).
   std::vector<version> siblings_of(std::string_view key) const;
   /// Returns a canonical encoding of all versions and counter contributions of a record. Replicas
   /// that applied the same entries return the same bytes.
   std::string fingerprint(std::string_view key) const;
-  /// Returns the cells of a record. A single-value record has one cell with the id "".
+  /// Returns the independently merged parts (cells) of a record. A record that merges as a whole
+  /// has one cell with the id "".
   cell_map cells_of(std::string_view key) const { return siblings_.read_cells(key); }
   cell_map::tag_resolver tag_resolver() const {
     return [this](std::uint64_t tag) { return siblings_.dot_of(tag); };
@@ -95,7 +103,8 @@ class record_store {
   // Returns the version vector of the applied entries. A new local entry uses this vector as its
   // causal context.
   const version_vector& applied() const { return applied_; }
-  /// Returns the base vectors, which an entry_batch_reader needs to decode the contexts of entries.
+  /// Returns the base vectors: shared version vectors against which the causal contexts of log
+  /// entries are delta-encoded. An entry_batch_reader needs the base vectors for decoding.
   const crdt::base_vector_set& bases() const { return bases_; }
   /// Returns the highest applied timestamp. The hybrid_clock must observe this timestamp before
   /// issuing a new timestamp.
@@ -111,25 +120,28 @@ class record_store {
   /// Returns true if apply() will accept all remaining entries of `batch`, given that the first
   /// entry is applied. May return false when the check would be expensive.
   bool can_apply_rest(std::span<const entry> batch) const;
-  /// Sets the stable vector, which every replica has applied. Discards the metadata that only
-  /// lagging replicas needed.
+  /// Sets the version vector of the log entries that every replica has applied. Discards the
+  /// records of counter resets and clears that only lagging replicas needed.
   void set_stable_vector(const version_vector& stable_vector);
   /// Returns how many counter resets are retained for replicas that may not have applied them.
   std::size_t reset_log_size() const { return reset_log_.size(); }
   /// Hands over cleared records for destruction on another thread. See state::release_cleared().
   std::shared_ptr<const void> release_cleared() { return siblings_.release_cleared(); }
 
-  // Appends one snapshot chunk to `out`. The chunk starts at `first_slot`, holds at least one whole
-  // hash slot, and ends when the chunk reaches `bytes_max` or the budget is spent. Returns the next
-  // slot, or 0 after the last chunk. Requires is_consistent().
+  // Appends one chunk of a snapshot of the records to `out`. The chunk holds one or more whole hash
+  // slots (buckets of keys), starting at `first_slot`, and ends when the chunk reaches `bytes_max`
+  // or `budget` is spent. Returns the first slot of the next chunk, or 0 after the last chunk.
+  // Requires is_consistent().
   std::uint32_t write_chunk(std::uint32_t first_slot, std::size_t bytes_max, scan_budget& budget,
                             std::string& out);
   /// Merges a snapshot chunk into the local records. Chunks may arrive in any order, from several
-  /// replicas, and more than once. applied() advances once every slot has received a chunk.
-  /// `conflicts` receives only conflicts in records that both sides still hold.
+  /// replicas, and more than once. applied() advances once the merged chunks cover every hash slot
+  /// (bucket of keys). `conflicts` receives conflicts only for records that exist both locally and
+  /// in the chunk.
   status merge_chunk(std::string_view chunk, std::vector<conflict>* conflicts = nullptr);
-  /// Returns false while merged chunks have put some slots ahead of applied(). Callers must not
-  /// read or write records until the entries up to the newest chunk's version vector are applied.
+  /// Returns false while a partly merged snapshot has left some records newer than the version
+  /// vector applied(). Callers must not read or write records until the log entries up to the
+  /// newest snapshot chunk's version vector are applied.
   bool is_consistent() const { return slot_contexts_.empty(); }
 
  private:
@@ -149,7 +161,8 @@ class record_store {
   void add_base_vector(const entry& writer_entry);
   void apply_clear(const entry& writer_entry, bool context_covers_all,
                    std::vector<conflict>* conflicts);
-  /// Returns true if the key's slot has seen the entry, through applied_ or through a merged chunk.
+  /// Returns true if the record `key` already reflects the log entry `id`, because the entry was
+  /// applied or was included in a merged snapshot chunk.
   bool slot_covers(std::string_view key, const dot& id) const;
   void encode_resets(std::uint32_t begin, std::uint32_t end, std::string& out) const;
   void decode_reset(varint_reader& in, decoded_chunk& chunk);
@@ -176,11 +189,14 @@ class record_store {
   std::string chunk_buffer_;               ///< reused between the chunks of a snapshot
   version_vector stable_;                  ///< entries that every replica has applied
   reset_log reset_log_;
-  version_vector clears_;  ///< each origin's last clear, unless the clear is stable
-  /// For each hash slot, the version vector of the merged snapshot chunks, or null. Empty while
-  /// is_consistent() is true.
+  /// For each writer, the last log entry that erased all records. Dropped once every replica has
+  /// applied that entry.
+  version_vector clears_;
+  /// For each hash slot (bucket of keys), the version vector of the snapshot chunks that were
+  /// merged into the slot, or null if there were none. Empty while is_consistent() is true.
   std::vector<std::shared_ptr<const version_vector>> slot_contexts_;
-  version_vector ahead_union_;  ///< Union of the vectors in slot_contexts_.
+  /// Version vector of all log entries that any merged snapshot chunk includes.
+  version_vector ahead_union_;
 };
 
 }  // namespace understudy::crdt

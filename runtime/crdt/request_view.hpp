@@ -88,7 +88,8 @@ class request_view : public request_view_base {
   const record_store& records_;
   const merge_plans& plans_;
   request_changes write_set_;
-  /// The versions that the handler read, for records that had siblings or cells.
+  /// For each key, the record version that the request handler read. Kept only for records with
+  /// concurrent versions or independently merged parts.
   std::map<std::string, read_base, std::less<>> read_bases_;
   mutable std::list<std::string> retained_;  ///< Owns the bytes that changes() returns views of.
 };

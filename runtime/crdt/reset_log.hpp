@@ -34,14 +34,16 @@ class reset_log {
     std::uint32_t slot = 0;  ///< Hash slot of the key, from state::slot_of().
     std::string key = {};
     std::string cell = {};
-    origin_id origin = {};  ///< The origin whose increments were reset.
+    origin_id origin = {};  ///< The writer whose increments to the counter were reset.
 
     friend auto operator<=>(const location&, const location&) = default;
   };
   struct counter_reset {
-    dot reset_by;             ///< The write that reset the counter.
-    std::uint64_t until = 0;  ///< The origin's last entry that the resetting write observed.
-    std::int64_t total = 0;   ///< The origin's running total at entry `until`.
+    dot reset_by;  ///< The write that reset the counter.
+    /// Number of the incrementing writer's last log entry that the resetting write observed.
+    std::uint64_t until = 0;
+    /// Sum of the incrementing writer's increments up to log entry `until`.
+    std::int64_t total = 0;
   };
   using reset_map = std::map<location, counter_reset>;
 
@@ -74,7 +76,8 @@ class reset_log {
   void evict_obsolete(std::size_t count, const version_vector& stable_vector);
 
   reset_map resets_;
-  /// For each origin with a logged reset, the causal context of the origin's latest applied entry.
+  /// For each origin (writer) whose increments a retained reset has cancelled, the causal context
+  /// of that origin's latest applied log entry.
   std::map<origin_id, version_vector> origin_contexts_;
   location gc_cursor_;  ///< The next reset that garbage collection examines.
 };

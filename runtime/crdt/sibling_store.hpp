@@ -35,22 +35,24 @@ enum class record_form : unsigned char {
 class sibling_store {
  public:
   struct record_summary {
-    /// The winning version. For a record of cells, the value is the encoded cells.
+    /// The version of the record that reads return. For a record of independently merged parts
+    /// (cells), the value is the encoding of all cells.
     sibling newest;
     record_form form;
   };
   struct writer {
-    origin_id origin;  ///< None if this index of the writer table is free.
+    origin_id origin;  ///< Id of the writer. None if this element of `writers_` is unused.
     std::string node;
-    /// True if the writer was referenced since the current snapshot scan began.
+    /// Mark bit for garbage collection of `writers_`: true if this writer has been found in a
+    /// record or used since the current snapshot scan began.
     bool referenced = true;
   };
 
   sibling_store();
 
-  /// Returns the tag for an entry that `node` wrote, and adds the entry's origin to the writer
-  /// table if necessary. Returns nullopt if the origin belongs to another node or the table is
-  /// full.
+  /// Returns a tag, the packed 64-bit id of a log entry that `node` wrote. Adds the entry's origin
+  /// (writer) to `writers_` if necessary. Returns nullopt if the origin belongs to another node or
+  /// `writers_` is full.
   std::optional<std::uint64_t> make_tag(const dot& entry, std::string_view node);
   dot dot_of(std::uint64_t tag) const { return {writer_of(tag).origin, tag & dot_number_max}; }
   const writer& writer_of(std::uint64_t tag) const { return writers_[tag >> 48]; }
@@ -87,8 +89,9 @@ class sibling_store {
   /// Marks the writer of `tag` as still referenced by a record.
   void mark_referenced(std::uint64_t tag) { writers_[tag >> 48].referenced = true; }
   void begin_chunk(std::uint32_t first_slot);
-  /// Ends a snapshot chunk. `next_slot` is the slot at which the scan resumes, or 0 if the scan is
-  /// complete. A complete scan frees all unreferenced writers.
+  /// Ends the scan of the records for one snapshot chunk. `next_slot` is the hash slot at which the
+  /// scan resumes, or 0 if all records were scanned. A complete scan removes from `writers_` every
+  /// writer that no record references.
   void end_chunk(std::uint32_t first_slot, std::uint32_t next_slot);
   /// Returns the number of origins that were added since the last complete snapshot scan.
   std::size_t new_writer_count() const { return new_writer_count_; }
@@ -108,7 +111,8 @@ class sibling_store {
   std::vector<std::uint16_t> free_indexes_;  ///< Unused indexes of writers_.
   /// The writer index that make_tag() used last. Consecutive entries usually share an origin.
   std::size_t last_index_ = 0;
-  /// The slot at which the snapshot scan resumes, or 0 if no scan is in progress.
+  /// The hash slot (bucket of keys) at which the scan of the records for a snapshot resumes, or 0
+  /// if no scan is in progress.
   std::uint32_t scanned_to_ = 0;
   std::size_t new_writer_count_ = 0;
   /// Maps an origin to the origin's index in writers_.

@@ -45,14 +45,17 @@ struct dot {
   friend constexpr auto operator<=>(const dot&, const dot&) = default;
 };
 
-/// The largest entry number. Stored records have 48 bits for the number.
+/// The largest number that a writer can give a log entry. Stored records have 48 bits for the
+/// number.
 constexpr std::uint64_t dot_number_max = (std::uint64_t{1} << 48) - 1;
 
-/// A shared version vector relative to which other version vectors are stored and encoded. The
-/// entry `id` defines the base vector, which covers that entry and the entry's causal context.
+/// A shared version vector against which other version vectors are delta-encoded. The log entry
+/// `id` declares the base vector, which covers that entry and all entries that its writer had
+/// applied before.
 struct base_vector {
   dot id;
-  std::vector<dot> dots;  ///< The last covered entry of each origin, sorted by origin.
+  /// For each origin (writer), the last log entry that this base vector covers. Sorted by origin.
+  std::vector<dot> dots;
 };
 using base_vector_ptr = std::shared_ptr<const base_vector>;
 
@@ -62,8 +65,8 @@ class version_vector {
   /// Creates a version vector that covers exactly the entries of `base`.
   explicit version_vector(base_vector_ptr base) : base_(std::move(base)) {}
 
-  /// Returns the number of the origin's last covered entry, or 0 if no entry of the origin is
-  /// covered.
+  /// Returns the number of the last log entry of the writer `origin` that this vector covers, or 0
+  /// if the vector covers no entry of that writer.
   std::uint64_t operator[](origin_id origin) const {
     const auto it = find_origin(delta_, origin);
     return it != delta_.end() ? it->number : base_ == nullptr ? 0 : number_of(base_->dots, origin);
@@ -130,12 +133,15 @@ class version_vector {
   void insert_origin(const dot& entry);
 
   base_vector_ptr base_;
-  std::vector<dot> delta_;  ///< The dots beyond base_, sorted by origin. No number is 0.
+  /// For each origin (writer) whose last covered log entry is newer than in base_, the id of that
+  /// entry. Sorted by origin. No entry number is 0.
+  std::vector<dot> delta_;
 };
 
-/// The most recent base vectors that a replica has applied. When the set is full, the oldest base
-/// vector is evicted. By then, all replicas have stored the entries that refer to that base vector,
-/// unless a node was absent for thousands of restarts.
+/// The most recent base vectors that a replica has applied. A base vector is a shared version
+/// vector against which the causal contexts of log entries are delta-encoded. When the set is full,
+/// the oldest base vector is evicted. By then, all replicas have stored the entries that refer to
+/// that base vector, unless a node was absent for thousands of restarts.
 class base_vector_set {
  public:
   static constexpr std::size_t size_max = 64;
@@ -157,7 +163,8 @@ class base_vector_set {
   void merge(const base_vector_set& others);
 
  private:
-  std::deque<base_vector_ptr> vectors_;  ///< In the order of application.
+  /// The base vectors, in the order in which this replica applied them.
+  std::deque<base_vector_ptr> vectors_;
 };
 
 }  // namespace understudy::crdt

@@ -29,7 +29,8 @@ enum class record_type : std::uint16_t {
 
 class answer_table {
  public:
-  /// The answers for one name and record type. Successive queries cycle through `rotations`.
+  /// The precomputed DNS answers for one name and record type. Each element of `rotations` lists
+  /// the backends in a different order, and successive queries cycle through the elements.
   struct answer_set {
     record_type type;
     bool servfail = false;  ///< True if all backends are down and the response is SERVFAIL.
@@ -55,8 +56,8 @@ class answer_table {
   }
   /// Returns true if the table is authoritative for `wire_name`, which must be well-formed.
   bool is_in_zone(std::string_view wire_name) const;
-  /// Returns the authority section with the SOA record for NXDOMAIN and NODATA responses. The
-  /// section is valid after any question in the zone.
+  /// Returns the encoded authority section, with the SOA record, for NXDOMAIN and NODATA responses.
+  /// The same bytes can be appended to the question section of any query in the zone.
   const encoded_sections& negative_answer() const { return negative_answer_; }
 
  private:

@@ -12,9 +12,9 @@
 
 namespace understudy::dns {
 
-/// The encoded sections that follow the question in a DNS response. The names may contain
-/// compression pointers into the question, so the bytes are valid only after a question for the
-/// name that the sections were encoded for.
+/// The encoded answer, authority and additional sections of a DNS response. Domain names in these
+/// sections may be compression pointers into the question section. The bytes are therefore valid
+/// only in a response to a query for the domain name that was passed to the encoder.
 struct encoded_sections {
   std::string bytes;
   std::uint16_t answers = 0;

@@ -26,14 +26,16 @@ enum class transport : unsigned char { udp, tcp };
 
 /// Describes a response, for the sender and for the metrics.
 struct response {
-  std::size_t size = 0;  ///< The size in bytes, or 0 if no response must be sent.
+  /// The size of the DNS response in bytes, or 0 if the server must not respond.
+  std::size_t size = 0;
   rcode code = rcode::no_error;
   bool truncated = false;
 };
 
-/// Writes the response to `packet` into `out`, which must hold datagram_max bytes for UDP and
-/// message_max bytes for TCP. Increments `rotation` for each answer that has several rotations.
-/// Responds with SERVFAIL if `table` is null.
+/// Writes the response to the DNS query `packet` into `out`, which must hold datagram_max bytes for
+/// UDP and message_max bytes for TCP. The counter `rotation` selects the order of the backends in
+/// the answer, and is incremented if the answer has several possible orders. Responds with SERVFAIL
+/// if `table` is null.
 response respond(const answer_table* table, packet_bytes packet, transport protocol,
                  std::uint32_t& rotation, std::span<std::uint8_t> out);
 

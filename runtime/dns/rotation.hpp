@@ -9,12 +9,13 @@
 
 namespace understudy::dns {
 
-/// Returns a cycle of backend orders, one order per answer. Each order holds up to `answers_max`
-/// distinct indexes into `weights`. All weights must be at least 1.
+/// Returns the orders in which successive DNS answers list the backends, to be used cyclically.
+/// Each order holds up to `answers_max` distinct indexes into `weights`, which has one weight of at
+/// least 1 per backend.
 ///
-/// The cycle is limited to 256 orders and 4096 records in total. The distribution is exact if the
-/// sum of the weights, divided by their greatest common divisor, is within that limit, and is
-/// approximate otherwise.
+/// The result is limited to 256 orders and 4096 indexes in total. An exactly proportional
+/// distribution needs as many orders as the sum of the weights divided by their greatest common
+/// divisor. If that many orders exceed the limits, the distribution is approximate.
 std::vector<std::vector<std::size_t>> make_rotations(const std::vector<std::uint16_t>& weights,
                                                      std::size_t answers_max);
 

@@ -12,8 +12,8 @@ namespace understudy {
 /// Returns the monotonic time that live_clock::now() also returns. The clock keeps running while
 /// the machine is suspended (CLOCK_BOOTTIME), so leases and keys also expire during a suspend.
 time_point monotonic_now();
-/// Returns the wall-clock time in milliseconds since the Unix epoch, for code that has no clock
-/// port.
+/// Returns the wall-clock time in milliseconds since the Unix epoch, for code that has no access to
+/// a node's `clock` object.
 std::int64_t wall_clock_ms();
 
 class live_clock final : public clock {

@@ -33,8 +33,8 @@ class live_disk final : public disk {
   /// Makes all files that are opened after this call increment `counter` on each sync.
   void count_syncs(metrics::counter counter) { syncs_ = counter; }
 
-  /// Unlocks the data directory for the next node. The caller must not write to this disk
-  /// afterwards.
+  /// Unlocks the data directory, so that another node or a restarted node can open the directory.
+  /// The caller must not write to this disk afterwards.
   void release();
 
   result<std::unique_ptr<file>> open(const std::string& path, open_mode mode) override;
@@ -43,7 +43,8 @@ class live_disk final : public disk {
   status rename(const std::string& from, const std::string& to) override;
   status remove(const std::string& path) override;
   status sync_directory(const std::string& directory) override;
-  /// Also returns false if a directory that make_directory() created has disappeared.
+  /// Returns false if the data directory's lock file has been deleted or replaced, or if a
+  /// directory that make_directory() created has disappeared.
   bool is_in_place() override;
   status claim(const std::string& cluster, const std::string& node) override;
   /// Returns a hash of the kernel's boot_id, or 0 if the boot_id is not readable.
@@ -53,14 +54,17 @@ class live_disk final : public disk {
  private:
   live_disk(std::string root, int lock) : root_(std::move(root)), lock_(lock) {}
   std::string full_path(const std::string& path) const;
-  /// Returns false if the locked file has been deleted or replaced by another file.
+  /// Returns false if the data directory's lock file, on which this object holds an flock(), has
+  /// been deleted or replaced by another file.
   bool holds_current_lock() const;
-  /// Stops expecting `directory` and its subdirectories to exist.
+  /// Removes `directory` and its subdirectories from the set of directories whose existence
+  /// is_in_place() checks.
   void untrack(const std::string& directory);
 
   std::string root_;
   int lock_;
-  metrics::counter syncs_;  ///< Counts nothing until count_syncs() is called.
+  /// The metric that counts file syncs. Counts nothing until count_syncs() is called.
+  metrics::counter syncs_;
   std::mutex mutex_;
   /// The directories that is_in_place() expects to exist.
   std::set<std::string> tracked_directories_;

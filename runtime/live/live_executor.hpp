@@ -26,9 +26,11 @@ namespace understudy {
 
 class live_executor final : public executor {
  public:
-  /// @param inline_backoff How long inline execution stays disabled after a slow inline job.
-  /// @param starvation_timeout How long a run_steps() job may get less than 10% of a CPU before the
-  ///   job moves to the fallback thread.
+  /// Creates an executor with one thread per lane (job queue).
+  /// @param inline_backoff How long try_run_inline() stops running jobs on the caller's thread
+  ///   after one such job was slow.
+  /// @param starvation_timeout How long a low-priority run_steps() job may get less than 10% of a
+  ///   CPU before the job moves to a thread with normal priority.
   explicit live_executor(std::chrono::nanoseconds inline_backoff = std::chrono::seconds{2},
                          std::chrono::nanoseconds starvation_timeout = std::chrono::seconds{2});
   ~live_executor() override;
@@ -37,13 +39,13 @@ class live_executor final : public executor {
 
   void run(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) override;
   void run_steps(std::function<bool()> step, caf::actor receiver, task on_done) override;
-  /// Runs `job` on the calling thread if all lanes except lane::idle are empty, because a thread
-  /// handoff costs more than a short write. Otherwise queues the job, because a running job may be
-  /// a sync that would block the write. An inline job that takes more than 5 ms disables inline
-  /// execution for `inline_backoff`.
+  /// Runs `job` on the calling thread if all lanes (job queues) except lane::idle are empty,
+  /// because a thread handoff costs more than a short write. Otherwise queues the job, because
+  /// another thread may be in a file sync that would block the write. If a job takes more than 5 ms
+  /// on the calling thread, all jobs are queued for the next `inline_backoff`.
   void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver,
                       task on_done) override;
-  /// Returns true while an inline job is running on a caller's thread.
+  /// Returns true while try_run_inline() is running a job on its caller's thread.
   bool is_running_inline() const { return running_inline_.load(std::memory_order_relaxed); }
   /// Finishes the queued jobs and stops accepting new jobs. Must not be called from a job.
   void finish();
@@ -54,9 +56,14 @@ class live_executor final : public executor {
 
   std::chrono::nanoseconds inline_backoff_;
   std::chrono::nanoseconds starvation_timeout_;
-  std::shared_ptr<worker> fallback_worker_;  ///< Runs the jobs that starve on lane::idle.
-  std::array<std::unique_ptr<worker>, lane_count> workers_;  ///< Indexed by lane.
-  std::atomic<std::int64_t> inline_disabled_until_{0};       ///< Steady clock time in nanoseconds.
+  /// A thread with normal priority that takes over the jobs that get too little CPU time on the
+  /// low-priority thread of lane::idle.
+  std::shared_ptr<worker> fallback_worker_;
+  /// One worker thread with its job queue for each value of `lane`.
+  std::array<std::unique_ptr<worker>, lane_count> workers_;
+  /// The steady clock time, in nanoseconds, until which try_run_inline() queues jobs instead of
+  /// running them on the caller's thread.
+  std::atomic<std::int64_t> inline_disabled_until_{0};
   std::atomic<bool> running_inline_{false};
 };
 

@@ -43,8 +43,9 @@ class live_node {
   const node_ptr& node() const { return node_; }
 
   /// Closes the connections, finishes the executor's jobs, and releases the listen address and the
-  /// data directory. Call stop() or the destructor from outside the event loop, and only after the
-  /// node's root actor has terminated, because no actor may use the ports afterwards.
+  /// data directory. Call stop() or the destructor from outside the event loop. The node's root
+  /// actor must have terminated, because no actor may use the node's disk, network or executor
+  /// afterwards.
   void stop();
 
  private:
@@ -63,9 +64,10 @@ class live_node {
   std::vector<std::unique_ptr<dialer>> dialers_;
 };
 
-/// Creates a node: claims the data directory, binds the node's address and starts the link broker,
-/// but no other actor. Fails with a one-line message for the operator if the data directory is in
-/// use, is not writable or belongs to another node, or if the address is in use.
+/// Creates a node: locks the data directory, binds the node's address and starts the link broker
+/// (the actor that owns the TCP connections to other nodes), but no other actor. Fails with a
+/// one-line message for the operator if the address is in use, or if the data directory is in use,
+/// is not writable or belongs to another node.
 result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const cluster_config& cluster,
                                                   const node_config& self_config,

@@ -45,8 +45,8 @@ class stall_detector {
   struct handler_sample {
     std::uint64_t sequence = 0;
     const char* label = nullptr;
-    time_point first_seen;  ///< The time of the first sample of this invocation.
-    time_point last_seen;   ///< The time of the latest sample of this invocation.
+    time_point first_seen;  ///< When the watchdog thread first observed this handler invocation.
+    time_point last_seen;   ///< When the watchdog thread last observed this handler invocation.
     duration length() const { return last_seen - first_seen; }
   };
 
@@ -62,7 +62,8 @@ class stall_detector {
 
   // The remaining fields are used only by the watchdog thread.
   time_point checked_at_;  ///< The time of the previous check().
-  time_point resumed_at_;  ///< The end of the most recent process pause.
+  /// When the process last resumed after a pause of the whole process or machine.
+  time_point resumed_at_;
   handler_sample sample_;
   std::chrono::milliseconds next_report_{0};
 };

@@ -14,11 +14,13 @@ namespace understudy {
 /// Maps actor keys to the actors of one node, so that frames can reach these actors.
 class actor_registry {
  public:
-  /// Registers `actor` under `key`, replacing any previous actor and redirect.
+  /// Registers `actor` as the receiver of the frames addressed to `key`. Replaces any actor that
+  /// was registered under `key`, and cancels any redirect() for `key`.
   void add(actor_key key, caf::actor actor);
   /// Removes `key` if `actor` is still registered under the key.
   void remove(actor_key key, const caf::actor& actor);
-  /// Returns the actor that is registered under `key`, ignoring redirects, or null.
+  /// Returns the actor that is registered under `key`, or null. Ignores any other receiver that
+  /// redirect() has set for `key`.
   caf::actor find(actor_key key) const;
   /// Returns the actor that receives the frames for `key`: the redirect target if there is a
   /// redirect, and otherwise the registered actor. Returns null if the key is not registered.
@@ -34,7 +36,9 @@ class actor_registry {
  private:
   struct entry {
     caf::actor registered;
-    caf::actor redirected_to;  ///< Receives the frames instead of `registered`, unless null.
+    /// The actor that receives incoming frames instead of `registered`. Null if the frames are not
+    /// redirected.
+    caf::actor redirected_to;
   };
 
   // Held only for a lookup, so a plain mutex is cheaper than a shared mutex.

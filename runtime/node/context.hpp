@@ -75,7 +75,7 @@ struct node_context {
   understudy::ports ports;
   /// The node's Prometheus metrics.
   std::shared_ptr<understudy::metrics> metrics;
-  /// The local actors that frames can be addressed to.
+  /// Maps the destination keys of incoming frames (serialized messages) to this node's actors.
   std::shared_ptr<understudy::actor_registry> registry;
   /// This node's estimates of the other nodes' wall clocks.
   std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();
@@ -93,8 +93,9 @@ struct node_context {
   /// Returns true if `node` is in `nodes`.
   bool has_node(node_id node) const;
   /// Returns the median of the nodes' wall clocks in milliseconds since the Unix epoch, so that a
-  /// minority of wrong clocks has no effect. With an even number of clocks, returns the local time,
-  /// clamped to the two middle clocks. The result may jump in either direction.
+  /// minority of wrong clocks has no effect. With an even number of clocks, returns this node's own
+  /// time, clamped to the range between the two middle readings. The result may jump in either
+  /// direction.
   std::int64_t cluster_time_ms() const;
   /// Returns how many milliseconds the wall clock of `node`, which may be this node, is ahead of
   /// the median of the other clocks. A negative result means that the clock is behind. Returns 0 if

@@ -10,8 +10,9 @@
 
 namespace understudy {
 
-/// Starts the monitor. If the data directory has been deleted or replaced, first claims the
-/// directory at the configured path for this node. Throws std::runtime_error if the claim fails.
+/// Starts the actor that detects a deleted or replaced data directory. If the directory has already
+/// been deleted or replaced, first locks the directory that is now at the configured path and marks
+/// it as this node's. Throws std::runtime_error if the directory cannot be taken over.
 caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node);
 
 }  // namespace understudy

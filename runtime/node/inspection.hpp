@@ -19,7 +19,8 @@ namespace understudy {
 /// A summary of one replica's state for the simulator's invariant checks.
 struct replica_view {
   std::string_view service;
-  /// For example "leader" or "follower". The value is "ending" during a role change.
+  /// The replica's current role, for example "leader" or "follower". The value is "ending" during a
+  /// role change.
   std::string_view role;
   understudy::epoch epoch;
   node_id leader;  ///< The leader that the replica follows, or the null id.
@@ -29,13 +30,14 @@ struct replica_view {
   /// The members of the replication group according to this replica, with the voters first.
   std::span<const node_id> members = {};
   std::size_t voters = 0;
-  /// The time at which the replica's store was opened. State that was not on disk at that time is
-  /// lost.
+  /// The time at which the replica last loaded its state from disk. Earlier state that had not been
+  /// written to disk is lost.
   time_point opened_at{};
   /// True for a leader that was elected although entries acknowledged by a majority may have been
   /// lost from all disks.
   bool elected_after_loss = false;
-  /// True for a witness, which stores no records and only log entries without payload.
+  /// True if the replica is a witness: a voter that stores no application records, and stores log
+  /// entries without their payload.
   bool witness = false;
   /// A digest of the set of applied entries, in groups where every replica accepts writes. 0 in
   /// groups with a single leader.
@@ -52,8 +54,8 @@ class inspectable {
   /// Returns a digest of the epoch and payload of the log entry at `index`, or nullopt if the entry
   /// is no longer in memory.
   virtual std::optional<std::uint64_t> entry_digest(log_index index) const = 0;
-  /// Returns the group clock's time in milliseconds at which the entry at `index` was created, or
-  /// nullopt if the entry is no longer in memory.
+  /// Returns the creation time of the log entry at `index`, in milliseconds on the clock that the
+  /// replication group shares through its log. Returns nullopt if the entry is no longer in memory.
   virtual std::optional<std::int64_t> entry_time_ms(log_index index) const = 0;
   /// Returns an order-independent digest of all records.
   virtual std::uint64_t state_digest() const = 0;

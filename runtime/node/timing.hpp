@@ -12,7 +12,8 @@ namespace understudy {
 struct timing {
   /// The interval at which each node sends a heartbeat to every other node.
   std::chrono::milliseconds heartbeat{20};
-  /// A node is suspected after this time without a heartbeat, regardless of `phi_threshold`.
+  /// The time without a heartbeat after which a node is suspected of failure, even if the phi
+  /// accrual failure detector has not reached `phi_threshold`.
   std::chrono::milliseconds heartbeat_timeout{400};
   /// The threshold at which the phi accrual failure detector suspects a node. A value of 8
   /// corresponds to one false suspicion in 10^8 heartbeat intervals.
@@ -22,15 +23,16 @@ struct timing {
   /// The lower bound of the election timeout. A follower campaigns after receiving nothing from a
   /// leader for a random time between this value and twice this value.
   std::chrono::milliseconds election_timeout_min{150};
-  /// A node whose event loop is stalled for longer than this time, for example in a handler that
-  /// never returns, counts as failed. The value exceeds `request_timeout`, so that clients do not
-  /// resend the request that caused the stall to the next leader.
+  /// How long a node's event loop may be stalled, for example in a handler that never returns,
+  /// before the node counts as failed. The value exceeds `request_timeout`, so that a client gives
+  /// up before the failover. Otherwise the client would resend the request that caused the stall
+  /// and also stall the next leader.
   std::chrono::milliseconds stall_timeout{30'000};
   /// How long a client waits for a reply before reporting the request's outcome as unknown.
   std::chrono::milliseconds request_timeout{5000};
 
-  /// Returns the defaults of the profile "fast", "local", "lan" or "wan", or nullopt for any other
-  /// name.
+  /// Returns the default intervals and timeouts of the named preset: "fast", "local", "lan" or
+  /// "wan". Returns nullopt for any other name.
   static std::optional<timing> profile(std::string_view name);
 };
 

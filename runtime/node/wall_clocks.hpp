@@ -47,8 +47,11 @@ class wall_clocks {
 
  private:
   struct clock_estimate {
-    std::int64_t delta_ms;           ///< The largest offset in the current window.
-    std::int64_t previous_delta_ms;  ///< The largest offset in the previous window.
+    /// The largest difference (peer's wall clock minus local monotonic clock) observed in the
+    /// current 5-second window.
+    std::int64_t delta_ms;
+    /// The value that `delta_ms` had at the end of the previous 5-second window.
+    std::int64_t previous_delta_ms;
     time_point window_start;
 
     std::int64_t wall_ms_at(time_point now) const;

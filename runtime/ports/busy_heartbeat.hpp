@@ -14,8 +14,9 @@
 
 namespace understudy {
 
-/// Sends and receives busy heartbeats. This base class does neither, so a long operation looks like
-/// a node failure.
+/// Sends and receives busy heartbeats, which tell other nodes that a node is alive while its event
+/// loop runs one long operation. This base class sends and receives nothing, so a long operation
+/// looks like a node failure.
 class busy_heartbeat {
  public:
   virtual ~busy_heartbeat() = default;
@@ -26,8 +27,9 @@ class busy_heartbeat {
   /// Sets the label of the handler that the event loop is running, or null when the handler has
   /// returned. The label appears in log messages about slow handlers and must never be freed.
   virtual void set_current_handler(const char* label) { (void)label; }
-  /// Accepts busy heartbeats from `node` only if they carry `incarnation`. With 0, ignores all busy
-  /// heartbeats from `node`.
+  /// Accepts busy heartbeats ("alive, but in a long operation") from `node` only if they carry
+  /// `incarnation`, the id of that node's current process start. If `incarnation` is 0, ignores all
+  /// busy heartbeats from `node`.
   virtual void set_incarnation(node_id node, std::uint64_t incarnation) {
     (void)node;
     (void)incarnation;
@@ -43,7 +45,8 @@ class busy_heartbeat {
 /// A scope guard that labels the running handler for reports about slow handlers.
 class handler_scope {
  public:
-  /// Sets `label` as the current handler. The label must never be freed.
+  /// Publishes `label` as the name of the running message handler, for log messages about slow
+  /// handlers. The label must never be freed.
   handler_scope(busy_heartbeat& heartbeat, const char* label) : heartbeat_(heartbeat) {
     heartbeat_.set_current_handler(label);
   }

@@ -81,15 +81,16 @@ class disk {
   virtual status remove(const std::string& path) = 0;
   /// Makes the creations, renames and deletions of entries in `directory` durable.
   virtual status sync_directory(const std::string& directory) = 0;
-  /// Returns an id for the current boot of the machine, or 0 if the id is unknown. As long as the
-  /// id is unchanged, the page cache has survived, so all written data is readable even without a
-  /// sync.
+  /// Returns an id for the current boot of the machine, or 0 if the id is unknown. An unchanged id
+  /// shows that the machine has not rebooted, so data that was written but not synced is still
+  /// readable from the page cache.
   virtual std::uint64_t boot_id() = 0;
   /// Returns false if the data directory has been deleted or replaced since the disk was opened.
   virtual bool is_in_place() { return true; }
-  /// Switches to the directory that is now at the configured path, and claims the directory for
-  /// `node` of `cluster`. Creates the directory if necessary. Returns wrong_owner if the directory
-  /// is in use or belongs to another node.
+  /// Takes over the directory that is now at the configured data path, for example after the old
+  /// directory was deleted, and marks the directory as belonging to `node` of `cluster`. Creates
+  /// the directory if necessary. Returns wrong_owner if the directory is in use or belongs to
+  /// another node.
   virtual status claim(const std::string& cluster, const std::string& node) {
     (void)cluster, (void)node;
     return done{};

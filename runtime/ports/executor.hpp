@@ -16,9 +16,11 @@ namespace understudy {
 /// A FIFO job queue of the executor. The jobs of one lane run sequentially in submission order, and
 /// different lanes run concurrently.
 enum class lane : unsigned char {
-  log,   ///< Log appends, which clients wait for.
-  sync,  ///< Background syncs of written data, which no client waits for.
-  bulk,  ///< Segment preallocation, reads of old log entries, and snapshots.
+  log,   ///< The queue for appends to the replicated log, which clients wait for.
+  sync,  ///< The queue for background syncs of written data, which no client waits for.
+  /// The queue for bulk disk work: preallocating log segment files, reading old log entries, and
+  /// snapshots.
+  bulk,
   idle,  ///< Long-running, low-priority jobs that use only spare CPU time.
 };
 /// The number of values of `lane`.
@@ -32,9 +34,9 @@ class executor {
   /// throw. `job` must own all data that it accesses, because the receiver may terminate before the
   /// job runs.
   virtual void run(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) = 0;
-  /// Like run() on lane::idle, for a long job that is divided into steps of a few milliseconds.
-  /// `step` returns true while more steps remain. If the machine has no spare CPU time, the
-  /// remaining steps run at normal priority.
+  /// Runs a long job at low priority by calling `step` until `step` returns false, and then runs
+  /// `on_done` in the context of `receiver`. Each step should take a few milliseconds. If the
+  /// machine has no spare CPU time, the remaining steps run at normal priority.
   virtual void run_steps(std::function<bool()> step, caf::actor receiver, task on_done) {
     run(
         lane::idle,
@@ -44,9 +46,10 @@ class executor {
         },
         std::move(receiver), std::move(on_done));
   }
-  /// Like run(), for a short job that does not wait for a device, such as a small write to the page
-  /// cache. If the lane is idle, the job may run on the calling thread before this function
-  /// returns. In both cases, `on_done` is sent to `receiver` as a message.
+  /// Runs a short job that does not wait for a device, such as a small write to the page cache. If
+  /// the queue `job_lane` is idle, the job may run on the calling thread before this function
+  /// returns. Otherwise the job is queued as by run(). In both cases, `on_done` is sent to
+  /// `receiver` as a message.
   virtual void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver,
                               task on_done) {
     run(job_lane, std::move(job), std::move(receiver), std::move(on_done));

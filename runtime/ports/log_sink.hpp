@@ -40,7 +40,8 @@ constexpr std::optional<severity> severity_of(std::string_view name) {
 
 /// One key-value pair of a structured log record.
 struct log_field {
-  /// The key. The referenced characters must stay valid until log_sink::write() returns.
+  /// The key of the log field. The referenced characters must stay valid until log_sink::write()
+  /// returns.
   std::string_view name;
   /// The value as text.
   std::string value;

@@ -26,7 +26,8 @@ enum class probe_kind : unsigned char {
 
 /// Describes one health check probe.
 struct probe_request {
-  /// The type of the probe, which determines the fields that apply.
+  /// The type of the health probe (TCP, HTTP or command), which determines which other fields of
+  /// this struct apply.
   probe_kind kind = probe_kind::tcp;
   endpoint address;        ///< The target of a TCP or HTTP probe. The host must be an IP address.
   std::string path = "/";  ///< The path that an HTTP probe requests.

@@ -30,12 +30,18 @@ namespace understudy {
 
 /// The type of a vip_event.
 enum class vip_event_kind : unsigned char {
-  expired,      ///< The hold deadline has passed, and the manager has released the addresses.
-  removed,      ///< Another program removed an address from the interface, or renewal failed.
-  duplicate,    ///< Another machine claims one of the addresses (see vip_event::claimed_by).
-  link_down,    ///< The interface has lost its carrier, is down or no longer exists.
-  link_up,      ///< The interface is up and has a carrier again.
-  mac_changed,  ///< The interface has a new MAC address, so the neighbours' caches are stale.
+  /// The deadline set by acquire() or hold_until() has passed, so the virtual IP addresses were
+  /// removed from the network interface.
+  expired,
+  /// Another program removed a virtual IP address from the network interface, or extending the
+  /// address's lifetime in the kernel failed.
+  removed,
+  duplicate,  ///< Another machine uses one of the virtual IP addresses (see vip_event::claimed_by).
+  link_down,  ///< The interface has lost its carrier, is down or no longer exists.
+  link_up,    ///< The interface is up and has a carrier again.
+  /// The network interface has a new MAC address, so the ARP and neighbour caches of other hosts
+  /// are stale.
+  mac_changed,
 };
 
 /// An asynchronous notification about the virtual IP addresses or the interface.
@@ -43,7 +49,8 @@ struct vip_event {
   /// The type of the event.
   vip_event_kind kind;
   std::string reason;  ///< A human-readable description of the event.
-  /// The MAC address of the other machine in a `duplicate` event. All zeros in other events.
+  /// In a `duplicate` event, the MAC address of the other machine that uses a virtual IP address.
+  /// All zeros in other events.
   hardware_address claimed_by{};
 };
 
@@ -62,25 +69,28 @@ class vip_manager {
   /// Subscribes `watcher` to events, replacing the previous watcher. `f` runs in the context of
   /// `watcher`.
   virtual void watch(caf::actor watcher, event_callback f) = 0;
-  /// Adds the addresses to the interface, announces the addresses once, and holds the addresses
-  /// until `until`. Fails with io_failed if the deadline has passed, another program has configured
-  /// an address, or the kernel rejects an address. After a failure, no address is held.
+  /// Adds the virtual IP addresses to the network interface and announces them once. The addresses
+  /// are removed automatically at `until`, unless hold_until() extends that deadline. Fails with
+  /// io_failed if `until` has passed, another program has configured one of the addresses, or the
+  /// kernel rejects an address. After a failure, this node holds none of the addresses.
   virtual void acquire(time_point until, caf::actor receiver, status_callback on_done) = 0;
-  /// Extends the hold deadline to `until`, which must not be earlier than the current deadline. Has
-  /// no effect while the addresses are not held.
+  /// Postpones the automatic release of the virtual IP addresses to `until`, which must not be
+  /// earlier than the current release deadline. Has no effect while this node does not hold the
+  /// addresses.
   virtual void hold_until(time_point until) = 0;
-  /// Removes the addresses from the interface. Succeeds if the addresses are not held, and fails
-  /// with io_failed if the kernel cannot remove an address.
+  /// Removes the virtual IP addresses from the network interface. Also succeeds if this node does
+  /// not hold the addresses. Fails with io_failed if the kernel cannot remove an address.
   virtual void release(caf::actor receiver, status_callback on_done) = 0;
   /// Announces the addresses with gratuitous ARP and unsolicited neighbour advertisements. Has no
   /// effect while the addresses are not held.
   virtual void announce() = 0;
-  /// Runs duplicate address detection. After `wait`, calls `on_done` with the MAC addresses of the
-  /// machines that claimed one of the addresses. The list includes mac_address() if another program
-  /// has configured an address on this interface. Call only while the addresses are not held.
+  /// Checks whether other machines use one of the virtual IP addresses (duplicate address
+  /// detection). After `wait`, calls `on_done` with the MAC addresses of those machines. The result
+  /// includes this interface's own MAC address if another local program has configured one of the
+  /// virtual addresses. Call only while this node does not hold the virtual addresses.
   virtual void probe(duration wait, caf::actor receiver, probe_callback on_done) = 0;
 
-  /// Returns the managed addresses, whether or not the addresses are currently held.
+  /// Returns the configured virtual IP addresses, whether or not this node currently holds them.
   virtual const std::vector<ip_prefix>& addresses() const = 0;
   /// Returns the current MAC address of the interface.
   virtual hardware_address mac_address() const = 0;

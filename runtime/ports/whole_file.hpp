@@ -26,8 +26,8 @@ status replace_file(disk& storage, const std::string& path,
 result<std::string> read_whole_file(disk& storage, const std::string& path, std::size_t bytes_max);
 
 /// Returns the newer_format error for a file whose format `version` exceeds `version_max`, the
-/// highest supported version. `description` precedes the version in the message, for example
-/// "written in log format".
+/// highest supported version. `description` is the text before the version number in the error
+/// message, for example "written in log format".
 failure newer_format_error(const std::string& path, std::string_view description,
                            std::uint64_t version, std::uint64_t version_max);
 

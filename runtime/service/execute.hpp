@@ -2,11 +2,11 @@
 /// Runs one request handler or periodic task on a record_view. All replication patterns use these
 /// functions, so exceptions and unknown request types are treated identically everywhere.
 ///
-/// The view collects the changes. The caller keeps the changes on success, and must discard the
-/// changes after a rejection.
+/// The view collects the changes to the records. The caller keeps the changes on success, and must
+/// discard the changes after a rejection.
 ///
-/// A handler's exception becomes a rejection. The exception is state_failure, which propagates: the
-/// state store is unreadable, and the replica must be reopened.
+/// If a handler throws, the request is rejected. Only `state_failure` propagates to the caller
+/// instead: it means that the record store is unreadable and the replica must be reopened.
 
 #include <understudy/service.hpp>
 

@@ -27,8 +27,9 @@ struct key_set {
   /// True if the request needs all records atomically, which is possible only with one partition.
   bool all_records = false;
 
-  /// Extends this set to cover `other`, for a request that combines two operations. If `other` is
-  /// anything but a list of keys, the result requires `all_records`.
+  /// Adds the records in `other` to this set, for a request that combines two operations. If
+  /// `other` sets any field except `keys`, this set then needs all records of the service
+  /// (`all_records`).
   void merge(key_set other);
 };
 

@@ -35,8 +35,9 @@ struct read_policy {
   /// For reads that are not linearizable: the lowest log index that the read must reflect. Pass
   /// outcome::index of an earlier request to get read-your-writes and monotonic reads across nodes.
   log_index min_index{};
-  /// The equivalent of `min_index` for leader-leader and leaderless replication, where it applies
-  /// to writes too. Pass outcome::session_token, an encoded version vector.
+  /// For leader-leader and leaderless replication: an encoded version vector of the writes that a
+  /// read or write must see. Pass outcome::session_token of an earlier request to get
+  /// read-your-writes. Other replication patterns use `min_index`.
   std::string min_vector{};
 
   friend bool operator==(const read_policy&, const read_policy&) = default;

@@ -30,10 +30,12 @@ class record_kinds {
     std::string name = {};
     bool has_name = false;
     bool is_used = false;
-    record_merger merge = nullptr;  ///< If null, handlers see the newest version.
+    /// Merges concurrent versions of a record. If null, handlers see the newest version.
+    record_merger merge = nullptr;
 
     std::string display_name() const { return type.getShortDisplayName().cStr(); }
-    /// Returns the prefix of this kind's stored keys, or an empty string if the kind has no name.
+    /// Returns the prefix of the stored keys of this record type, or an empty string if the type
+    /// has no namespace name.
     std::string prefix() const;
   };
 
@@ -50,7 +52,8 @@ class record_kinds {
   /// type id is `type`.
   template <class F>
   void with_view(record_view& base, std::uint64_t type, F&& f) const;
-  /// Returns a description of the first two kinds whose keys could collide, or an empty string.
+  /// Returns a description of the first two record types whose keys could collide, or an empty
+  /// string if no keys can collide.
   std::string validate() const;
 
  private:
@@ -60,12 +63,12 @@ class record_kinds {
   std::vector<kind> kinds_;
 };
 
-/// A view of the records of one kind, which adds and strips the kind's key prefix. size() and
-/// clear() scan the records of all kinds.
+/// A view that shows only the records of one record type (kind), by adding and stripping that
+/// type's key prefix. size() and clear() must scan the records of all types.
 class kind_view final : public record_view {
  public:
-  /// Creates a view of the keys in `base` that start with `prefix`. An empty prefix selects the
-  /// unprefixed kind.
+  /// Creates a view of the keys in `base` that start with `prefix`. An empty prefix selects the one
+  /// record type whose keys have no prefix.
   kind_view(record_view& base, std::string prefix) : base_(base), prefix_(std::move(prefix)) {}
 
   record_bytes get(std::string_view key) override { return base_.get(full_key(key)); }

@@ -116,7 +116,9 @@ class request_changes {
 
   std::vector<value_type> changes_;
   bool cleared_ = false;
-  mutable index_map latest_;  ///< Covers the changes at positions below `indexed_`.
+  /// Maps each key to the position of its newest change in `changes_`. Covers only the positions
+  /// below `indexed_`.
+  mutable index_map latest_;
   mutable std::size_t indexed_ = 0;
 };
 

@@ -17,15 +17,18 @@ enum class event_kind : std::uint8_t {
   frame,          ///< A frame arrives at node `to`.
   damaged_frame,  ///< A frame arrives at node `to` with flipped bits.
   timer,          ///< A timer of node `to` fires.
-  disk_job,       ///< The first job in executor lane `from` of node `to` finishes.
-  call,           ///< The simulator runs a callback, such as a fault or a test's after() function.
+  /// The oldest disk job in one job queue of node `to` finishes. `from` is the index of that queue
+  /// (executor lane).
+  disk_job,
+  call,  ///< The simulator runs a callback, such as a fault or a test's after() function.
 };
 
 struct event {
   event_kind kind = event_kind::call;
   std::uint32_t from = 0;
   std::uint32_t to = 0;
-  /// For `timer` and `disk_job`, identifies the node incarnation that scheduled the event.
+  /// For `timer` and `disk_job` events, the node's number of starts when the event was scheduled.
+  /// Identifies the process to which the event belongs.
   std::uint64_t start_count = 0;
   time_point deadline{};  ///< For `timer`, the deadline on the node's local clock.
   frame payload{};
@@ -45,8 +48,8 @@ class event_queue {
   void clear();
 
  private:
-  // Heap entries hold only a slot index, so that heap operations do not move the large events. The
-  // slots are reused.
+  // An element of the event heap. Holds an index into `slots_` instead of the event itself, so that
+  // heap operations do not move the large events. The elements of `slots_` are reused.
   struct entry {
     duration time;
     std::uint64_t sequence;

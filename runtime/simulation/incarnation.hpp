@@ -22,7 +22,8 @@ class incarnation {
  public:
   world* sim = nullptr;
   std::uint32_t node_index = 0;  ///< The index of the node in world::nodes().
-  /// The number of the node's start that created this incarnation, from 1.
+  /// The ordinal number of this incarnation (process) of the node: 1 for the first start, 2 for the
+  /// first restart, and so on.
   std::uint64_t start_count = 0;
   std::string name;
   bool alive = true;
@@ -36,7 +37,8 @@ class incarnation {
   std::vector<caf::actor> extra_actors;
   /// The number of actors of this incarnation that have not terminated.
   std::int64_t live_actors = 0;
-  /// True once the root actor has terminated. The next two fields give the reason.
+  /// True once the node's root actor has terminated. `graceful_exit` and `exit_reason` then tell
+  /// why.
   bool root_exited = false;
   bool graceful_exit = false;
   std::string exit_reason;

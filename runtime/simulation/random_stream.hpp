@@ -38,9 +38,11 @@ class seed_tree {
   explicit seed_tree(std::uint64_t seed) : seed_(seed) {}
 
   std::uint64_t seed() const { return seed_; }
-  /// Returns a new stream for `name`. The same seed and name always give the same sequence.
+  /// Returns a new random number stream for the consumer `name`. The same seed and name always give
+  /// the same sequence.
   random_stream stream(std::string_view name) const;
-  /// Returns a subtree for `name`, whose streams are independent of the streams of this tree.
+  /// Returns a child seed_tree for `name`, whose random number streams are independent of the
+  /// streams of this tree.
   seed_tree branch(std::string_view name) const;
 
  private:

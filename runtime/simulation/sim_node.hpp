@@ -26,7 +26,8 @@ class world;
 class incarnation;
 struct event;
 
-/// Identifies a node of a foreign cluster that has the same cluster name. See foreign_cluster.hpp.
+/// Identifies a node of a foreign cluster: a second, misconfigured cluster that has the same name
+/// as the tested cluster. See foreign_cluster.hpp.
 struct foreign_identity {
   std::string claimed_name;  ///< The node name that the foreign node presents to peers.
   /// The node of the tested cluster whose address appears in the foreign node's configuration.
@@ -47,28 +48,31 @@ class node {
   node_id id() const { return id_; }
   /// Returns true if the node is in the cluster's configuration.
   bool is_member() const { return is_member_; }
-  /// Returns the identity of a node of a foreign cluster, or nullopt for any other node.
+  /// Returns the identity that this node presents if the node belongs to a foreign cluster (a
+  /// misconfigured second cluster with the same name). Returns nullopt for any other node.
   const std::optional<foreign_identity>& foreign() const { return foreign_; }
-  /// Returns the program that the next start runs.
+  /// Returns the program that this simulated node runs when the node is next started.
   const node_program& program() const { return program_; }
 
-  /// Starts a new incarnation on the existing disk. Does nothing if the node is running. If the
-  /// node is stopping, the new incarnation starts after the stop completes.
+  /// Starts a new process on this node, with the existing disk contents. Does nothing if the node
+  /// is running. If the node is shutting down, the new process starts after the shutdown completes.
   void start();
   /// Simulates a power loss. Each unsynced write is lost, kept or torn, and running disk jobs are
   /// interrupted partway. Does nothing if the node is down.
   void crash();
-  /// Simulates `kill -9`. Like crash(), except that unsynced writes survive in the page cache.
+  /// Simulates `kill -9` of the node's process. Unlike in the power loss that crash() simulates,
+  /// unsynced writes survive in the page cache.
   void kill();
   /// Crashes the node if the node is running, and then starts the node.
   void restart();
-  /// Like restart(), but replaces the disk with an empty disk.
+  /// Crashes the node if the node is running, and then starts the node with an empty disk.
   void restart_empty();
   /// Simulates SIGSTOP. Events for the node are deferred until resume(). The node's clocks keep
   /// running.
   void pause();
-  /// Simulates an event loop that is blocked by a long-running handler. Like pause(), except that
-  /// peers still receive the node's busy heartbeats.
+  /// Simulates an event loop that is blocked by a long-running handler. The node handles no events
+  /// until resume(). Unlike after pause(), peers still receive busy heartbeats, which tell that the
+  /// process is alive but blocked.
   void stall();
   /// Ends a pause or a stall, and delivers the deferred events.
   void resume();
@@ -90,23 +94,25 @@ class node {
   bool powered_off() const { return powered_off_; }
   /// Returns true between pause() or stall() and the next resume().
   bool paused() const { return paused_; }
-  /// Returns true if a graceful shutdown was requested since the last start. A stopping node closes
-  /// the listeners first, so clients cannot connect.
+  /// Returns true if a graceful shutdown was requested since the last start. A stopping node first
+  /// closes its listening sockets, so clients cannot connect.
   bool stopping() const { return stopping_; }
-  /// Returns the virtual time of the node's last busy heartbeat. Returns nullopt if the node is
-  /// down or has not stalled since the last start.
+  /// Returns the virtual time of the node's last busy heartbeat, the signal that a node sends while
+  /// its event loop is blocked. Returns nullopt if the node is down or has not been blocked by
+  /// stall() since the last start.
   std::optional<duration> last_busy_heartbeat() const;
   /// Returns the number of times that the node has been started.
   std::uint64_t start_count() const { return start_count_; }
-  /// Returns the reason why the last incarnation exited or failed to start, or an empty string.
+  /// Returns the reason why the node's last process exited or failed to start, or an empty string.
   const std::string& exit_message() const { return exit_message_; }
 
-  /// Returns the context of the running incarnation, or null if the node is down.
+  /// Returns the context (clock, disk, network and other services) of the node's running process,
+  /// or null if the node is down.
   const node_ptr& context() const;
-  /// Returns the root actor of the running incarnation, or null if the node is down.
+  /// Returns the root actor of the node's running process, or null if the node is down.
   caf::actor root() const;
-  /// Returns the replicas that are registered for inspection. The list is empty if the node is
-  /// down.
+  /// Returns the replicas on this node that have registered for invariant checks and inspection by
+  /// tests. Returns an empty list if the node is down.
   /// @internal
   const std::vector<const inspectable*>& replicas() const;
   /// Spawns an additional actor, such as a test client, on the running node. The actor is killed
@@ -125,8 +131,9 @@ class node {
   std::size_t index() const { return index_; }
   /// @internal
   incarnation* current_incarnation() const { return incarnation_.get(); }
-  /// Runs `f` and then all ready actors. Afterwards handles an exit of the root actor, or checks
-  /// the replicas' invariants.
+  /// Runs one iteration of the node's event loop: calls `f` and then runs all actors that have
+  /// messages. If the node's root actor has exited, then handles that exit. Otherwise checks the
+  /// invariants of the node's replicas.
   /// @internal
   void run_iteration(const std::function<void()>& f);
   /// Queues an event that arrived while the node was paused. resume() delivers the event.

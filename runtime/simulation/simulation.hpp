@@ -58,7 +58,8 @@ struct simulation_options {
   /// The delay after which a node restarts if the node's root actor exits unexpectedly, as under a
   /// process supervisor. 0 disables the automatic restart.
   duration restart_delay{0};
-  /// If true, the timeline also includes debug log messages.
+  /// If true, the timeline (the simulation's log of node messages and faults) also includes debug
+  /// log messages.
   bool debug_logs = false;
 };
 
@@ -81,9 +82,9 @@ class simulation {
   [[nodiscard]] bool run_until(const std::function<bool()>& done, duration limit);
   /// Schedules `f` to run as a separate event after `delay` of virtual time.
   void after(duration delay, std::function<void()> f);
-  /// Sets a hook that runs after each actor step, also within one event, and receives the node's
-  /// name. The hook may send messages to that node's actors, to emulate another thread of the
-  /// process, such as a socket or HTTP thread.
+  /// Sets a hook that runs after each step of an actor, even between the steps of one simulation
+  /// event. The hook receives the name of the actor's node. The hook may send messages to that
+  /// node's actors, to emulate another thread of the process, such as a socket or HTTP thread.
   void set_step_hook(std::function<void(const std::string& node)> f);
 
   /// Returns the node called `name`. Throws simulation_failure if no such node exists.
@@ -101,9 +102,9 @@ class simulation {
   /// `fault_plan::generate` expanded into concrete faults. Throws simulation_failure if a fault
   /// names an unknown node or too few nodes.
   fault_plan play(fault_plan plan);
-  /// Sets the function that names the current leader, for faults that target `current_leader`. If
-  /// no locator is set or the locator returns an empty name, such faults target the node with the
-  /// lowest name.
+  /// Sets the function that returns the name of the current leader. Faults that target
+  /// `current_leader` call `locator` to choose a node. If no function is set or the function
+  /// returns an empty name, such faults target the node with the lowest name.
   void set_leader_locator(std::function<std::string()> locator);
   /// Sets a predicate that runs before a fault wipes or overwrites a node's disk, as
   /// fault_kind::replace does. If the predicate returns false, the fault is skipped.
@@ -112,7 +113,8 @@ class simulation {
   /// heal_all(). Returns the generated plan. Call run_for() or run_until() afterwards to check
   /// liveness.
   fault_plan run_with_faults(intensity level, duration length);
-  /// Like the overload above, but generates the faults from `generator`.
+  /// Injects random faults generated from the options `generator`, and then calls heal_all().
+  /// Returns the generated fault plan.
   fault_plan run_with_faults(const generator_options& generator);
   /// Heals the network and all disks and clocks, resumes paused nodes, and restarts nodes that are
   /// down. Cancels the remaining faults of all plans.
@@ -124,8 +126,8 @@ class simulation {
   /// A check of one replica. Returns a description of the violation, or nullopt if the check
   /// passes.
   using replica_check = std::function<std::optional<std::string>(sim::node&, const inspectable&)>;
-  /// Registers a check that runs for each replica of a node after an event has reached one of the
-  /// node's replicas. The check runs after the replica's own check_invariants().
+  /// Registers an invariant check for replicas. Whenever a simulation event has reached any replica
+  /// on a node, `f` runs for each replica on that node, after the replica's own check_invariants().
   void add_replica_check(replica_check f);
   /// Returns a hash of all events and log messages so far. The hash covers each event's time, kind,
   /// sender and receiver, and the type and bytes of each frame.
@@ -138,8 +140,8 @@ class simulation {
   std::uint64_t seed() const;
   /// Returns the most recent log messages and faults, oldest first.
   const sim::timeline& timeline() const;
-  /// Aborts the run by throwing simulation_failure with `message`, the seed and the last entries of
-  /// the timeline.
+  /// Aborts the simulation by throwing simulation_failure with `message`, the seed, and the most
+  /// recent log messages and faults.
   [[noreturn]] void fail(const std::string& message) const;
 
  private:

@@ -50,8 +50,9 @@ class world {
   void set_leader_locator(std::function<std::string()> locator) {
     leader_locator_ = std::move(locator);
   }
-  /// Returns the name from the leader locator, or the lowest node name if the locator gives no
-  /// name.
+  /// Returns the name of the current leader, as given by the function passed to
+  /// set_leader_locator(). Returns the lowest node name if that function is unset or names no
+  /// leader.
   std::string leader() const;
   /// Sets the predicate that decides whether a fault may destroy a node's disk. Without a
   /// predicate, any disk may be destroyed.
@@ -76,11 +77,11 @@ class world {
   bool step(duration limit);
   void run_to(duration end);
   bool run_until(const std::function<bool()>& done, duration limit);
-  /// Runs `f` and then all ready actors. Attributes all actors that were spawned or terminated
-  /// meanwhile to `process`.
+  /// Runs `f` and then all actors that have messages. Counts each actor that is spawned or
+  /// terminated meanwhile as an actor of the simulated node process `process`.
   void run_iteration(incarnation& process, const std::function<void()>& f);
-  /// Makes the actor `to` of `process` handle a frame or a task immediately, as the first step of
-  /// an iteration.
+  /// Delivers `message`, a network frame or a task, to the actor `to` of the simulated node process
+  /// `process`. The actor handles the message immediately, before any other actor runs.
   template <class Message>
   void deliver(const incarnation& process, const caf::actor& to, Message message) {
     system_.deliver_now(to, std::move(message));
@@ -103,7 +104,8 @@ class world {
   std::uint64_t event_count() const { return event_count_; }
   [[noreturn]] void fail(const std::string& message);
 
-  /// Incremented by heal_all(). Scheduled faults from an earlier generation are ignored.
+  /// The number of calls to heal_all(). A fault that was scheduled under a lower number is ignored,
+  /// which is how heal_all() cancels scheduled faults.
   std::uint64_t plan_generation = 0;
 
  private:
@@ -126,7 +128,8 @@ class world {
   /// Counts consecutive events without progress of the virtual time, to detect livelocks.
   std::uint64_t events_at_current_time_ = 0;
   random_stream workload_random_;
-  /// In insertion order. Events refer to a node by the index in this vector.
+  /// The simulated nodes, in the order in which the nodes were added. Events refer to a node by the
+  /// index in this vector.
   std::vector<std::unique_ptr<node>> nodes_;
   std::function<std::string()> leader_locator_;
   std::function<bool(const std::string&)> disk_loss_guard_;

@@ -49,9 +49,9 @@ bool should_restart(restart kind, bool clean_exit);
 /// Returns the index of the first child that is restarted when the child at index `failed` fails.
 std::size_t first_affected(strategy kind, std::size_t failed);
 
-/// Returns the delay before consecutive restart number `attempt`, counted from 1. The delay lies
-/// between half and all of min(backoff_min * 2^(attempt-1), backoff_max), and `random` selects the
-/// jitter.
+/// Returns how long to wait before restarting a child actor that has failed `attempt` times in a
+/// row (at least 1). The upper bound is min(backoff_min * 2^(attempt-1), backoff_max). `random`
+/// selects a delay between half of that bound and the full bound.
 duration backoff(const restart_policy& policy, std::size_t attempt, std::uint64_t random);
 
 /// Counts restarts within a sliding window.
@@ -68,8 +68,8 @@ class restart_window {
   std::deque<time_point> times_;
 };
 
-/// Counts the consecutive failures of one child. The count restarts at 1 if the child ran for a
-/// whole restart window before failing.
+/// Counts the consecutive failures of one supervised actor. A failure counts as the first again if
+/// the actor had run for at least restart_policy::window.
 class failure_streak {
  public:
   /// Records that a child that started at `started_at` failed at `now`. Returns the number of the

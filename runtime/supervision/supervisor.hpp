@@ -40,7 +40,8 @@ struct child_spec {
   /// restart. May throw.
   std::function<caf::actor(caf::actor_system&)> start;
   understudy::restart restart = restart::permanent;
-  /// How long the supervisor waits after sending user_shutdown before killing the child.
+  /// How long the supervisor waits for the child actor to exit after the graceful shutdown request
+  /// (user_shutdown). The supervisor then kills the child.
   duration drain_timeout = std::chrono::seconds{5};
 };
 
@@ -77,7 +78,8 @@ class supervisor final : public node_actor {
     phase state = phase::waiting;
     caf::actor actor;
     time_point started_at{};
-    /// Incremented on each start and termination, to detect stale timers.
+    /// Incremented on each start and termination of the child actor, so that timers set before that
+    /// change can be ignored.
     std::uint64_t generation = 0;
     supervision::failure_streak streak;
   };
@@ -108,9 +110,11 @@ class supervisor final : public node_actor {
   supervision::restart_window window_;
 
   static constexpr std::size_t no_child = static_cast<std::size_t>(-1);
-  /// The index of the first child that is being stopped, or no_child.
+  /// The lowest index in `children_` of the children that are being stopped for a restart or
+  /// shutdown, or no_child if none are being stopped.
   std::size_t stop_from_ = no_child;
-  /// The delay between stopping and restarting these children. Unused during shutdown.
+  /// How long to wait before restarting the children from index `stop_from_` onward, once they have
+  /// stopped. Unused during shutdown.
   duration restart_delay_{};
   std::uint64_t group_generation_ = 0;
   bool shutting_down_ = false;

@@ -75,7 +75,8 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   struct partition_state {
     std::shared_ptr<service_client> client;
     std::vector<typed_handler> handlers;
-    /// Maps the sequence numbers of `client` to the sequence numbers of this client.
+    /// Maps each request's sequence number in the per-partition `client` to the number that
+    /// `partitioned_client::submit` returned for the request.
     std::unordered_map<request_sequence, request_sequence> sequence_map;
     log_index highest_index;  ///< The highest log index in any outcome from the partition.
   };

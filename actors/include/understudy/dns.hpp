@@ -34,7 +34,7 @@ class backend_table;
 
 /// The zone, the health checks and the limits of a `zone_server`.
 struct zone_server_options {
-  /// The names that the server answers.
+  /// The DNS names for which the server answers queries, and their backends.
   dns::zone zone;
   /// One health check for each backend of the zone, in the same order.
   std::vector<check_target> checks;

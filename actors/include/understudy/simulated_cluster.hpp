@@ -55,14 +55,14 @@ struct cluster_options {
   std::uint64_t seed = 1;
   /// The heartbeat intervals and timeouts of the nodes.
   understudy::timing timing = {};
-  /// The intensity of the fault plan that is generated from the seed if `plan` is not set.
+  /// How severe the generated faults are. Ignored if `plan` gives an explicit fault plan.
   intensity fault_intensity = intensity::rough;
   /// The length of the generated fault plan.
   duration fault_duration = std::chrono::seconds{10};
   /// An explicit fault plan for simulated_cluster::run_safety_phase(), instead of a generated plan.
   std::optional<fault_plan> plan = {};
-  /// If set, receives the end of the timeline when the cluster is destroyed. A failure report can
-  /// then include the timeline after the cluster is gone.
+  /// If set, receives the last lines of the simulation's event log (the timeline) when the cluster
+  /// is destroyed. A failure report can then include these lines after the cluster is gone.
   std::shared_ptr<std::string> final_timeline = {};
   /// The delay before a node that exited by itself is restarted, as by a process supervisor.
   duration restart_delay = std::chrono::milliseconds{200};
@@ -218,9 +218,9 @@ class simulated_cluster {
   bool is_caught_up(std::uint32_t partition) const;
 
   std::string service_;
-  /// Maps each service and singleton of the application to the actor that receives its requests;
-  /// the key none selects the service's replica. nullopt if the cluster runs an arbitrary node
-  /// program.
+  /// Maps the name of each service and singleton to the key of the actor that receives its
+  /// requests. An empty key stands for the service's replica. The whole map is nullopt if the
+  /// cluster was created from a `node_program` instead of an `app`.
   std::optional<std::map<std::string, actor_key, std::less<>>> targets_;
   partitioning partitions_;
   std::vector<std::string> groups_;  ///< The group names, by partition index.
@@ -233,7 +233,8 @@ class simulated_cluster {
   std::vector<std::string> witnesses_;
   replication_pattern replication_;
   std::map<std::string, unsigned> priorities_;
-  /// Keyed by node, client index, and service or singleton name (empty for the first service).
+  /// The simulated clients. The key is the node name, the client index on that node, and the name
+  /// of the service or singleton that the client calls (empty for the first service).
   std::map<std::tuple<std::string, unsigned, std::string>, std::unique_ptr<simulated_client>>
       clients_;
 };

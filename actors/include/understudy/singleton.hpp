@@ -54,8 +54,8 @@ struct singleton {
   factory start;
   /// The restart limit and the backoff for an instance that crashes.
   restart_policy restarts = {};
-  /// How long a node is ineligible after the instance has crashed more often than `restarts`
-  /// allows.
+  /// How long a node may not run the singleton after the instance on that node has crashed more
+  /// often than `restarts` allows.
   duration cooldown = std::chrono::seconds{60};
   /// @internal The functions that register the request types of expose() with a service.
   std::vector<std::function<void(service&)>> request_registrars = {};

@@ -24,8 +24,8 @@ void reset(follower_actor* self);
 void on_leader_contact(follower_actor* self);
 
 /// Returns true if the current leader appears alive, in which case the follower rejects the
-/// pre-vote from `requester` (Raft thesis, 9.6). For a quiescent follower, a pre-vote request from
-/// the leader itself shows that the leader has stepped down.
+/// pre-vote from `requester` (Raft thesis, 9.6). In an idle group without leader heartbeats, a
+/// pre-vote request from the leader itself shows that the leader has stepped down.
 bool is_leader_alive(follower_actor* self, node_id requester);
 
 /// Returns true if this replica is allowed to become a candidate.
@@ -38,8 +38,8 @@ void on_node_status(follower_actor* self, const node_status_changed& change);
 /// Returns true if the heartbeat monitor reports the leader's node as alive, so that the follower
 /// can do without leader heartbeats.
 bool can_quiesce(follower_actor* self);
-/// Leaves the quiescent state and restarts the election timer. Does nothing if the follower is not
-/// quiescent.
+/// Makes a follower of an idle group expect leader heartbeats again, and restarts the election
+/// timer. Does nothing if the follower already expects heartbeats.
 void unquiesce(follower_actor* self);
 
 }  // namespace understudy::election_timer

@@ -59,9 +59,11 @@ bool is_outranked(node_id self, const std::vector<node_id>& voters,
 /// The leader's state for balancing one partition.
 struct balancer_state {
   node_id preferred;  ///< The most preferred node that is currently eligible to lead.
-  /// When `preferred` became eligible, or the time of the last transfer attempt.
+  /// When the node `preferred` became eligible to lead, or when the leader last tried to transfer
+  /// leadership to that node.
   time_point eligible_since;
-  duration backoff;  ///< Delay from `eligible_since` to the next transfer attempt.
+  /// Delay from `eligible_since` to the next attempt to transfer leadership to `preferred`.
+  duration backoff;
 };
 
 namespace leader_balancer {
@@ -70,11 +72,12 @@ namespace leader_balancer {
 /// priorities are configured.
 bool is_enabled(const role_base& self);
 
-/// Starts a leadership transfer to the preferred node if a transfer is due. Call on every
-/// heartbeat.
+/// Starts a leadership transfer to the partition's preferred leader once that node has been
+/// eligible for long enough. Call on every heartbeat.
 void tick(leader_actor* self);
 
-/// Disables balancing for the current epoch, because an operator chose the current leader.
+/// Stops automatic leadership transfers for load balancing during the current epoch, because an
+/// operator chose the current leader.
 void pin_leader(leader_actor* self);
 
 /// Returns the extra delay before a follower campaigns in a new group. The delay is zero for the

@@ -22,18 +22,20 @@ namespace understudy {
 struct transfer_attempt {
   node_id target;  ///< The requested new leader, or none if any follower will do.
   time_point deadline;
-  node_id successor;    ///< The follower that was sent TimeoutNow, or none so far.
-  bool pinned = false;  ///< True if an operator requested the transfer.
+  /// The follower that was told to start an election (TimeoutNow), or none so far.
+  node_id successor;
+  bool pinned = false;  ///< True if an operator requested the leadership transfer.
 };
 
 /// The progress of the leader's own disk, used to detect a stalled disk.
 struct disk_progress {
-  log_index durable_index;  ///< The durable index at the last check.
-  time_point advanced_at;   ///< When the disk last made progress or had no pending writes.
+  /// The highest log index on the leader's disk at the last check for a stall.
+  log_index durable_index;
+  time_point advanced_at;  ///< When the disk last made progress or had no pending writes.
 };
 
-/// Replies to a TransferRequest. `reason` explains why the transfer was rejected, and is empty if
-/// the transfer has started.
+/// Replies to a request for a leadership transfer. `reason` explains why the request was rejected,
+/// and is empty if the leadership transfer has started.
 void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
                          const sender& to);
 /// Returns the handler with which all roles except the leader reject a TransferRequest.
@@ -41,17 +43,18 @@ typed_handler transfer_rejection_handler(role_base* self);
 
 namespace leadership_transfer {
 
-/// Starts a transfer to any fully caught-up follower. The leader steps down if no follower takes
-/// over in time.
+/// Starts a leadership transfer to any follower that has the whole log. The leader steps down if no
+/// follower takes over in time.
 void start_to_any(leader_actor* self);
-/// Starts a transfer to `target`. Returns the reason for rejecting the transfer, or an empty string
-/// if the transfer has started. `pinned` is true if an operator chose the target.
+/// Starts a leadership transfer to `target`. Returns an empty string if the transfer has started,
+/// and otherwise the reason for the rejection. `pinned` is true if an operator chose `target`.
 std::string start_to(leader_actor* self, node_id target, bool pinned);
-/// Sends TimeoutNow if a pending transfer now has a caught-up successor. Call after each append
-/// reply.
+/// Continues a pending leadership transfer: once a suitable follower has the whole log, tells that
+/// follower to start an election (TimeoutNow). Call after each append reply.
 void resume(leader_actor* self);
-/// Retries or times out a pending transfer, and starts a transfer if the leader's disk is full or
-/// stalled. Call on every heartbeat. Returns false if the leader has stepped down.
+/// Retries or times out a pending leadership transfer. Also starts a leadership transfer if the
+/// leader's disk is full or stalled. Call on every heartbeat. Returns false if the leader has
+/// stepped down.
 bool tick(leader_actor* self);
 
 }  // namespace leadership_transfer

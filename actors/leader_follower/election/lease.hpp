@@ -61,15 +61,19 @@ class round_send_times {
 /// echo the number. A round acknowledged by a majority is "confirmed", which proves that the node
 /// was still leader when the round was sent (Raft thesis, 6.4).
 struct heartbeat_rounds {
-  std::uint64_t last_sent = 0;  ///< The newest round sent.
-  std::uint64_t confirmed = 0;  ///< The newest round acknowledged by a majority.
-  /// The first round sent after the leader's latest pause, during which another leader may have
-  /// been elected.
+  std::uint64_t last_sent = 0;  ///< The number of the newest heartbeat broadcast.
+  /// The number of the newest heartbeat broadcast that a majority acknowledged.
+  std::uint64_t confirmed = 0;
+  /// The number of the first heartbeat broadcast after the leader's process was last paused.
+  /// Another leader may have been elected during the pause.
   std::uint64_t first_after_pause = 0;
   time_point last_sent_at;  ///< When the round `last_sent` was sent.
   round_send_times send_times;
-  bool requested = false;  ///< True if a read is waiting for a round that has not been sent yet.
-  bool lease_revoked = false;  ///< True once the leader has sent TimeoutNow in this epoch.
+  /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.
+  bool requested = false;
+  /// True once the leader has told a successor to start an election (TimeoutNow), which voids the
+  /// read lease for this epoch.
+  bool lease_revoked = false;
 };
 
 }  // namespace understudy

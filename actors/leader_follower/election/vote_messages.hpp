@@ -9,8 +9,8 @@
 
 namespace understudy {
 
-/// Decodes a vote request. A pre-vote request carries the candidate's current epoch, so the
-/// returned ballot is for the following epoch.
+/// Decodes a vote or pre-vote request. A pre-vote request carries the candidate's current epoch
+/// (Raft term), so for a pre-vote the result names the following epoch.
 rules::ballot read_ballot(message::VoteRequest::Reader request, const sender& from);
 
 void send_vote_reply(role_base* self, const rules::ballot& ballot, bool pre_vote, bool granted);

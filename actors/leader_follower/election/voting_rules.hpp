@@ -45,9 +45,10 @@ bool should_grant_vote(const vote& current_vote, const log_position& last_log,
 bool should_grant_pre_vote(understudy::epoch current_epoch, const log_position& last_log,
                            bool leader_alive, const ballot& request);
 
-/// Returns the multiplier for the election timeout: 1, doubling with each further consecutive epoch
-/// without a leader, up to 8. Votes expire after a fixed time, and persisting a vote takes longer
-/// when many groups hold elections at once. Without backoff, every such election could time out.
+/// Returns the multiplier for the election timeout. The multiplier starts at 1 and doubles with
+/// each further consecutive epoch without a leader, up to 8. When many groups hold elections at
+/// once, writing a vote to disk takes longer, and with a fixed timeout every such election could
+/// fail.
 unsigned election_backoff(understudy::epoch current_epoch, understudy::epoch last_leader_epoch);
 
 /// Counts the votes of one election.

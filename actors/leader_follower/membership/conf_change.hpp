@@ -19,21 +19,24 @@ namespace understudy {
 
 /// A decoded request for a membership change.
 struct conf_change_request {
-  /// nullopt if this version does not support the requested action.
+  /// The requested membership change, or nullopt if this software version does not support the
+  /// requested action.
   std::optional<conf_change_spec> change;
   std::uint64_t nonce = 0;
   address from;
-  /// The heartbeat round that the voters must acknowledge first, or 0 if no confirmation has been
-  /// requested.
+  /// The number of the heartbeat broadcast that the voters must acknowledge before the membership
+  /// change is proposed, or 0 if the leader has not asked for this proof of liveness.
   std::uint64_t round = 0;
-  time_point deadline;  ///< When the leader stops waiting for `round`.
+  /// When the leader stops waiting for the voters to acknowledge heartbeat number `round`.
+  time_point deadline;
 };
 
 /// The leader's state for membership changes.
 struct conf_change_state {
   /// A change of the voter set that is waiting for the voters to acknowledge a heartbeat.
   std::optional<conf_change_request> pending;
-  /// The index of the newest committed configuration that has been logged.
+  /// The Raft log index of the newest committed membership that has been reported in the diagnostic
+  /// log.
   log_index reported_index;
   bool self_removed = false;  ///< True once the leader's own removal is committed.
 };
@@ -42,29 +45,30 @@ namespace conf_change {
 
 /// Decodes a ConfChangeRequest frame.
 conf_change_request read_request(const frame& msg, const sender& from);
-/// Decides whether the leader can propose the change. If `request.round` is set, only followers
-/// that have acknowledged that round count as reachable.
+/// Decides whether the leader can propose the requested membership change. If `request.round` is
+/// set, only followers that have acknowledged the heartbeat with that number count as reachable.
 conf_change_decision evaluate(leader_actor* self, const conf_change_request& request);
 frame make_reply(leader_actor* self, const conf_change_request& request,
                  const conf_change_decision& decision);
 
-/// Returns true if the change alters the number of voters and the voters have not yet confirmed
-/// that they are alive. A majority of the new voters must be available now, not just recently. A
-/// voter that has lost its disk since the last contact would not count, and the group might never
-/// commit again.
+/// Returns true if the membership change alters the number of voters and the voters have not yet
+/// confirmed that they are alive. Recent contact is not enough: a voter may have lost its disk
+/// since then. Without an available majority of the new voters, the group might never commit again.
 bool needs_confirmation(leader_actor* self, const conf_change_request& request,
                         const conf_change_decision& decision);
-/// Holds the request until the voters have acknowledged the next heartbeat round.
+/// Holds a membership change request until the voters have acknowledged the next heartbeat, which
+/// proves that they are alive.
 void await_confirmation(leader_actor* self, conf_change_request request);
-/// Removes and returns the held request once all voters of the new configuration have acknowledged
-/// the round or the deadline has passed. Otherwise returns nullopt.
+/// Removes and returns the membership change request held by await_confirmation(), once all voters
+/// of the new configuration have acknowledged the awaited heartbeat or the request's deadline has
+/// passed. Otherwise returns nullopt.
 std::optional<conf_change_request> take_confirmed(leader_actor* self);
 
 /// Updates the leader's follower list to match the current configuration. Call after each
 /// configuration change.
 void apply_configuration(leader_actor* self);
-/// Logs a newly committed configuration. Call after the commit index advances. Returns true if the
-/// committed configuration no longer has this leader as a voter.
+/// Reports a newly committed membership in the diagnostic log. Call after the commit index
+/// advances. Returns true if this leader is no longer a voter in the committed membership.
 bool on_commit(leader_actor* self);
 /// Stops tracking removed followers that have been sent the commit of the removal or have been
 /// unreachable for `timeout`. Call on every heartbeat.

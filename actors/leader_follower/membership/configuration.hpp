@@ -131,9 +131,10 @@ struct conf_change_spec {
 struct conf_change_context {
   struct follower_status {
     node_id node;
-    bool reachable = false;   ///< True if the follower replied within the check-quorum timeout.
-    bool recovering = false;  ///< True if the follower lost data and has not been readmitted yet.
-    duration lag{0};          ///< Age of the oldest entry that the follower lacks.
+    bool reachable = false;  ///< True if the follower replied within the check-quorum timeout.
+    /// True if the follower lost data and does not count toward quorums again yet.
+    bool recovering = false;
+    duration lag{0};  ///< Age of the oldest entry that the follower lacks.
   };
   node_id leader;
   bool own_epoch_committed = false;
@@ -145,12 +146,13 @@ struct conf_change_context {
   /// True if the leader has an address for the node named in the change, which need not be a
   /// member.
   bool knows_address = false;
-  /// The named node's address in the leader's configuration file, or empty.
+  /// The address that the leader's configuration file lists for the node named in the membership
+  /// change, or empty.
   std::string configured_address;
 };
 
 enum class conf_change_verdict : std::uint8_t {
-  propose,          ///< Append an entry with `new_members`.
+  propose,          ///< The leader should append a configuration entry with `new_members`.
   already_applied,  ///< The latest configuration, committed or not, already contains the change.
   retry_later,      ///< The change is not possible yet, and the client may retry.
   transfer_leadership,  ///< The change removes the leader, so another node must lead first.

@@ -10,12 +10,13 @@
 
 namespace understudy::witness {
 
-/// Returns true if the witness flag of the data directory equals `for_witness`, the flag in the
-/// leader's message. On false, the caller must drop the message.
+/// Checks that the leader and the local data directory agree on whether this replica is a witness
+/// (a voter that stores no records). `for_witness` is the leader's view. Returns false on a
+/// mismatch, and the caller must then drop the leader's message.
 ///
-/// On a mismatch, this function starts to persist the leader's flag, so that a later message is
-/// accepted. The exception is a non-empty witness directory, which cannot become a full replica.
-/// That case is logged for the operator.
+/// On a mismatch, this function starts to write the leader's view to the data directory, so that a
+/// later message is accepted. The exception is a non-empty witness directory, which cannot become a
+/// full replica. That case is logged for the operator.
 bool check_directory_kind(follower_actor* self, bool for_witness);
 
 }  // namespace understudy::witness

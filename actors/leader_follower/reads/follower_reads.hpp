@@ -23,7 +23,8 @@
 namespace understudy {
 
 /// Replies to every request in a SubmitBatch with the outcome `redirected`, which guarantees that
-/// this replica did not execute the request. Drops other frames, which the client will resend.
+/// this replica did not execute the request. If `msg` is not a SubmitBatch, drops `msg`, and the
+/// client will resend it.
 void redirect(role_base& self, const frame& msg, const sender& from, node_id leader);
 
 /// A role's queue of read batches that are waiting for the local state to become recent enough.
@@ -56,16 +57,17 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& batch, cons
 /// executed.
 void reject(role_base* self, const frame& batch, const sender& from, message::Reason reason,
             const std::string& text);
-/// Serves the waiting batches that the local state now satisfies. Call after entries were applied
-/// or the leader changed.
+/// Serves the queued read batches for which this replica's state is now recent enough. Call after
+/// entries were applied or the leader changed.
 void serve_ready(role_base* self, pending_reads& reads);
 /// Records the leader's read index and serves the batches that become ready. The caller must
 /// advance the commit index first.
 void handle_read_index_reply(role_base* self, pending_reads& reads,
                              message::ReadIndexReply::Reader reply);
 
-/// Executes a batch of reads against the local committed state at group time `now_ms` and returns
-/// the reply frames. `age` is the staleness to report to the client, or nullopt if unknown.
+/// Executes a batch of reads against the local committed state and returns the reply messages.
+/// `now_ms` is the time on the Raft group's replicated clock. `age` is the staleness to report to
+/// the client, or nullopt if unknown.
 std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch,
                                  const sender& from, std::optional<duration> age,
                                  std::int64_t now_ms);

@@ -25,8 +25,8 @@ class epoch_history {
 
   /// Records the epoch of the next committed entry.
   void record(understudy::epoch epoch, log_index index);
-  /// Returns the epoch of the entry at `index`, or nullopt if the entry is not recorded yet or the
-  /// range was discarded.
+  /// Returns the epoch (Raft term) of the log entry at `index`. Returns nullopt if the entry is not
+  /// recorded yet, or is so old that its epoch was discarded.
   std::optional<understudy::epoch> epoch_at(log_index index) const;
 
   // Appends the snapshot encoding of the history to `to`.

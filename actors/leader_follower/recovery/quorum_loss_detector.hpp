@@ -20,20 +20,22 @@ namespace understudy {
 struct candidate_state;
 struct leader_state;
 
-/// The detector's state within a leader or candidate.
+/// What a leader or candidate tracks to detect that a majority of the voters have lost their data.
 struct quorum_loss_state {
-  bool polled = false;            ///< True once the candidate has polled the voters.
+  /// True once the candidate has asked the voters whether they have lost data.
+  bool polled = false;
   std::set<node_id> responded;    ///< Voters that replied to the candidate's latest poll.
   std::set<node_id> unreachable;  ///< Voters that did not reply to the candidate's previous poll.
   std::set<node_id> recovering;   ///< Voters that lost data and do not count toward quorums.
-  std::optional<time_point> lost_since;  ///< When the recovering voters became a majority.
-  std::string reason;  ///< The operator message, or empty if no quorum loss was reported.
+  std::optional<time_point> lost_since;  ///< When the voters that lost data became a majority.
+  /// The text that reported the quorum loss to the operator, or empty if none was reported.
+  std::string reason;
 };
 
 namespace quorum_loss_detector {
 
-/// Checks whether a majority of the voters is recovering. The leader calls this function on every
-/// heartbeat.
+/// Checks whether a majority of the voters have lost their data and not yet caught up. The leader
+/// calls this function on every heartbeat.
 void tick(role_actor<leader_state>* self);
 
 /// Requests the recovery state of all voters, from the third election attempt onward. The candidate

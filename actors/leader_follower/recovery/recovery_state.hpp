@@ -61,13 +61,18 @@ struct recovery_state {
   bool votes_intact = false;
   /// While recovering: true if the disk was rolled back, so votes may also be lost.
   bool rolled_back = false;
-  /// The machine's boot id while acknowledged entries may be unsynced; otherwise 0.
+  /// The id of the machine's current boot, stored while acknowledged log entries may not be synced
+  /// to disk; otherwise 0. A different id at startup reveals a possible power loss.
   std::uint64_t boot_id = 0;
-  /// While recovering: true if the next start must quarantine the log (truncation_journal.hpp).
+  /// While recovering: true if the log has diverged from the leader's log and must be set aside at
+  /// the next start (truncation_journal.hpp).
   bool diverged = false;
-  /// True if the log has no record data, so the directory can only serve a witness.
+  /// True if the log has no record data, so only a witness (a voter that stores no records) can use
+  /// the data directory.
   bool witness = false;
-  bool is_copy = false;  ///< Set on load: true if the file is a copy and may be older than the log.
+  /// Set when the recovery state file is loaded: true if the file is a copy, as from a backup, and
+  /// may be older than the log.
+  bool is_copy = false;
 
   /// Returns true if the replica still has every entry that the replica acknowledged.
   bool counts_for_quorum() const { return kind == recovery_kind::member; }
@@ -97,9 +102,9 @@ result<recovery_state> load_recovery_state(disk& storage, const std::string& pat
 status store_recovery_state(disk& storage, const std::string& path, const recovery_state& recovery);
 
 class role_base;
-/// Writes `next` to disk in the background, then updates the store and calls `on_done`. A role that
-/// ends during the write waits for the write. Otherwise the next role would use a recovery state
-/// that differs from the file.
+/// Writes the recovery state `next` to disk in the background, then updates the in-memory copy and
+/// calls `on_done`. The role actor cannot end during the write. Otherwise the next role would use a
+/// recovery state that differs from the file.
 void persist_recovery_state(role_base* self, recovery_state next, std::function<void()> on_done);
 /// Returns the handler that replies to RecoveryStateRequest, which bootstrapping replicas and
 /// unsuccessful candidates send.
@@ -111,13 +116,13 @@ namespace rules {
 
 enum class bootstrap_decision : unsigned char {
   wait,       ///< Some members have not replied yet.
-  bootstrap,  ///< All members are fresh, so create the group.
+  bootstrap,  ///< All members have empty data directories, so create the group.
   join,       ///< A peer has bootstrapped the group with this data directory as an initial member.
   /// The group exists without this data directory, so the replica must recover.
   recover,
 };
-/// Decides how a fresh replica proceeds. `peer_states` holds the latest reply from each other
-/// member.
+/// Decides whether a replica with an empty data directory waits, creates the group, joins or
+/// recovers. `peer_states` holds the latest recovery state reported by each other member.
 bootstrap_decision decide_bootstrap(node_id self, const recovery_state& local_state,
                                     const std::map<node_id, recovery_state>& peer_states,
                                     std::size_t member_count);

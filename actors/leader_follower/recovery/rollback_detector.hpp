@@ -32,7 +32,9 @@ namespace understudy {
 struct durable_mark {
   node_id node;
   std::uint64_t incarnation = 0;
-  log_index announced_index;    ///< The index of the entry that first announced `incarnation`.
+  /// The index of the first log entry that named `incarnation`, the random id of one start of the
+  /// node's replica.
+  log_index announced_index;
   rules::log_position durable;  ///< The last entry known to be durable on the node's disk.
 };
 
@@ -52,17 +54,17 @@ namespace rules {
 /// false if the entry was compacted or a newer leader may have replaced the entry.
 bool is_rolled_back(const change_log& log, const log_position& durable);
 
-/// Returns the mark to store in the entry at index `next` for a node whose log is durable up to
-/// `match`. `previous` is the node's newest mark, or null. Returns nullopt if no new mark is
-/// needed.
+/// Returns a new durable mark, which states how far the disk of `node` has stored the log, or
+/// nullopt if no new mark is needed. The node's log is durable up to `match`. `previous` is the
+/// node's newest mark, or null. `next` is the index of the log entry that will hold the new mark.
 std::optional<durable_mark> new_mark(const durable_mark* previous, node_id node,
                                      std::uint64_t incarnation, const log_position& match,
                                      log_index next);
 
 }  // namespace rules
 
-/// Distributes durable positions among the replicas and checks the local disk against the
-/// positions.
+/// Tells each replica how far its log is known to have been durable, so that the replica can detect
+/// that its disk was reverted to older contents.
 namespace rollback_detector {
 
 struct durable_position {
@@ -70,10 +72,11 @@ struct durable_position {
   rules::log_position position;
 };
 
-/// Returns each voter's durable position according to the marks in the local log.
+/// Returns, for each voter, the last entry that the voter is known to have stored durably,
+/// according to the durable marks in the local log.
 std::vector<durable_position> positions_from_log(const role_base& self);
-/// Returns each follower's durable position according to the marks or the follower's
-/// acknowledgements, whichever is higher.
+/// Returns, for each follower, the last entry that the follower is known to have stored durably.
+/// Uses the durable marks in the log or the follower's acknowledgements, whichever is higher.
 std::vector<durable_position> positions_from_progress(const leader_actor& self);
 
 template <class Request>
@@ -86,7 +89,8 @@ void fill_positions(const std::vector<durable_position>& positions, Request requ
   }
 }
 
-/// Proposes an entry with new durable marks, if any are needed. Call on every heartbeat.
+/// Proposes a log entry with any new durable marks, which state how far a restarted replica has
+/// stored the log. Call on every heartbeat.
 void tick(leader_actor* self);
 
 /// Returns false if `positions` show that the local disk was rolled back. The replica then persists

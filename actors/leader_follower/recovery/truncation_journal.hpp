@@ -33,10 +33,12 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
 
 namespace rules {
 
-/// Classifies a journaled loss by the epoch history and session table of a snapshot that ends at
-/// `snapshot_index`. Returns `survived` if the entry was committed. Returns `uncertain` if the
-/// entry's epoch or the request's outcome is no longer recorded, or if a retry was executed,
-/// possibly without effect. Otherwise returns `lost`.
+/// Determines the fate of a write that was truncated from the local log, using the epoch history
+/// and session table of a snapshot that ends at `snapshot_index`. Returns:
+/// - `survived` if the group committed the write's log entry.
+/// - `uncertain` if the entry's epoch or the request's outcome is no longer recorded, or if a
+///   client retry was executed, possibly without effect.
+/// - `lost` otherwise.
 loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
                                     request_sequence sequence, log_index snapshot_index,
                                     const epoch_history& history, const client_sessions& sessions);
@@ -45,10 +47,10 @@ loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
 
 namespace truncation_journal {
 
-/// Returns true if all entries after `last` are journaled and may be truncated now. Otherwise
-/// starts the journal write, or joins a write in progress, and returns false. When the write
-/// completes, calls on_done(journaled) unless the role has ended. `journaled` is false if the disk
-/// is full.
+/// Returns true if all log entries after `last` have been copied to the loss journal (the on-disk
+/// record of discarded writes) and may be truncated now. Otherwise starts the copy, or joins a copy
+/// in progress, and returns false. When the copy completes, calls on_done(journaled) unless the
+/// follower role has ended. `journaled` is false if the disk is full.
 bool ensure_journaled_after(follower_actor* self, log_index last, const std::string& reason,
                             std::function<void(bool journaled)> on_done);
 

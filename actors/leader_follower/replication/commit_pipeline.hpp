@@ -35,23 +35,27 @@ void advance_commit(leader_actor* self);
 /// Sends the queued replies whose acknowledgement conditions are met.
 void release_replies(leader_actor* self);
 
-/// Sends a heartbeat round if reads are waiting, appends the open batch unless group commit keeps
-/// the batch open, and advances the commit index.
+/// Appends the batch of executed requests to the log, unless group commit waits for more requests,
+/// and advances the commit index. First sends a heartbeat if reads are waiting for a confirmation
+/// of the leadership.
 void flush_batch(leader_actor* self);
 /// Schedules flush_batch() to run after the messages that are already queued for the actor.
 void schedule_flush(leader_actor* self);
 
-/// Sends `reply` once the reply's acknowledgement condition is met (commit_rules.hpp).
+/// Sends `reply` to the client once the request's data is as durable as the acknowledgement mode
+/// requires (commit_rules.hpp).
 void enqueue_reply(leader_actor* self, pending_reply reply);
 
-/// Returns the limits for executing further requests, based on the backlog and the free disk space.
+/// Returns the limits for executing further requests, based on the size of the uncommitted log
+/// entries and the free disk space.
 batch_limits current_limits(leader_actor* self);
 
 }  // namespace commit_pipeline
 
-/// The group commit state that determines when the open batch is appended.
+/// The group commit state, which determines when the leader stops collecting requests and appends
+/// them to the log.
 struct flush_state {
-  bool scheduled = false;     ///< True if a flush will run after the actor's queued messages.
+  bool scheduled = false;     ///< True if flush_batch() will run after the actor's queued messages.
   bool timer_armed = false;   ///< True while the group commit timer is pending.
   time_point last_append_at;  ///< When the leader last appended an entry.
 };
@@ -68,18 +72,21 @@ struct commit_backlog {
 struct linger_state {
   log_index released_index;  ///< Entries up to this index may be sent to the followers.
   std::size_t bytes = 0;     ///< Total size of the entries after `released_index`.
-  time_point last_sent_at;   ///< When `released_index` was last advanced.
-  bool timer_armed = false;  ///< True while the linger timer is pending.
+  /// When the leader last allowed held-back log entries to be sent, by advancing `released_index`.
+  time_point last_sent_at;
+  /// True while the timer that sends the held-back log entries is pending.
+  bool timer_armed = false;
 };
 
 /// Decides when the leader sends new entries: immediately if a client is waiting for replication,
 /// otherwise after a short linger period that combines several entries.
 namespace append_linger {
 
-/// Releases all appended entries and sends the entries to the followers.
+/// Sends the followers all appended log entries, including entries that were held back for
+/// batching.
 void flush(leader_actor* self);
-/// Calls flush() if the held entries are due, and otherwise starts the linger timer. Call after
-/// each batch.
+/// Calls flush() if the log entries held back for batching are due to be sent, and otherwise starts
+/// a timer for sending them. Call after each batch of requests.
 void flush_if_due(leader_actor* self);
 
 }  // namespace append_linger

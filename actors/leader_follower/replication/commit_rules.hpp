@@ -40,11 +40,11 @@ inline bool can_commit(log_index candidate, log_index commit,
 
 /// A reply that the leader holds until the acknowledgement condition is met.
 struct pending_reply {
-  /// The log index that must be committed (async: locally durable) first, or 0 if the reply need
-  /// not wait.
+  /// The log index that must be committed before the reply is sent, or 0 if the reply need not
+  /// wait. In async mode, the index only has to be durable on the leader's disk.
   log_index index;
-  /// The heartbeat round that must be confirmed first, or 0 if no round is needed. Ignored in async
-  /// mode.
+  /// The number of the heartbeat that a majority must acknowledge before the reply is sent, or 0 if
+  /// none. Ignored in async mode.
   std::uint64_t round = 0;
   address to;
   std::vector<frame> frames;  ///< The encoded reply, split if large. Empty if there is no reply.
@@ -107,7 +107,8 @@ class reply_queue {
   }
 
  private:
-  /// One queue per mode, plus one for replies that need only a heartbeat round.
+  /// One queue per acknowledgement mode, plus one for replies that wait only for a heartbeat to
+  /// confirm the leadership.
   std::array<std::deque<pending_reply>, 4> queues_;
 };
 

@@ -29,15 +29,17 @@ struct request_outcome {
   std::string reply;
 };
 
-/// Opens a client session, or lets the session discard the replies below `first_open`.
+/// Opens a client session, or discards the session's stored replies below `first_open`, the lowest
+/// sequence number for which the client still awaits a reply.
 struct session_update {
   session_id session;
   request_sequence first_open;
 };
 
-/// A request that the leader may acknowledge before a majority has the entry, kept for the loss
-/// journal. The request's changes are entry_content::changes[changes_begin, changes_end). The
-/// request's body is entry_content::async_bodies[body_begin, body_end).
+/// A request that the leader may acknowledge before a majority has the log entry. The entry keeps
+/// the request, so that the write can be reported as lost if the entry is truncated. The request's
+/// changes are entry_content::changes[changes_begin, changes_end). The request's body is
+/// entry_content::async_bodies[body_begin, body_end).
 struct async_request {
   std::size_t outcome_index = 0;  ///< The request's position in entry_content::outcomes.
   std::size_t changes_begin = 0;
@@ -59,8 +61,9 @@ struct entry_content {
   /// The new group configuration, or empty if the membership is unchanged.
   std::vector<group_member> members;
   std::vector<durable_mark> marks;
-  std::int64_t created_ms = 0;  ///< The group time at which the entry was created.
-  node_id leader;               ///< The leader that created the entry.
+  /// When the entry was created, in milliseconds on the Raft group's replicated clock.
+  std::int64_t created_ms = 0;
+  node_id leader;  ///< The leader that created the entry.
 
   std::string_view body_of(const async_request& request) const {
     return std::string_view{async_bodies}.substr(request.body_begin,
@@ -85,14 +88,15 @@ class entry_reader {
   capnp::FlatArrayMessageReader reader_;
 };
 
-/// Returns the group time, in milliseconds, at which the entry was created.
+/// Returns when the log entry was created, in milliseconds on the Raft group's replicated clock.
 std::int64_t created_ms_of(const log_entry& entry);
 
 /// Decodes only the changes, outcomes and session updates of an entry.
 entry_content effects_of(const log_entry& entry);
 
-/// Reconstructs the original body of an async request, restoring the bytes shared with one of the
-/// entry's `changes`. Returns nullopt if the request is malformed.
+/// Reconstructs the original body of a request that was logged with acknowledgement `async`. To
+/// save space, the log omits bytes that also occur in one of the entry's `changes`, and this
+/// function restores those bytes. Returns nullopt if the request is malformed.
 std::optional<std::string> body_of(message::AsyncRequest::Reader request,
                                    capnp::List<message::Change>::Reader changes);
 
@@ -103,8 +107,9 @@ std::optional<group_configuration> configuration_of(const log_entry& entry);
 /// Returns the rollback detection marks in the entry (rollback_detector.hpp).
 std::vector<durable_mark> durable_marks_of(const log_entry& entry);
 
-/// Returns the version of an entry that a witness receives. The copy keeps the index, epoch, time,
-/// leader, configuration and durable marks, but no client data.
+/// Returns a copy of `entry` without client data, for a witness (a voter that stores no records).
+/// The copy keeps the index, epoch, time, leader, membership and the marks for detecting disk
+/// rollbacks.
 log_entry strip_for_witness(const log_entry& entry);
 
 /// A byte range that occurs both in a request and in the record that the request wrote, typically

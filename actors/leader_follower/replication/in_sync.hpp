@@ -80,8 +80,8 @@ namespace in_sync {
 void update_gauge(leader_actor* self);
 /// Updates the lag of `follower`. Call after each append reply.
 void update(leader_actor* self, follower_progress& follower);
-/// Removes lagging followers from the set and adds caught-up followers. Call periodically. Returns
-/// true if the set changed.
+/// Removes lagging followers from the in-sync replica set and adds followers that have caught up.
+/// Call periodically. Returns true if the set changed.
 bool update_set(leader_actor* self);
 /// Returns the highest index that is durable on the leader and on every in-sync follower.
 log_index min_match(leader_actor* self);

@@ -32,9 +32,10 @@ std::optional<append_request> read_request(message::AppendRequest::Reader reques
                                            const frame& from);
 /// Returns an estimate of the disk space in bytes that `entries` need in the log.
 std::size_t log_bytes_of(const std::vector<log_entry>& entries);
-/// Appends the new entries, truncating any conflicting suffix of the log first. Returns the last
-/// index known to match the leader's log. Returns nullopt if the conflicting entries must first be
-/// written to the loss journal, or if the conflict involves committed entries.
+/// Appends the new entries of `request`, truncating any conflicting suffix of the log first.
+/// Returns the last index known to match the leader's log. Returns nullopt if the conflicting
+/// entries are committed, or must first be copied to the loss journal (the on-disk record of
+/// discarded writes).
 std::optional<log_index> append_entries(follower_actor* self, const append_request& request);
 /// Returns the highest index that is locally durable and known to match the leader's log.
 log_index durable_match(follower_actor* self);

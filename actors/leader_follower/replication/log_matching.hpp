@@ -19,8 +19,9 @@ struct append_verdict {
   bool diverged = false;
 };
 /// Checks that `log` contains the entry at `previous` with the epoch `previous_epoch`. A conflict
-/// at or below `commit` is possible only after too many disks were lost. In that case, the hint
-/// goes below `commit` to find the start of the divergence.
+/// at or below the commit index `commit` is possible only after too many disks were lost. In that
+/// case, the follower asks the leader to resend from below `commit`, to find where the two logs
+/// diverge.
 append_verdict match_previous(const change_log& log, log_index previous,
                               understudy::epoch previous_epoch, log_index commit);
 

@@ -24,20 +24,25 @@ struct follower_progress {
   bool is_voter = true;  ///< True if the follower counts toward quorums.
   /// True if the follower receives entries and snapshots without record data.
   bool witness = false;
-  /// True if the follower was removed and is tracked only to learn of the removal.
+  /// True if the follower was removed from the group. The leader keeps replicating only so that the
+  /// follower learns of the removal.
   bool leaving = false;
-  bool removal_sent = false;  ///< While leaving: true once the commit of the removal is being sent.
-  log_index match;            ///< The highest index known to be durable on the follower.
-  log_index next{1};          ///< The index of the next entry to send.
-  std::uint64_t round = 0;    ///< The newest heartbeat round that the follower acknowledged.
-  time_point last_contact;    ///< When the follower last replied in this epoch.
-  /// When the leader sent the newest round that the follower acknowledged.
+  /// For a removed follower: true once the leader is sending the commit index that covers the
+  /// removal.
+  bool removal_sent = false;
+  log_index match;          ///< The highest index known to be durable on the follower.
+  log_index next{1};        ///< The index of the next entry to send.
+  std::uint64_t round = 0;  ///< The newest heartbeat round that the follower acknowledged.
+  time_point last_contact;  ///< When the follower last replied in this epoch.
+  /// When the leader sent the newest heartbeat that the follower acknowledged.
   time_point acked_round_sent_at;
-  /// When the follower's lease grant expires, on the leader's clock.
+  /// When the follower's promise not to vote, which backs the read lease, expires on the leader's
+  /// clock.
   time_point lease_granted_until;
   time_point tracked_since;  ///< When the leader started to track the follower.
   bool probing = true;
-  /// While probing: true if the leader must wait for a reply before sending more entries.
+  /// While the leader searches for the point where the follower's log matches: true if the leader
+  /// must wait for a reply before sending more entries.
   bool probe_sent = false;
   /// True while the leader reads old entries from disk for the follower.
   bool reading_log = false;
@@ -45,18 +50,21 @@ struct follower_progress {
   bool disk_full = false;         ///< True if the follower's last reply reported a full disk.
   /// The id of the follower's data directory, or 0 before the first reply.
   std::uint64_t disk_id = 0;
-  /// The follower's incarnation (rollback_detector.hpp), or 0 before the first reply.
+  /// The random id that the follower picks on every start (rollback_detector.hpp), or 0 before the
+  /// first reply.
   std::uint64_t incarnation = 0;
   /// True if the follower lost data and does not count toward quorums until readmitted.
   bool recovering = false;
   /// True if the follower lost its disk, including its votes, during this epoch.
   bool votes_lost = false;
-  /// While recovering: the heartbeat round that other voters must confirm before readmission.
+  /// For a follower that lost data: the number of the heartbeat that other voters must acknowledge
+  /// before the follower counts toward quorums again.
   std::uint64_t admission_round = 0;
-  /// While recovering: the index that the follower must reach before readmission.
+  /// For a follower that lost data: the log index that the follower must reach to count toward
+  /// quorums again.
   log_index admission_index;
-  /// The newest round in which the follower agreed to quiesce, or 0 if the last reply did not
-  /// agree.
+  /// The number of the newest heartbeat to which the follower replied that heartbeats may stop
+  /// because the group is idle. 0 if the follower's last reply did not agree.
   std::uint64_t quiesce_round = 0;
   bool suspected = false;  ///< True if the heartbeat monitor suspects the follower's node.
   std::size_t inflight_bytes = 0;
@@ -84,9 +92,10 @@ struct follower_progress {
     }
   }
 
-  /// Handles a rejected append by switching to probing from `hint`. A hint at or below `match`
-  /// means that the reply was delayed or the follower lost data. The leader then waits for a
-  /// heartbeat reply before probing, to avoid a tight loop of appends and rejections.
+  /// Handles a rejected append request. The leader then sends one request at a time, starting at
+  /// `hint`, the index that the follower suggested. A `hint` at or below `match` means that the
+  /// rejection was delayed or the follower lost data. In that case, the leader first waits for a
+  /// heartbeat reply, to avoid a tight loop of appends and rejections.
   void on_rejected(log_index hint, bool out_of_space) {
     next = std::max(match.next(), std::min(hint, next));
     inflight_.clear();

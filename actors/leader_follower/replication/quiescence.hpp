@@ -31,8 +31,8 @@ namespace understudy {
 /// The leader's progress toward quiescing an idle group.
 struct quiescence_state {
   unsigned idle_heartbeats = 0;  ///< Number of consecutive idle heartbeat intervals.
-  /// The first heartbeat round that asks the followers to quiesce, or 0 if the leader is not
-  /// asking.
+  /// The number of the first heartbeat that proposed to stop heartbeats because the group is idle,
+  /// or 0 if the leader is not proposing this.
   std::uint64_t request_round = 0;
   bool quiescent = false;  ///< True if all followers have agreed and heartbeats have stopped.
 };
@@ -43,21 +43,25 @@ namespace quiescence {
 /// role starts.
 void subscribe(leader_actor* self);
 
-/// Advances the quiescence protocol. Call before sending each periodic heartbeat. Returns true if
-/// all followers have agreed, in which case the caller must stop sending heartbeats.
+/// Advances the protocol by which an idle group agrees to stop heartbeats. Call before sending each
+/// periodic heartbeat. Returns true if all followers have agreed, in which case the caller must
+/// stop sending heartbeats.
 bool try_quiesce(leader_actor* self);
 
-/// Records whether the follower `from` agreed to quiesce in `round`.
+/// Records whether the follower `from`, replying to heartbeat number `round`, agreed that the idle
+/// group may stop heartbeats.
 void on_append_reply(leader_actor* self, node_id from, bool agreed, std::uint64_t round);
 
-/// Resets the idle count. If the group was quiescent, resumes heartbeats immediately.
+/// Marks the group as active by resetting the count of idle heartbeat intervals. If heartbeats had
+/// stopped, resumes them immediately.
 void unquiesce(leader_actor* self);
 
-/// Handles a node status change from the heartbeat monitor. Unquiesces the leader if the node is a
-/// follower.
+/// Handles a node status change from the heartbeat monitor. If the node hosts a follower, marks the
+/// group as active, which resumes stopped heartbeats.
 void on_node_status(leader_actor* self, const node_status_changed& change);
 
-/// Wraps every handler except the AppendReply handler to call unquiesce() first.
+/// Wraps every message handler of the leader, except the AppendReply handler, to first call
+/// unquiesce(), which resumes the heartbeats of an idle group.
 dispatch_table unquiescing_handlers(leader_actor* self, std::vector<typed_handler> handlers);
 
 }  // namespace quiescence

@@ -9,9 +9,9 @@
 
 namespace understudy::replicator {
 
-/// Sends each follower the released entries (commit_pipeline.hpp) that the follower lacks, up to
-/// the follower's in-flight window. Starts a snapshot transfer if the needed entries were
-/// compacted.
+/// Sends each follower the log entries that the follower lacks, up to the limit on unacknowledged
+/// bytes. Skips entries that are held back for batching (commit_pipeline.hpp). Starts a snapshot
+/// transfer to a follower whose missing entries were compacted.
 void send_missing_entries(leader_actor* self);
 
 /// Starts a new heartbeat round by sending an empty append request to every follower. If much data
@@ -21,9 +21,11 @@ void send_missing_entries(leader_actor* self);
 void broadcast_heartbeat(leader_actor* self, bool probe_inflight = false);
 
 enum class reply_effect { none, newer_epoch, advanced };
-/// Updates the follower's progress from `reply`. Returns `advanced` if the commit index or the
-/// confirmed round may have changed, `newer_epoch` if the leader must step down, and `none` if the
-/// reply was ignored.
+/// Updates a follower's replication progress from `reply`. Returns:
+/// - `advanced` if the commit index or the newest heartbeat acknowledged by a majority may have
+///   changed.
+/// - `newer_epoch` if the leader must step down.
+/// - `none` if the reply was ignored.
 reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
                                  const sender& from);
 
@@ -38,8 +40,8 @@ bool was_paused(leader_actor* self);
 /// exist. Always returns false if read leases are disabled.
 bool holds_lease(leader_actor* self);
 /// Returns true if a majority, including the leader, has acknowledged a heartbeat sent within
-/// `timeout` (check quorum; Raft thesis, 6.2). A busy heartbeat from a follower's node also counts
-/// (runtime/ports/busy_heartbeat.hpp).
+/// `timeout` (check quorum; Raft thesis, 6.2). A follower also counts if its node has signaled that
+/// it is alive but busy with one long task (runtime/ports/busy_heartbeat.hpp).
 bool has_quorum_contact(leader_actor* self, duration timeout);
 
 /// Returns the time since the follower's last reply. Time in which the follower's node was known to

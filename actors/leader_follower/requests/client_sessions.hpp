@@ -25,8 +25,8 @@
 
 namespace understudy {
 
-/// Returns the pseudo-session for an idempotency key. `key` is the nonzero value from
-/// message::Request.
+/// Returns the id of the artificial client session that stores the reply for an idempotency key.
+/// `key` is the nonzero idempotency key from message::Request.
 constexpr session_id idempotency_session(std::uint64_t key) {
   return {key | (std::uint64_t{1} << 63)};
 }
@@ -50,8 +50,9 @@ class client_sessions {
   /// Returns the stored reply to a request, or null if no reply is stored.
   const std::string* find(session_id session, request_sequence sequence) const;
 
-  /// Opens the session, or discards the replies below `first_open` if the session exists. `index`
-  /// is the index of the entry being applied.
+  /// Creates the client session if it does not exist. Otherwise discards the stored replies below
+  /// `first_open`, the lowest sequence number for which the client still awaits a reply. `index` is
+  /// the index of the log entry being applied.
   void open_or_advance(session_id session, request_sequence first_open, log_index index);
   void record(session_id session, request_sequence sequence, std::string reply, log_index index);
 

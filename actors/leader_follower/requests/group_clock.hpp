@@ -26,17 +26,19 @@ class group_clock {
  public:
   /// Raises the clock to at least `ms`, the creation time of a log entry of unknown age.
   void observe_entry(std::int64_t ms) { ms_ = std::max(ms_, ms); }
-  /// Adopts the group time `ms` that the leader sent. Ignores a value that is not positive.
+  /// Sets this copy of the Raft group's replicated clock to the time `ms` that the leader sent.
+  /// Ignores a value that is not positive.
   void sync_to_leader(std::int64_t ms, time_point now);
-  /// Raises the clock to at least `ms`, the group time reported by another replica. Ignores 0,
-  /// which means unknown.
+  /// Raises this copy of the Raft group's replicated clock to at least `ms`, the time reported by
+  /// another replica. Ignores 0, which means unknown.
   void advance_to(std::int64_t ms, time_point now);
   /// Makes this clock the group's time source until the next sync_to_leader(). `newest_ms` is the
   /// creation time of the last log entry, or 0 if unknown.
   void become_leader(std::int64_t newest_ms, const clock& local_clock,
                      const wall_clocks& peer_clocks);
 
-  /// Returns the group time in milliseconds since 1970. On a leader, the result never decreases.
+  /// Returns the time of the Raft group's replicated clock in milliseconds since 1970. On a leader,
+  /// the result never decreases.
   std::int64_t now_ms(const clock& local_clock, const wall_clocks& peer_clocks);
   /// Returns true if the clock has been set by another replica or by become_leader() since the
   /// store was opened.
@@ -44,13 +46,15 @@ class group_clock {
 
  private:
   void tick(time_point now);
-  /// Returns and consumes the correction, in milliseconds, that has accrued since the last call.
+  /// Returns by how many milliseconds the clock may now be adjusted toward the nodes' wall clocks.
+  /// This allowance grows with elapsed time, and each call uses it up.
   std::int64_t take_slew_budget();
 
   std::int64_t ms_ = 0;
   /// The monotonic time that corresponds to `ms_`, or nullopt before first use.
   std::optional<time_point> updated_at_;
-  std::int64_t ms_since_slew_ = 0;  ///< Milliseconds elapsed since the last correction.
+  /// Milliseconds elapsed since the clock was last adjusted toward the nodes' wall clocks.
+  std::int64_t ms_since_slew_ = 0;
   bool synced_ = false;
   bool is_leader_ = false;
 };

@@ -44,8 +44,8 @@ class record_revisions {
     newer_.erase(hash);
     older_.erase(hash);
   }
-  /// Discards the revisions of all existing records after a clear. Absent keys keep their
-  /// revisions.
+  /// Discards the revision numbers of all existing records. Call when a request deletes all
+  /// records. Keys that had no record keep their revision numbers.
   void on_cleared() {
     const auto existed = [](const auto& each) { return each.second.exists; };
     std::erase_if(newer_, existed);

@@ -26,13 +26,16 @@ struct batch_limits {
   /// Bytes of changes that the leader may still accept before more entries commit. At 0, all new
   /// requests are rejected as overloaded.
   std::size_t available_bytes = 64u << 20;
-  std::size_t entry_bytes = 16u << 20;    ///< Size at which the open entry is closed.
+  /// Size in bytes at which the leader finishes the log entry being built and starts the next.
+  std::size_t entry_bytes = 16u << 20;
   std::size_t request_bytes = 40u << 20;  ///< Maximum size of one request's changes and reply.
   /// Maximum total size of a batch's replies. The remaining requests are rejected.
   std::size_t reply_bytes = 128u << 20;
-  bool disk_full = false;         ///< If true, writes are rejected unless the reserve applies.
+  /// If true, the disk is full and writes are rejected, except writes that may use `reserve_bytes`.
+  bool disk_full = false;
   std::size_t reserve_bytes = 0;  ///< Bytes that delete-only requests may still use on a full disk.
-  bool has_spare_reserve = false;  ///< If true, writes without effect may also use the reserve.
+  /// If true, writes that change no record may also use `reserve_bytes` on a full disk.
+  bool has_spare_reserve = false;
   /// If true, a leadership transfer is in progress and requests are redirected.
   bool stopping = false;
   bool read_only = false;  ///< If true, requests that may change records are rejected.
@@ -46,25 +49,26 @@ class request_batch {
                 uncommitted_state& uncommitted)
       : node_(node), group_(group), uncommitted_(uncommitted) {}
 
-  /// Executes a client's batch and returns the reply, with `round` left for the caller to set.
-  /// `next_index` is the index that the open entry will have. When the open entry is full, calls
-  /// `flush_entry`, which must append the result of seal() and return the new next index.
+  /// Executes a client's batch of requests and returns the reply. The caller must set the reply's
+  /// heartbeat number, `round`. `next_index` is the index that the log entry being built will have.
+  /// When that entry is full, calls `flush_entry`, which must append the result of seal() to the
+  /// log and return the index of the following entry.
   pending_reply execute(message::SubmitBatch::Reader submitted, const sender& from,
                         understudy::epoch epoch, log_index next_index, batch_limits limits,
                         const std::function<log_index()>& flush_entry);
-  /// Opens a client session in the open entry and returns the reply. The reply has no frames if the
-  /// entry cannot hold another session, and the client then retries.
+  /// Adds a new client session to the log entry being built and returns the reply. If that entry
+  /// cannot hold another session, the reply contains no message, and the client retries.
   pending_reply open_session(message::OpenSession::Reader request, const sender& from,
                              understudy::epoch epoch, log_index next_index);
-  /// Runs a periodic task and adds the task's changes to the open entry. If the task throws or
-  /// changes too much data, the changes are discarded.
+  /// Runs a periodic task and adds the task's record changes to the log entry being built. If the
+  /// task throws or changes too much data, the changes are discarded.
   periodic_task_result run_periodic_task(const service::periodic_task& periodic,
                                          log_index next_index, const batch_limits& limits);
 
   bool empty() const { return uncommitted_.open_entry() == nullptr; }
   std::size_t bytes() const { return bytes_; }
-  /// Closes the open entry, which must not be empty, and returns the contents. The next request
-  /// starts a new entry.
+  /// Finishes the log entry being built, which must not be empty, and returns its contents. The
+  /// next request starts a new entry.
   const entry_content& seal();
 
  private:
@@ -85,8 +89,8 @@ class request_batch {
   reply_type reject(session_id session, request_sequence sequence, rejection cause);
   reply_type run_handler(session_id session, message::Request::Reader request, log_index next_index,
                          const batch_limits& limits, acknowledgement mode);
-  /// Adds `changes` to the open entry and returns the range [first, second) that the changes
-  /// occupy.
+  /// Adds `changes` to the log entry being built. Returns the range [first, second) that they
+  /// occupy in the entry's list of changes.
   std::pair<std::size_t, std::size_t> add_changes(std::vector<change> changes,
                                                   log_index next_index);
   std::size_t outcome_count() const;
@@ -95,8 +99,9 @@ class request_batch {
   const node_context& node_;
   const understudy::group& group_;
   uncommitted_state& uncommitted_;
-  std::size_t bytes_ = 0;             ///< Approximate size of the open entry.
-  std::uint64_t outcomes_added_ = 0;  ///< Total number of outcomes added, across all entries.
+  std::size_t bytes_ = 0;  ///< Approximate size of the log entry being built.
+  /// Total number of request replies stored in log entries by this object.
+  std::uint64_t outcomes_added_ = 0;
   std::uint64_t sessions_opened_ = 0;
 };
 

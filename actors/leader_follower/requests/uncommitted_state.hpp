@@ -59,21 +59,25 @@ class uncommitted_state {
   /// Returns the table of rejected requests, which outlives this leader's epoch.
   rejected_requests& rejected() { return store_.rejected; }
 
-  // -- The open entry, which will be appended at `index`.
+  // -- The log entry being built ("open"), which will be appended at `index`.
   void add(change c, log_index index);
-  /// Adds an outcome and returns a pointer to the stored reply, valid until the entry is applied.
+  /// Adds a request's reply to the log entry being built. Returns a pointer to the stored reply,
+  /// valid until that entry is applied.
   const std::string* add(request_outcome outcome, log_index index);
   void add(const session_update& update, log_index index);
-  /// Adds an async request and copies the request's `body` into the entry.
+  /// Adds a request with acknowledgement `async`, and a copy of its `body`, to the log entry being
+  /// built.
   void add(async_request request, capnp::MessageBuilder& body, log_index index);
-  /// Returns the open entry, or null if nothing was added since the last seal_entry().
+  /// Returns the log entry being built, or null if nothing was added since the last seal_entry().
   const entry_content* open_entry() const {
     return has_open_entry_ ? &entries_.back().content : nullptr;
   }
-  /// Closes the open entry and returns the contents, which stay valid until the entry is applied.
+  /// Finishes the log entry being built and returns its contents, which stay valid until the entry
+  /// is applied.
   const entry_content& seal_entry(std::int64_t created_ms, node_id leader);
 
-  /// Removes the entries up to `index` from the overlay after the store has applied them.
+  /// Discards the uncommitted copies of the log entries up to `index`. Call after the replica's
+  /// store has applied those entries.
   void on_applied(log_index index);
 
  private:
@@ -104,10 +108,12 @@ class uncommitted_state {
   std::size_t write_count() const;
 
   replica_store& store_;
-  std::deque<entry> entries_;    ///< In log order.
-  bool has_open_entry_ = false;  ///< True if the last element of `entries_` is still open.
-  // The latest uncommitted write of each key. Keys and values are views into the entry that made
-  // the write. The map is sharded by slot range, so that a scan visits only the relevant shards.
+  std::deque<entry> entries_;  ///< In log order.
+  /// True if the last element of `entries_` is still being built and accepts more changes.
+  bool has_open_entry_ = false;
+  // The latest uncommitted write of each key. Keys and values are views into the log entry that
+  // made the write. The map is sharded by ranges of key hashes, so that a scan visits only the
+  // relevant shards.
   std::array<write_map, shard_count> writes_;
   /// The uncommitted entry that cleared all records and hides the committed state, or 0 if none.
   log_index cleared_index_;

@@ -15,12 +15,14 @@
 
 namespace understudy {
 
-/// Where the installer creates the new state, next to the live state.
+/// Where a follower builds the state from a received snapshot. The state in use stays in place
+/// meanwhile.
 struct state_destination {
   engine_ptr engine;
   state_location records;
   std::uint64_t number = 0;
-  /// The number of the live state's directory, or 0 if the live state is in memory.
+  /// The number that identifies the record directory of the state in use, or 0 if that state is in
+  /// memory.
   std::uint64_t current_number = 0;
 };
 
@@ -29,8 +31,9 @@ class snapshot_installer {
   snapshot_installer(const snapshot_id& id, state_destination destination)
       : id_(id), destination_(std::move(destination)) {}
 
-  /// Performs one step of the installation. Returns nullopt if more steps are needed. On success,
-  /// `snapshot` holds the loaded contents and the file has its final name.
+  /// Performs one step of installing the snapshot received from the leader. Returns nullopt if more
+  /// steps are needed. On success, `snapshot` holds the loaded contents and the snapshot file has
+  /// its final name.
   std::optional<status> step(const log_files& files, loaded_snapshot& snapshot);
 
  private:

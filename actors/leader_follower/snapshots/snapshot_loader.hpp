@@ -35,8 +35,8 @@ enum class snapshot_use : unsigned char {
   extends_log,  ///< Usable: the log continues after the snapshot.
   resets_log,   ///< Usable, but the log ends before the snapshot or conflicts, and must be reset.
   none,         ///< Unusable: there is a gap between the snapshot and the log.
-  /// Corruption: the snapshot is local, but the log lacks entries that were durable when the
-  /// snapshot was taken.
+  /// Corruption: this replica took the snapshot itself, but the log lacks entries that were durable
+  /// at that time.
   conflicts_with_log,
 };
 /// Classifies `snapshot` against a log that spans `first_index` to `last_index`. `epoch_at_index`

@@ -41,15 +41,15 @@ class snapshot_manager {
   snapshot_manager& operator=(const snapshot_manager&) = delete;
 
   /// Makes the role actor `owner` the receiver of all callbacks. Abandons any snapshot in progress
-  /// and releases all pins.
+  /// and undoes all calls to pin().
   void attach(caf::actor owner, replica_store& store, const group_limits& limits);
   /// Starts or finishes a snapshot if one is due. Cheap; call whenever entries were applied or
   /// became durable.
   void advance();
   /// Registers a snapshot that was received from the leader and installed.
   void add(snapshot_info installed);
-  /// Retains a snapshot, and the log entries after the snapshot, until unpin(). Used during a
-  /// transfer.
+  /// Protects a snapshot, and the log entries after the snapshot, from deletion until unpin(). Used
+  /// while the snapshot is sent to a follower.
   void pin(const snapshot_id& id);
   void unpin(const snapshot_id& id);
 
@@ -57,9 +57,10 @@ class snapshot_manager {
   void discard(const snapshot_id& id);
 
   const snapshot_info* newest() const { return retained_.empty() ? nullptr : &retained_.front(); }
-  /// Returns the newest snapshot that can be sent to a follower, or null if none exists yet. For a
-  /// disk-based state, starts a full snapshot if necessary and retains that snapshot for a limited
-  /// time. Call repeatedly while the snapshot is needed.
+  /// Returns the newest snapshot that can be sent to a follower, or null if none exists yet. The
+  /// regular snapshots of a disk-based storage engine contain no records. For such an engine,
+  /// starts a snapshot with records if necessary and keeps that snapshot for a limited time. Call
+  /// repeatedly while the snapshot is needed.
   const snapshot_info* request_sendable();
   bool is_in_progress() const { return phase_ != phase::idle; }
   const std::shared_ptr<log_files>& files() const { return files_; }
@@ -83,8 +84,8 @@ class snapshot_manager {
   bool is_due() const;
   bool would_free_space() const;
   bool is_requested() const;
-  /// Returns true if `info` is a full snapshot that duplicates a disk-based state and that no
-  /// follower needs any more.
+  /// Returns true if `info` is a snapshot that duplicates the records of a disk-based storage
+  /// engine and that no follower needs any more.
   bool is_redundant(const snapshot_info& info) const;
   void start_periodic();
   void start_full();

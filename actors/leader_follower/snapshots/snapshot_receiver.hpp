@@ -37,11 +37,13 @@ bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& 
 struct snapshot_download {
   snapshot_id id;
   std::uint64_t total_bytes = 0;  ///< The size of the snapshot file.
-  std::uint64_t written_bytes =
-      0;  ///< The length of the file so far. After a crash, the length of the verified prefix.
-  bool busy = false;        ///< True while a disk job for this download is running.
-  bool installing = false;  ///< True once the file is complete and is replacing the local state.
-  /// The installation job stops when this token is released.
+  /// Bytes of the snapshot file written so far. After a crash, the length of the verified prefix.
+  std::uint64_t written_bytes = 0;
+  /// True while a background disk operation for this snapshot download is running.
+  bool busy = false;
+  /// True once the snapshot file is complete and is replacing the replica's state.
+  bool installing = false;
+  /// The background job that installs the snapshot stops when this pointer is released.
   std::shared_ptr<const void> keep_alive{};
 };
 
@@ -57,7 +59,9 @@ enum class chunk_verdict : unsigned char {
   start_new,      ///< The chunk belongs to a new snapshot: look for a partial file to resume.
   accept,         ///< The chunk is the next in order: write the chunk.
   resend_offset,  ///< The chunk is empty or out of order: send the leader the expected offset.
-  ignore,         ///< A disk job is running and will reply on completion.
+  /// A disk operation for the download is running. The follower replies to the leader when the
+  /// operation completes.
+  ignore,
 };
 /// Decides how to handle `chunk`, given the download in progress, if any.
 chunk_verdict check_chunk(const std::optional<snapshot_download>& download,

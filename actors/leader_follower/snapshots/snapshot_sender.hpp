@@ -30,16 +30,20 @@ struct follower_progress;
 struct outgoing_snapshot {
   node_id follower;
   snapshot_info info;
-  /// The in-memory snapshot for a witness. Empty if the snapshot is read from disk.
+  /// The encoded snapshot for a witness (a voter that stores no records). Empty for other
+  /// followers, whose snapshot is read from disk.
   std::string witness_bytes;
-  std::uint64_t offset = 0;  ///< The number of bytes that the follower has written.
-  /// True once the follower has reported an offset and chunks are being sent.
+  std::uint64_t offset = 0;  ///< The number of snapshot bytes that the follower has written.
+  /// True once the follower has reported how much of the snapshot it already has, and chunks are
+  /// being sent.
   bool started = false;
   /// True once the follower has installed the snapshot and is catching up from the log.
   bool installed = false;
-  /// The index that the follower must reach before the snapshot is unpinned.
+  /// The log index that the follower must reach before the leader may delete the snapshot and the
+  /// log entries after it.
   log_index catch_up_index;
-  time_point last_sent_at;  ///< When the last chunk or offset query was sent.
+  /// When the leader last sent a snapshot chunk or asked how much of the snapshot the follower has.
+  time_point last_sent_at;
   time_point next_send_at;  ///< The earliest time for the next chunk under the rate limit.
 };
 
@@ -49,8 +53,9 @@ namespace snapshot_sender {
 /// follower is unreachable, no snapshot is ready or the limit on concurrent transfers is reached.
 void maybe_start(leader_actor* self, follower_progress& peer);
 void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from);
-/// Queries the offset of stalled transfers, and ends the transfers whose follower has caught up or
-/// has been unreachable for `timeout`. Call on every heartbeat.
+/// Checks all snapshot transfers to followers. If a transfer has stalled, asks the follower how
+/// many bytes it has. Ends a transfer if the follower has caught up or has been unreachable for
+/// `timeout`. Call on every heartbeat.
 void tick(leader_actor* self, duration timeout);
 
 /// Cancels the snapshot transfer to the follower `to`, if any.

@@ -65,7 +65,8 @@ struct members_change_command {
 struct leader_transfer_command {
   std::string service;
   partition_id partition;
-  peer target;  ///< May be a member that joined later and is absent from the configuration file.
+  /// The new leader, which may have joined later and be absent from the configuration file.
+  peer target;
   std::chrono::milliseconds timeout{0};
   std::function<void(const change_outcome&)> callback;
 };

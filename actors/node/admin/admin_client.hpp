@@ -2,8 +2,8 @@
 /// A blocking HTTP client for the admin API of a node, used by the CLI commands.
 ///
 /// Each request names the intended cluster and node in the Understudy-Node header. A different node
-/// at the same address rejects the request with status 421. Versions before 0.2 do not check the
-/// target.
+/// at the same address rejects the request with status 421. Nodes that run a version before 0.2
+/// ignore the header.
 
 #include <understudy/config.hpp>
 

@@ -16,10 +16,10 @@ namespace understudy {
 /// The time that an HTTP handler waits for the event loop in addition to the request timeout.
 constexpr std::chrono::milliseconds event_loop_grace{1000};
 
-/// The headers for conditional writes, used to replay lost writes. Both values are quoted digests
-/// of the records that a request modifies (see runtime/storage/state/records_digest.hpp). If-Match
-/// is the digest expected before the request; a mismatch gives status 412. ETag is the digest after
-/// the request.
+/// The HTTP headers for conditional writes, which are used to replay writes that a failover lost.
+/// Both values are quoted digests of the records that a request modifies (see
+/// runtime/storage/state/records_digest.hpp). If-Match is the digest expected before the request; a
+/// mismatch gives status 412. ETag is the digest after the request.
 inline constexpr const char* if_match_header = "If-Match";
 inline constexpr const char* etag_header = "ETag";
 

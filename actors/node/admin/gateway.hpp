@@ -33,7 +33,8 @@ struct call_outcome {
 
 struct execute_request {
   std::uint64_t type = 0;
-  /// The sender must not access the body after sending the request.
+  /// The request's Cap'n Proto message. The sender must not access the message after sending the
+  /// request.
   std::shared_ptr<capnp::MessageBuilder> body;
   std::function<void(call_outcome)> callback;
   submit_options options = {};
@@ -44,8 +45,8 @@ struct execute_request {
 
 actor_key gateway_key(const std::string& service);
 
-/// Spawns the gateway of `service`. See service_client::options for `target` and
-/// `final_rejections`.
+/// Spawns the actor that submits the HTTP threads' requests to `service`. The parameters `target`
+/// and `final_rejections` set the fields of the same names in service_client::options.
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
                          actor_key target = {}, bool final_rejections = false,
                          partitioning partitions = {});

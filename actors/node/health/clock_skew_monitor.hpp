@@ -25,7 +25,8 @@ class clock_skew_monitor {
   struct clock_state {
     metrics::gauge offset_gauge;
     bool is_skewed = false;
-    /// The time since which the measurements have contradicted `is_skewed`.
+    /// The time since which the measured clock offsets have contradicted `is_skewed`, that is, have
+    /// indicated the start or the end of clock skew.
     std::optional<time_point> changing_since;
   };
 

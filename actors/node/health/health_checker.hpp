@@ -2,13 +2,15 @@
 /// The actor that runs periodic health checks and reports state changes.
 ///
 /// The checker owns the check history of each target. The checker probes every target at startup
-/// and then once per interval, through the prober port. The second probes are staggered across the
-/// first interval, so that the targets are not all probed at the same time.
+/// and then once per interval, through the `prober` interface. The second probes are staggered
+/// across the first interval, so that the targets are not all probed at the same time.
 ///
-/// The checker sends check_changed to the watcher on every state change, including the first
-/// result, and sends nothing while a state is unknown. The actor stops with the parent actor or on
-/// any exit message. Timers use the node's monotonic clock; a late timer delays one probe but does
-/// not shift the schedule.
+/// The checker sends check_changed to the `watcher` actor whenever a target's state changes,
+/// including the first result, and sends nothing while the state is unknown. The checker stops with
+/// the parent actor or on any exit message.
+///
+/// Timers use the node's monotonic clock. A late timer delays one probe but does not shift the
+/// schedule.
 
 #include "runtime/cluster/health_check.hpp"
 #include "runtime/node/context.hpp"

@@ -19,19 +19,21 @@ namespace understudy {
 class phi_accrual {
  public:
   struct options {
-    duration expected_interval;  ///< The initial value and the lower bound of the mean interval.
+    /// The initial value and the lower bound of the mean time between heartbeats.
+    duration expected_interval;
     duration deviation_min;
-    std::size_t window = 100;  ///< The number of recent intervals in the sample.
+    /// The number of recent heartbeat intervals that the detector keeps.
+    std::size_t window = 100;
   };
 
   explicit phi_accrual(options settings) : options_(settings) {}
 
   void record_heartbeat(time_point now);
-  /// Restarts the measurement of silence() at `now`, for example after a local pause. The current
-  /// interval is not added to the sample.
+  /// Restarts the measurement of the time since the last heartbeat at `now`, for example after the
+  /// local process was paused. The current heartbeat interval is left out of the statistics.
   void skip_interval(time_point now);
-  /// Clears the sample and restarts the measurement, because a restarted peer may send heartbeats
-  /// at a different rate.
+  /// Discards the recorded heartbeat intervals and restarts the measurement, because a restarted
+  /// peer may send heartbeats at a different rate.
   void reset(time_point now);
 
   /// Returns the time since the last heartbeat, skip_interval() or reset(), or zero before the
@@ -47,7 +49,7 @@ class phi_accrual {
 
   options options_;
   std::optional<time_point> last_heartbeat_;
-  bool sampling_ = false;  ///< True if the next heartbeat adds an interval to the sample.
+  bool sampling_ = false;  ///< True if the next heartbeat adds an interval to `intervals_`.
   std::deque<double> intervals_;
   double sum_ = 0;
   double sum_of_squares_ = 0;

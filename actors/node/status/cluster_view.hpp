@@ -20,17 +20,18 @@ namespace understudy {
 /// unreachable, with the error.
 void collect_cluster_status(const cluster_config& config, message::ClusterStatus::Builder out);
 
-/// Marks foreign nodes (nodes of another cluster with the same name) as unreachable and discards
-/// their status. The cluster id that the most nodes report counts as the correct id. On a tie,
-/// every node that reports an id is marked. Called by collect_cluster_status().
+/// Marks the nodes that belong to another cluster with the same name as unreachable, and discards
+/// their status. The cluster id that the most nodes report counts as the correct id. If two ids
+/// tie, every node that reports an id is marked unreachable. Called by collect_cluster_status().
 void exclude_foreign_nodes(message::ClusterStatus::Builder cluster);
 
 /// Returns the status of each replica on `node`, with one element per partition.
 std::vector<message::ServiceStatus::Reader> groups_of(message::ClusterStatus::Node::Reader node);
 
-/// Returns the status of a group as reported by the leader (or active node) with the highest epoch,
-/// or nullopt if the group has no known leader. If the leader joined later and is absent from the
-/// configuration file, returns the status of a follower, in which `replicas` is empty.
+/// Returns the status of one partition of `service` as reported by the leader (or active node) with
+/// the highest epoch. Returns nullopt if no leader is known. A leader that is absent from the
+/// configuration file was not queried, so a follower's status is returned instead, with an empty
+/// `replicas` list.
 std::optional<message::ServiceStatus::Reader> leader_of(message::ClusterStatus::Reader cluster,
                                                         std::string_view service,
                                                         std::uint32_t partition = 0);

@@ -16,7 +16,8 @@
 
 namespace understudy {
 
-/// Applies `change` to each of `groups`. The value of `change.partition` is ignored.
+/// Applies the membership change `change` to the Raft group of each partition in `groups`. The
+/// value of `change.partition` is ignored.
 void change_group_members(const node_context& node, const members_client::change_request& change,
                           const std::vector<partition_id>& groups, const http_reply& reply);
 

@@ -19,8 +19,8 @@ bool is_led_by(message::ServiceStatus::Reader status, const std::string& node);
 void fill_partitioned(message::ServiceStatus::Builder out, const reported_service& service,
                       const service_view& view, const std::string& node, bool per_partition);
 
-/// Initializes the fields `leader`, `replicas` and `members` if unset. The JSON encoder omits null
-/// fields, and scripts rely on these three keys.
+/// Initializes the status fields `leader`, `replicas` and `members` if they are unset. The JSON
+/// encoder omits unset fields, and scripts rely on these three keys.
 void fill_defaults(message::ServiceStatus::Builder out);
 
 /// Returns the reason why a replica cannot serve requests, or an empty string if the replica is

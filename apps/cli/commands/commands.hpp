@@ -54,8 +54,10 @@ struct call_options {
   std::string service;  ///< May be empty if the program has only one service.
   std::string type;
   std::string json;
-  std::string acknowledge;  ///< Empty selects the service's configured policy.
-  /// A value for parse_read_policy(). Empty selects the service's configured policy.
+  /// When a write is acknowledged. Empty selects the service's configured policy.
+  std::string acknowledge;
+  /// The consistency of a read, as text for parse_read_policy(). Empty selects the service's
+  /// configured policy.
   std::string reads;
 };
 
@@ -66,15 +68,18 @@ struct status_options {
 };
 
 struct losses_options {
-  std::vector<std::string> data_directories;  ///< The directories whose loss journals are read.
+  /// The directories whose journals of lost writes are read.
+  std::vector<std::string> data_directories;
   bool json = false;
   bool replay = false;
-  /// Also replays journal entries that a node recorded for writes that another node executed.
+  /// If true, also replays the lost writes that a node journaled as a copy of a write that another
+  /// node executed.
   bool include_copies = false;
-  /// Also replays requests that may already have been executed again.
+  /// If true, also replays lost requests that may already have been executed a second time.
   bool include_uncertain = false;
-  bool overwrite = false;  ///< Also replays requests whose records were modified after the loss.
-  /// The entries to replay, each as "EPOCH/ENTRY". Empty selects all entries.
+  /// If true, also replays lost requests whose records have been modified since the loss.
+  bool overwrite = false;
+  /// The lost writes to replay, each as "EPOCH/ENTRY". Empty selects all lost writes.
   std::vector<std::string> entries;
 };
 

@@ -15,27 +15,28 @@
 namespace understudy {
 
 struct listed_loss {
-  std::string directory;  ///< The directory of the journal.
+  std::string directory;  ///< The directory of the journal that records this lost write.
   loss record;
   loss_state state = loss_state::LOST;
-  /// Null if the program lacks the request type or the journal did not store the request.
+  /// The type of the lost request. Null if the program lacks the request type or the loss journal
+  /// did not store the request.
   const service::request_type* type = nullptr;
 
-  /// Returns true if another node executed the request. That node's journal also has the entry,
-  /// unless that node lost its disk.
+  /// Returns true if the lost request was executed by a node other than the one that journaled this
+  /// entry. The executing node's loss journal also has the entry, unless that node lost its disk.
   bool is_copy() const { return record.origin_node != record.node; }
 };
 
 struct loss_list {
   std::vector<listed_loss> losses;  ///< Ordered by journal, then by execution order.
-  /// The number of entries that the journals dropped because of the size limit.
+  /// The number of lost writes that the loss journals dropped to stay within their size limit.
   std::uint64_t dropped = 0;
   std::uint64_t unreadable_bytes = 0;  ///< The size of corrupt or truncated journal data.
   struct service_conflicts {
     std::string service;
     conflict_list list;
   };
-  /// One element per journal that lists conflicts.
+  /// The conflicts between concurrent writes, with one element per loss journal that lists any.
   std::vector<service_conflicts> write_conflicts;
 };
 

@@ -21,16 +21,16 @@ namespace understudy {
 /// signals.
 class shutdown_coordinator {
  public:
-  /// Pass `launched` = true if the launcher started this process. A second signal is then ignored,
-  /// because both systemd and the launcher may send SIGTERM, and the launcher uses SIGKILL to force
-  /// an exit.
+  /// Creates the coordinator. Pass `launched` = true if the launcher of a local cluster started
+  /// this process. A second shutdown signal is then ignored, because both systemd and the launcher
+  /// may send SIGTERM. The launcher uses SIGKILL to force an exit.
   explicit shutdown_coordinator(bool launched = false) : launched_(launched) {}
 
   /// Registers a node and the root supervisor of the node's actors.
   void add(node_ptr node, const caf::actor& root);
-  /// Blocks until all nodes have exited. If `is_starting` is set, calls the function every 10 ms
-  /// until the result is false. Returns the process exit code: 0 after a graceful shutdown,
-  /// otherwise 1.
+  /// Blocks until all nodes have exited. If the callback `is_starting` is set, calls the callback
+  /// every 10 ms until the callback returns false. Returns the process exit code: 0 after a
+  /// graceful shutdown, otherwise 1.
   int wait(const std::function<bool()>& is_starting = {});
 
  private:
@@ -43,7 +43,8 @@ class shutdown_coordinator {
 
   signal_queue signals_;
   timer timer_;
-  /// After this timer expires, another signal exits the process immediately.
+  /// Started by the first shutdown signal. After this timer expires, another signal exits the
+  /// process immediately.
   timer second_signal_timer_;
   std::vector<std::shared_ptr<watched_node>> nodes_;
   bool launched_;

@@ -34,12 +34,13 @@ class launcher {
     std::vector<std::string> arguments;
     child_process process;
     line_splitter lines;
-    /// Resets the backoff in phase `up`, restarts the child in phase `backing_off`, and kills the
-    /// child during shutdown.
+    /// The timer of this child process. On expiry, the launcher resets the restart backoff of a
+    /// running child, or restarts a child that has exited. During a shutdown, the launcher kills
+    /// the child instead.
     timer alarm;
     phase state = phase::exited;
     bool was_ready = false;
-    unsigned failures = 0;  ///< The number of consecutive failures.
+    unsigned failures = 0;  ///< The number of consecutive failures of this child process.
   };
 
   void print_banner(const cluster_config& config);
@@ -62,7 +63,9 @@ class launcher {
 
   signal_queue signals_;
   terminal terminal_;
-  timer second_signal_timer_;  ///< After this timer expires, another signal kills all children.
+  /// Started by the first shutdown signal. After this timer expires, another signal kills all child
+  /// processes.
+  timer second_signal_timer_;
   std::deque<child> children_;
   bool stopping_ = false;
   bool ready_announced_ = false;

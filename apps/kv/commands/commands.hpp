@@ -28,11 +28,12 @@ struct limits {
 
 /// Describes one Redis command.
 struct command {
-  /// The first four flags have the same meaning as in Redis. The other flags are specific to kv:
+  /// The properties of a Redis command. `readonly`, `write`, `fast` and `denyoom` have the same
+  /// meaning as in Redis. The other flags are specific to kv:
   /// - `full_scan`: the command visits all keys. The client's node splits the command into many
   ///   requests (key_scan.hpp). As a single request, the command fails if there are too many keys.
-  /// - `partial_scan`: the command visits a few thousand keys, so the frontend ends the batch after
-  ///   the command.
+  /// - `partial_scan`: the command visits a few thousand keys, so the frontend ends the client's
+  ///   batch of commands after this command.
   /// - `not_queued`: the command runs immediately even after MULTI, and is never part of a
   ///   transaction.
   /// - `counted_keys`: the argument before the first key is the number of keys.
@@ -48,9 +49,12 @@ struct command {
   };
 
   std::string_view name;  ///< The command name, in lower case.
-  /// The number of arguments, including the name. A negative value -n means at least n.
+  /// The number of arguments, including the command name. A negative value -n means at least n
+  /// arguments.
   int arity;
-  void (*run)(command_context&);  ///< Null for a local command, which the frontend executes.
+  /// Executes the command on the records. Null for a command that the Redis frontend executes
+  /// without the kv service, such as PING.
+  void (*run)(command_context&);
   unsigned flags;
   int first_key, last_key, key_step;  ///< The positions of the keys, as COMMAND INFO reports them.
   std::string_view since;             ///< The Redis version that introduced the command.

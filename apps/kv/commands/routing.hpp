@@ -2,9 +2,11 @@
 /// Determines the keys that a Redis command accesses, and the partition that executes the command.
 ///
 /// All keys of a command must belong to one partition. As in Redis Cluster, keys with the same hash
-/// tag (the text between the first '{' and the next '}') belong to the same partition. DBSIZE,
-/// KEYS, RANDOMKEY, FLUSHDB and FLUSHALL run on all partitions in parallel. SCAN visits the
-/// partitions in order, with the cursor `partition * slot_count + slot`.
+/// tag (the text between the first '{' and the next '}') belong to the same partition.
+///
+/// DBSIZE, KEYS, RANDOMKEY, FLUSHDB and FLUSHALL run on all partitions in parallel. SCAN visits the
+/// partitions in order. The SCAN cursor is `partition * slot_count + slot`, where `slot` is the
+/// scan position within the partition.
 
 #include <understudy/service.hpp>
 
@@ -22,7 +24,7 @@ std::string_view hash_tag(std::string_view key);
 /// Returns the keys or partitions that a command accesses. `arguments` includes the command name.
 /// Returns an empty set for an invalid command.
 understudy::key_set key_set_of(std::span<const std::string_view> arguments);
-/// Returns the route of a command in a service with `partitions` partitions.
+/// Returns where a Redis command must be sent in a service with `partitions` partitions.
 understudy::request_route route_of(std::span<const std::string_view> arguments,
                                    std::uint32_t partitions);
 

@@ -2,10 +2,10 @@
 /// The transaction state of a Redis connection: the watched keys, and the commands queued since
 /// MULTI.
 ///
-/// Commands that access keys are queued until EXEC, which sends the commands to the service as one
-/// request. The frontend executes local commands (such as PING) on arrival, and the transaction
-/// inserts the stored replies at the right positions of the EXEC reply. A transaction is limited to
-/// `limits::command_bytes`.
+/// Commands that access keys are queued until EXEC, which sends the commands to the kv service as
+/// one request. The frontend executes the other commands (such as PING) on arrival and stores their
+/// replies, which are later inserted at the right positions of the EXEC reply. A transaction is
+/// limited to `limits::command_bytes`.
 
 #include <understudy/record.hpp>
 
@@ -27,7 +27,8 @@ class watched_keys {
  public:
   static constexpr std::size_t bytes_max = 1u << 20;
 
-  /// Adds `key`. Returns false if the keys exceed `bytes_max`, in which case the next EXEC fails.
+  /// Adds `key` to the watched keys. Returns false if the total size of the watched keys exceeds
+  /// `bytes_max`, in which case the next EXEC fails.
   [[nodiscard]] bool add(std::string_view key);
   /// Sets the revision of a watched key. Has no effect if the key is not watched or already has a
   /// revision.
@@ -49,8 +50,8 @@ class transaction {
   /// Queues a command for the service. Returns false if the transaction would exceed the size
   /// limit.
   [[nodiscard]] bool add(std::span<const std::string_view> arguments);
-  /// Stores the RESP-encoded reply of a local command. Returns false if the transaction would
-  /// exceed the size limit.
+  /// Stores the RESP-encoded reply of a command that the frontend has executed itself, such as
+  /// PING. Returns false if the transaction would exceed the size limit.
   [[nodiscard]] bool add_reply(std::string_view reply);
   /// Marks the transaction as aborted after a rejected command, so that EXEC executes no command.
   void abort() { aborted_ = true; }
@@ -60,12 +61,13 @@ class transaction {
   void watch(watched_keys watched) { watched_ = std::move(watched); }
   /// Returns the approximate size of the message that fill() builds.
   std::size_t bytes() const { return encoded_bytes_ + watched_.bytes(); }
-  /// Returns the transaction's route, which is a rejection if the keys span several partitions.
+  /// Returns where the transaction must be sent, or a rejection if the transaction's keys span
+  /// several partitions.
   understudy::request_route route(std::uint32_t partitions) const;
   std::size_t size_in_words() const;
   void fill(Transaction::Builder out) const;
-  /// Writes the reply to EXEC, which merges the service's `result` with the replies of local
-  /// commands.
+  /// Writes the reply to EXEC, which merges the kv service's `result` with the stored replies of
+  /// the commands that the frontend executed itself, such as PING.
   void write_reply(Reply::Reader result, resp_writer& writer) const;
 
  private:
@@ -79,7 +81,8 @@ class transaction {
   std::size_t encoded_bytes_ = 0;
   /// The end offset in `bytes_` of each argument or stored reply.
   std::vector<std::uint32_t> ends_;
-  /// The argument count of each command. 0 marks a stored reply.
+  /// The argument count of each queued command. 0 means that the element is the stored reply of a
+  /// command that the frontend has already executed.
   std::vector<std::uint32_t> argument_counts_;
   unsigned queued_ = 0;  ///< The number of commands that the service must execute.
   bool aborted_ = false;

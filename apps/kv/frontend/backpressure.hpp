@@ -15,26 +15,30 @@ namespace kv {
 
 class backpressure {
  public:
-  /// Maintains `server.loading`.
+  /// Creates the flow control for `clients`. The object keeps the flag `server.loading` true while
+  /// the node loads its data.
   backpressure(broker_context& context, client_table& clients, const request_batcher& batcher,
                server_info& server, const redis_options& options, std::uint32_t partitions);
 
-  /// Returns true if the client's commands may be executed now. Otherwise the input stays unparsed,
-  /// and the client becomes ready again later. A draining frontend does not wait for loading.
+  /// Returns true if the client's commands may be executed now. Otherwise the client's input stays
+  /// unparsed and is scheduled again later. If `draining` is true (the frontend is shutting down),
+  /// commands do not wait for the node to load its data.
   bool admit(redis_client& client, bool draining);
 
-  /// Accounts for input that has arrived, and throttles the client if the input has to wait.
-  /// Call after client_table::mark_ready().
+  /// Adds the client's newly received bytes to the total of buffered input, and stops reading from
+  /// the client if the input has to wait. Call after client_table::mark_ready().
   void on_input_received(redis_client& client);
 
-  /// Accounts for input that has been parsed, and throttles the client if necessary.
+  /// Subtracts the client's parsed bytes from the total of buffered input, and stops reading from
+  /// the client if necessary.
   void on_input_processed(redis_client& client);
 
   void on_client_removed(const redis_client& client) {
     input_bytes_ -= client.accounted_input_bytes;
   }
 
-  /// Returns true if the total input exceeds its bound and `client` holds a significant share.
+  /// Returns true if the buffered input of all clients exceeds redis_options::input_bytes_max and
+  /// `client` holds a significant share of that input.
   bool exceeds_input_budget(const redis_client& client) const;
 
  private:
@@ -55,7 +59,7 @@ class backpressure {
   bool waiting_for_load_ = false;
   std::vector<client_id> throttled_;
   bool poll_scheduled_ = false;
-  std::size_t input_bytes_ = 0;  ///< Received and not yet parsed, over all clients.
+  std::size_t input_bytes_ = 0;  ///< The bytes received from all clients and not yet parsed.
 };
 
 }  // namespace kv

@@ -19,8 +19,9 @@ class broker_context : public understudy::counted_broker {
   /// Returns the number of times that the event loop has resumed this actor.
   std::uint64_t resume_count() const { return iterations(); }
 
-  /// Returns true if CAF has started to poll a socket that was added or triggered at resume count
-  /// `requested_at`. In CAF 0.17, halting or closing the socket earlier leaks the socket.
+  /// Returns true if CAF has started to poll a socket for which reading was requested when
+  /// resume_count() was `requested_at`. In CAF 0.17, halting or closing the socket before polling
+  /// has started leaks the socket.
   bool polling_started(std::uint64_t requested_at) const {
     return iterations() >= requested_at + 2;
   }

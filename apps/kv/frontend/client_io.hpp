@@ -15,7 +15,8 @@ namespace kv {
 
 class client_io {
  public:
-  /// Maintains the client counts in `server`.
+  /// Creates the component that does the socket I/O of `clients`. The component keeps the client
+  /// counts in `server` up to date.
   client_io(broker_context& context, client_table& clients, backpressure& flow_control,
             scan_scheduler& scans, server_info& server, const redis_options& options);
 
@@ -27,7 +28,8 @@ class client_io {
   void on_transferred(const caf::io::data_transferred_msg& message);
   void on_closed(caf::io::connection_handle handle);
 
-  /// Writes the output of all dirty clients, and closes the clients that are finished.
+  /// Writes the pending replies of all clients that have new output, and closes the clients that
+  /// are finished.
   void flush();
 
   /// Starts a graceful shutdown: stops listening, and closes each client after its last reply. The
@@ -66,7 +68,8 @@ class client_io {
   caf::io::accept_handle acceptor_;
   std::uint64_t last_serial_ = 0;
   bool draining_ = false;
-  bool limit_logged_ = false;  ///< The log already says that `clients_max` is reached.
+  /// True once the node has logged that the number of clients has reached `clients_max`.
+  bool limit_logged_ = false;
   understudy::metrics::gauge clients_gauge_;
   understudy::metrics::counter evictions_;
 };

@@ -4,10 +4,10 @@
 /// Replies go directly to the socket. Only the bytes that the socket does not accept go through
 /// CAF's write buffer.
 ///
-/// In CAF 0.17, starting or stopping to read takes effect after the actor's current resume, and a
-/// second request before then undoes the first only partly. A stop or close directly after a start
-/// leaves the socket open and unread forever. This class refuses such requests, and the caller
-/// retries later.
+/// In CAF 0.17, a request to start or stop reading takes effect only after the actor returns to the
+/// event loop. An opposite request before then undoes the first request only partly: stopping or
+/// closing directly after a start leaves the socket open and unread forever. This class rejects
+/// such early requests, and the caller retries later.
 
 #include <understudy/frontend.hpp>
 
@@ -49,8 +49,9 @@ class client_socket {
 
   /// Sends or buffers all of `output` and clears it. Returns false if the socket is broken.
   [[nodiscard]] bool send(std::string& output);
-  /// Sends a prefix of `output` on a detached socket and erases that prefix. No event follows
-  /// `would_block`, so the caller must poll.
+  /// Sends a prefix of `output` to a client that has shut down its side of the connection, and
+  /// erases that prefix. CAF no longer polls such a socket, so after `would_block` the caller must
+  /// retry on a timer.
   send_result send_detached(std::string& output);
 
   /// Stops reading if CAF allows that now.
@@ -60,9 +61,12 @@ class client_socket {
   /// Returns the read buffer to its initial size.
   void shrink_read_buffer();
 
-  /// Enters the state `detached`. Returns false if the descriptor cannot be duplicated.
+  /// Duplicates the descriptor, so that replies can still be sent after the client has shut down
+  /// its side and CAF has released the socket. Returns false if the descriptor cannot be
+  /// duplicated.
   bool detach();
-  /// Enters the state `lingering`.
+  /// Starts a lingering close: shuts down the server's side of the connection and discards further
+  /// input.
   void begin_linger();
   /// Makes close() reset the connection and discard unsent bytes.
   void discard_unsent();
@@ -73,9 +77,11 @@ class client_socket {
   bool active() const { return active_; }
   /// Clears the flag that active() reports and returns its previous value.
   bool clear_activity() { return std::exchange(active_, false); }
-  /// Advances the stall timer; called once per second. Returns the seconds for which an open socket
-  /// has accepted none of the buffered replies, a detached socket has accepted no bytes, or a
-  /// lingering socket has lingered.
+  /// Counts one more second without progress on this socket, and returns the count. Call once per
+  /// second. What counts as no progress depends on the socket's state:
+  /// - `open`: the socket has accepted none of the buffered replies.
+  /// - `detached` (shut down by the client): the socket has accepted no bytes.
+  /// - `lingering` (shut down by the server): every second counts.
   std::uint32_t count_stalled_second();
 
  private:
@@ -86,13 +92,17 @@ class client_socket {
   broker_context& context_;
   caf::io::connection_handle handle_;
   state state_ = state::open;
-  understudy::owned_socket duplicate_;  ///< Valid in the state `detached`.
+  /// A duplicate of the descriptor, for replies after the client has shut down its side.
+  understudy::owned_socket duplicate_;
   std::size_t read_size_ = 0;
-  std::uint64_t reading_since_;  ///< The broker's resume count when reading started.
-  /// The broker's resume count when reading was paused. Set only while reading is paused.
+  /// The value of broker_context::resume_count() when reading started.
+  std::uint64_t reading_since_;
+  /// The value of broker_context::resume_count() when reading was paused. Set only while reading is
+  /// paused.
   std::optional<std::uint64_t> paused_at_;
   std::size_t buffered_bytes_ = 0;
-  /// Set while CAF buffers replies. CAF drops its own references once the replies are written.
+  /// Keeps CAF's connection object alive while CAF buffers replies. CAF drops its own references
+  /// once the replies are written.
   caf::io::scribe_ptr flushing_scribe_;
   std::uint32_t stalled_seconds_ = 0;
   bool write_progress_ = true;  ///< The client has read replies in the current second.

@@ -22,7 +22,8 @@ struct client_id {
   std::uint64_t serial;  ///< Distinguishes clients that use the same descriptor in succession.
 };
 
-/// One client. Each group of fields after `socket` belongs to the named component.
+/// The state of one Redis client. Each group of fields after `socket` is maintained by the class
+/// named above the group.
 struct redis_client {
   client_id id;
   connection protocol;
@@ -38,7 +39,8 @@ struct redis_client {
   std::size_t accounted_input_bytes = 0;
   // scan_scheduler
   std::unique_ptr<key_scan> scan = {};  ///< Set if the client's last command scans all keys.
-  std::uint32_t scan_slot = 0;          ///< The reply slot of that command.
+  /// The position of the scanning command's reply in the client's reply queue.
+  std::uint32_t scan_slot = 0;
 
   bool detached() const { return socket.current_state() == client_socket::state::detached; }
   /// Returns true if the unsent replies exceed the limit at which the client's commands must wait.
@@ -47,24 +49,28 @@ struct redis_client {
 
 class client_table {
  public:
-  /// The table calls `run_iteration` in the broker's context after request_iteration().
+  /// Creates an empty client table. After request_iteration(), the table calls `run_iteration` in
+  /// the broker's context to process the clients' input.
   client_table(broker_context& context, std::function<void()> run_iteration)
       : context_(context), run_iteration_(std::move(run_iteration)) {}
 
   /// Adds a client for an accepted connection. `initial.id` must be unique.
   void add(caf::io::connection_handle handle, session initial);
-  /// Frees the descriptor of a client whose socket has been detached. The id stays valid.
+  /// Frees the descriptor number of a client that has shut down its side of the connection and
+  /// still awaits replies. The client's id stays valid.
   void move_to_detached(redis_client& client);
   /// Destroys `client`.
   void remove(redis_client& client);
   void clear();
 
-  /// Returns null if the client is gone.
+  /// Returns the client with the given id, or null if the client has been removed.
   redis_client* find(client_id id);
-  /// Returns null if the client is gone or detached.
+  /// Returns the client of a connection, or null if the client has been removed or has shut down
+  /// its side of the connection.
   redis_client* find(caf::io::connection_handle handle);
 
-  /// Calls `f` for each client that is not detached. `f` may remove that client.
+  /// Calls `f` for each client whose socket CAF still manages (not in the state `detached`). `f`
+  /// may remove that client.
   template <class F>
   void for_each_attached(F f) {
     for (const auto& client : by_descriptor_)
@@ -72,23 +78,26 @@ class client_table {
   }
   std::vector<client_id> detached_ids() const;
 
-  /// Schedules an iteration, unless one is scheduled already. The iteration runs after the broker
-  /// has read all sockets that are readable now, so that their commands share a batch.
+  /// Schedules one pass over the clients that have input, unless a pass is scheduled already. The
+  /// pass runs after the broker has read all sockets that are readable now, so that the commands of
+  /// these clients share a batch.
   void request_iteration();
 
-  /// Adds `client` to the next iteration if the client has input and no batch in flight.
+  /// Queues `client` for the broker's next pass over the input, if the client has input and no
+  /// batch of commands in flight.
   void mark_ready(redis_client& client);
   void mark_dirty(redis_client& client);
 
-  /// Calls `f` with the list of ready clients and starts a new list. `f` must call clear_ready()
-  /// for each client that it serves.
+  /// Calls `f` with the list of clients that have input to process, and starts a new list. `f` must
+  /// call clear_ready() for each client that `f` serves.
   template <class F>
   void consume_ready(F f) {
     consume(ready_, f);
   }
   static void clear_ready(redis_client& client) { client.ready = false; }
 
-  /// Calls `f` for each dirty client and clears the mark. `f` may remove that client.
+  /// Calls `f` for each client that has output to write or must be closed, and clears the client's
+  /// `dirty` flag. `f` may remove that client.
   template <class F>
   void consume_dirty(F f) {
     consume(dirty_, [&](std::span<const client_id> ids) {
@@ -101,7 +110,8 @@ class client_table {
   }
 
  private:
-  /// Lets `f` append to `list`. Reuses the list's memory if `f` appends nothing.
+  /// Calls `f` with the current client ids of `list` and empties `list`, so that `f` may append new
+  /// ids. Reuses the memory of `list` if `f` appends nothing.
   template <class F>
   static void consume(std::vector<client_id>& list, F f) {
     auto ids = std::exchange(list, {});
@@ -114,7 +124,8 @@ class client_table {
   broker_context& context_;
   std::function<void()> run_iteration_;
   std::vector<std::unique_ptr<redis_client>> by_descriptor_;
-  std::unordered_map<std::uint64_t, std::unique_ptr<redis_client>> detached_;  ///< By serial.
+  /// The clients that have shut down their side of the connection, keyed by client_id::serial.
+  std::unordered_map<std::uint64_t, std::unique_ptr<redis_client>> detached_;
   std::vector<client_id> ready_;
   std::vector<client_id> dirty_;
   bool iteration_scheduled_ = false;

@@ -9,13 +9,15 @@ namespace kv {
 
 struct redis_options {
   std::size_t clients_max = 10'000;
-  /// A client with more unsent replies than this is disconnected if the client reads nothing for a
-  /// second. At four times this size, the client is disconnected immediately.
+  /// The limit on a client's unsent reply bytes. A client above the limit is disconnected after
+  /// reading nothing for one second. A client above four times the limit is disconnected
+  /// immediately.
   std::size_t output_bytes_max = 64u << 20;
   /// Bounds the total buffered input of all clients. Above the bound, the frontend stops reading
   /// from clients that do not read their replies, and disconnects them after ten seconds.
   std::size_t input_bytes_max = 256u << 20;
-  /// The frontend stops reading above this number of requests in flight, and resumes at half.
+  /// The limit on requests in flight to the kv service. Above the limit, the frontend stops reading
+  /// from clients until the number has fallen to half the limit.
   std::size_t in_flight_max = 50'000;
   /// The read policy of new connections. The frontend copies the policy from the service's
   /// configuration.

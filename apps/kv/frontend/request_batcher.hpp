@@ -2,8 +2,9 @@
 /// Collects the commands of many clients into batches for the kv service, and maps each outcome
 /// back to its command.
 ///
-/// Owns the service client, the open batch and the table of batches in flight. The open batch holds
-/// views into the clients' input, so the caller must flush() before a client releases its input.
+/// The batcher owns the service client, the batch that is being filled, and the table of batches in
+/// flight. The batch that is being filled holds views into the clients' input buffers, so the
+/// caller must flush() before a client releases its input.
 
 #include <understudy/client.hpp>
 
@@ -21,7 +22,7 @@ namespace kv {
 /// Identifies the command to which a request belongs.
 struct request_origin {
   client_id client;
-  std::uint32_t slot;    ///< The command's slot in the client's reply queue.
+  std::uint32_t slot;    ///< The position of the command's reply in the client's reply queue.
   bool is_scan = false;  ///< True for one of the SCAN requests that implement KEYS or RANDOMKEY.
 };
 
@@ -31,37 +32,42 @@ std::string error_reply_for(const understudy::outcome& outcome, bool read_only);
 
 class request_batcher {
  public:
-  /// The size at which the caller should flush. The replies of a batch arrive together, so the
-  /// limit keeps small commands from waiting for large values or long pipelines of other clients.
+  /// The batch size in bytes at which the caller should call flush(). The replies of a batch arrive
+  /// together, so the limit keeps small commands from waiting for large values or long pipelines of
+  /// other clients.
   static constexpr std::size_t batch_bytes_target = 64u << 10;
 
-  /// `on_outcome` must be the callback of the service client and must call resolve(). The batcher
-  /// calls `on_outcome` again for the outcomes that resolve() has postponed.
+  /// Creates a batcher. `on_outcome` must be the same callback that the service client uses for
+  /// request outcomes, and must call resolve(). If resolve() postpones an outcome during flush(),
+  /// the batcher calls `on_outcome` with that outcome again.
   request_batcher(std::uint32_t partitions,
                   understudy::partitioned_client::outcome_callback on_outcome)
       : partitions_(partitions), on_outcome_(std::move(on_outcome)) {}
 
-  /// Sets the service client, which is needed for all other calls. Null releases the client.
+  /// Sets the client of the kv service, which all other member functions require. Null releases the
+  /// client.
   void set_service(std::shared_ptr<understudy::partitioned_client> service) {
     service_ = std::move(service);
   }
 
-  /// Adds a command to the open batch. Flushes first if the command needs other submit options.
-  /// `executed` is the transaction if the command is EXEC, and otherwise null.
-  /// @returns false, and adds nothing, if the keys belong to different partitions.
+  /// Adds a command to the batch that is being filled. Submits that batch first if the command
+  /// needs different submit options. `executed` is the transaction if the command is EXEC, and
+  /// otherwise null.
+  /// @returns false, and adds nothing, if the command's keys belong to different partitions.
   [[nodiscard]] bool add(request_origin origin, connection& source,
                          std::span<const std::string_view> arguments, const transaction* executed);
 
-  /// Submits the open batch, if that batch has any commands.
+  /// Submits the commands that have been added since the last flush, if there are any.
   void flush();
 
-  /// Marks a request as finished and returns its origin. Returns nullopt for an unknown request,
-  /// and for a rejection during flush(), which is postponed to the end of flush().
+  /// Marks a request as finished and returns the client command to which the request belongs.
+  /// Returns nullopt if the request is not known. Also returns nullopt for a rejection that arrives
+  /// during flush(); such a rejection is delivered again at the end of flush().
   std::optional<request_origin> resolve(understudy::request_sequence sequence,
                                         const understudy::outcome& outcome);
 
   bool batch_full() const { return open_.words > batch_bytes_target / sizeof(capnp::word); }
-  /// Returns the number of commands in the open batch.
+  /// Returns the number of commands that have been added but not yet submitted.
   std::size_t unsubmitted() const { return open_.origins.size(); }
   /// Returns the number of submitted requests that have no outcome yet.
   std::size_t in_flight() const { return service_->pending_count(); }
@@ -71,17 +77,19 @@ class request_batcher {
     std::vector<request_origin> origins;
     std::vector<std::string_view> arguments;  ///< The arguments of all commands, concatenated.
     std::vector<std::size_t> argument_ends;   ///< One offset into `arguments` per command.
-    std::vector<understudy::request_route> routes;  ///< Empty if there is only one partition.
+    /// The destination of each command. Empty if the service has only one partition.
+    std::vector<understudy::request_route> routes;
     /// The transaction of each EXEC command, by position in the batch.
     std::unordered_map<std::size_t, const transaction*> transactions;
-    std::size_t words = 0;  ///< An estimate of the encoded size.
+    std::size_t words = 0;  ///< An estimate of the batch's encoded size, in Cap'n Proto words.
     bool has_reads = false;
-    /// The length of the prefix that ends with the last write that follows a read.
+    /// The number of commands from the start of the batch up to and including the last write that
+    /// comes after a read. 0 if no write comes after a read.
     std::size_t read_write_prefix = 0;
     understudy::submit_options options;
 
     std::span<const std::string_view> arguments_of(std::size_t position) const;
-    /// Keeps the allocated memory and the options.
+    /// Removes all commands from the batch, but keeps the allocated memory and the submit options.
     void clear();
   };
   struct submitted_batch {
@@ -98,7 +106,8 @@ class request_batcher {
   understudy::partitioned_client::outcome_callback on_outcome_;
   std::shared_ptr<understudy::partitioned_client> service_;
   open_batch open_;
-  std::deque<submitted_batch> submitted_;  ///< Sorted by `first`.
+  /// The batches in flight, sorted by the sequence number of their first request.
+  std::deque<submitted_batch> submitted_;
   bool submitting_ = false;
   std::vector<std::pair<understudy::request_sequence, understudy::outcome>> postponed_;
 };

@@ -19,16 +19,19 @@ class scan_scheduler {
   scan_scheduler(broker_context& context, client_table& clients, request_batcher& batcher,
                  const redis_options& options, std::uint32_t partitions);
 
-  /// Creates the scan for a command whose reply belongs in `slot`.
+  /// Creates the key scan for a client's KEYS or RANDOMKEY command. `slot` is the position of the
+  /// command's reply in the client's reply queue.
   void create(redis_client& client, std::uint32_t slot,
               std::span<const std::string_view> arguments);
 
-  /// Schedules the client's scan, if the client has one and all earlier commands have replies.
+  /// Schedules the client's KEYS or RANDOMKEY scan, if the client has such a scan and all earlier
+  /// commands of the client have replies.
   void start_if_due(redis_client& client) {
     if (is_running(client)) enqueue(client);
   }
 
-  /// Submits SCAN requests up to the in-flight limit. The batcher's open batch must be empty.
+  /// Submits SCAN requests up to the limit on SCAN requests in flight. The request batcher must
+  /// hold no unsubmitted commands.
   void submit_requests();
 
   /// Handles the outcome of a SCAN request. The client may have disconnected.

@@ -20,8 +20,9 @@ class expiry_sweep {
 
  private:
   std::uint32_t cursor_ = 0;
-  bool saw_expiring_key_ = true;  ///< True if the current pass has found a key with an expiry.
-  bool idle_ = false;             ///< True if the previous pass found no key with an expiry.
+  /// True if the current pass over all records has found a key with an expiry.
+  bool saw_expiring_key_ = true;
+  bool idle_ = false;  ///< True if the previous pass over all records found no key with an expiry.
 };
 
 }  // namespace kv

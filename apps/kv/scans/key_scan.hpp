@@ -31,17 +31,19 @@ class key_scan {
     std::size_t reply_bytes_max = 256u << 20;
   };
 
-  /// `arguments` must be a command with the flag `command::full_scan` and a valid argument count.
+  /// Creates the scan for a KEYS or RANDOMKEY command. `arguments` must be a command with the flag
+  /// `command::full_scan` and a valid argument count.
   key_scan(std::span<const std::string_view> arguments, options settings);
 
   /// Returns the arguments of the next SCAN request, which are valid until the next call. Returns
   /// nullopt if the scan must wait for a reply or is done.
   std::optional<std::span<const std::string_view>> next();
-  /// Handles the reply to one SCAN request, in any order. If the function throws kj::Exception, the
-  /// request is still in flight, and the caller must call fail().
+  /// Handles the reply to one SCAN request. Replies may arrive in any order. If handle_reply()
+  /// throws kj::Exception, the SCAN request still counts as in flight, and the caller must call
+  /// fail().
   void handle_reply(Reply::Reader reply);
-  /// Records that one SCAN request has failed. `error` becomes the reply, unless the scan has
-  /// already finished.
+  /// Records that one SCAN request has failed. `error` becomes the reply to the KEYS or RANDOMKEY
+  /// command, unless the scan has already finished.
   void fail(std::string error);
 
   /// Returns true if no SCAN request is pending or in flight, so that the reply is complete.
@@ -81,8 +83,8 @@ class key_scan {
   bool header_written_ = false;
 };
 
-/// Returns a paginator that runs KEYS or RANDOMKEY for an HTTP client. Returns null for any other
-/// command, and for a wrong argument count.
+/// Returns an object that runs an HTTP client's KEYS or RANDOMKEY command as a series of SCAN
+/// requests. Returns null for any other command, and for a wrong argument count.
 std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command,
                                                           std::uint32_t partitions,
                                                           std::uint64_t random_seed);

@@ -35,12 +35,13 @@ struct known_script {
 
 /// Returns the script with the given source text, or null if the script is not supported.
 const known_script* find_script_by_text(std::string_view text);
-/// Returns the script with the given canonical digest, or null if the script is not supported.
+/// Returns the supported Lua script whose normalized text has the SHA-1 `digest`, or null if there
+/// is no such script.
 const known_script* find_script_by_digest(std::string_view digest);
 
-/// The script cache of one node. As in Redis, the cache maps the SHA-1 of each script text that a
-/// client has sent to the script. Once the cache holds `texts_max` texts, clients must send any
-/// other script in full each time.
+/// The Lua script cache of one node. As in Redis, the cache is keyed by the SHA-1 of each script
+/// text that a client has sent. Each value is the script's C++ implementation. Once the cache holds
+/// `texts_max` texts, clients must send any other script in full each time.
 class script_cache {
  public:
   /// Caches `text` and returns the script. Returns null if the script is not supported.

@@ -9,11 +9,11 @@
 
 namespace understudy::compare {
 
-/// A failover or replication setting as the reports display the setting.
+/// The name and the explanation that the reports show for one failover or replication setting.
 struct labeled_choice {
-  /// The short name, such as "active-passive".
+  /// The short name of the failover or replication setting, such as "active-passive".
   std::string name;
-  /// A one-line explanation for readers who do not know the name.
+  /// A one-line explanation of the setting, for report readers who do not know the setting's name.
   std::string description;
 };
 
@@ -28,7 +28,9 @@ struct combination {
   replication_pattern replication;
   /// The value of the configuration key `acknowledge`.
   acknowledgement acknowledge;
-  bool clients_coordinate = false;  ///< True if the configuration has `coordinator = "client"`.
+  /// True if the clients, not the nodes, coordinate each request across the replicas (`coordinator
+  /// = "client"`).
+  bool clients_coordinate = false;
 
   /// Returns the name of the table row, such as "leader-follower quorum, active-passive".
   std::string name() const { return replication_label.name + ", " + failover_label.name; }

@@ -14,13 +14,14 @@ namespace understudy::compare {
 
 /// A fault plan with the labels that reports show.
 struct named_plan {
-  std::string name;         ///< The name of a built-in plan, such as "leader-dies", or a file name.
-  std::string description;  ///< The comment on the first line of the plan's file.
-  /// The faults and their times.
+  std::string name;  ///< The name of a built-in plan, such as "leader-dies", or a file name.
+  /// A summary of the fault plan, taken from the comment on the first line of the plan's TOML file.
+  std::string description;
+  /// The faults to inject, with the start time and duration of each fault.
   fault_plan plan;
 };
 
-/// Returns the built-in plans.
+/// Returns the fault plans that are built into `lab compare`, such as "leader-dies".
 const std::vector<named_plan>& named_plans();
 /// Loads a plan from a TOML file in the format of docs/faults.md.
 result<named_plan> load_named_plan(const std::string& file);

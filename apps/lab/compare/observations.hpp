@@ -22,7 +22,8 @@ class role_log {
   /// Records that `node` has the role `role_name` at `time`. `time` must not decrease between
   /// calls.
   void record(std::size_t node, const std::string& role_name, duration time);
-  /// Ends the current span of each node at `time` and returns all spans.
+  /// Ends the time span of each node's current role at `time`, and returns the role spans of the
+  /// whole run.
   std::vector<node_span> finish(duration time);
 
  private:
@@ -40,8 +41,9 @@ class role_log {
 /// Returns the description and the time span of each fault in `plan`.
 std::vector<fault_span> fault_spans(const fault_plan& plan);
 
-/// Adds to `out` each tracked write that a loss journal of `service` on `node_disk` records.
-/// Returns an error if a journal cannot be read.
+/// Reads the loss journals (files that list the writes a replica discarded) of `service` on
+/// `node_disk`, and adds the key index and write ID of each listed write to `out`. Returns an error
+/// if a journal cannot be read.
 status collect_journaled_writes(disk& node_disk, const std::string& service,
                                 load_generator& generator, std::set<write_ref>& out);
 

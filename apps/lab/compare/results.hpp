@@ -40,7 +40,8 @@ struct request_record {
   /// Whether the request is a read or a write.
   kind operation = kind::other;
   std::uint32_t key = 0;  ///< The key of the accessed record, as an index into `run_record::keys`.
-  /// The ID that a write stores next to the record (see write_tracking.hpp). 0 for a read.
+  /// The ID that this write stores next to the record, so that the lab can detect a lost or
+  /// duplicated write (see write_tracking.hpp). 0 for a read.
   std::uint64_t write_id = 0;
   /// The time at which the client issued the request.
   duration started_at{0};
@@ -49,7 +50,8 @@ struct request_record {
   /// The outcome that the client observed.
   request_outcome outcome = request_outcome::unknown;
   std::size_t node = 0;  ///< The index of the last node to which the client sent the request.
-  /// The IDs of the writes that the record contained when the request was executed.
+  /// The IDs of the writes that had been applied to the accessed record when this request was
+  /// executed.
   write_id_set observed_writes = {};
 
   /// Returns true if the client received the reply before the timeout.
@@ -62,9 +64,9 @@ struct node_span {
   std::size_t node;
   /// The role, such as "leader", "follower" or "down".
   std::string role;
-  /// The start of the span.
+  /// The time at which the node entered the role.
   duration from;
-  /// The end of the span.
+  /// The time at which the node left the role, or the end of the run.
   duration to;
 };
 
@@ -77,15 +79,16 @@ struct fault_span {
   duration to;
 };
 
-/// The resources that one combination uses, summed over all nodes. The per-write values are
-/// measured without faults and exclude the usage of an idle cluster.
+/// The resources that a cluster uses with one combination of failover and replication patterns,
+/// summed over all nodes. The per-write values are measured without faults and exclude the usage of
+/// an idle cluster.
 struct resource_usage {
-  /// The number of nodes.
+  /// The number of nodes in the measured cluster.
   std::size_t nodes = 0;
-  /// The disk space in use.
+  /// The disk space that all nodes use together, in bytes.
   std::uint64_t disk_bytes = 0;
-  /// The memory of the records in a simulated run, or the resident memory of the processes in a
-  /// real run.
+  /// The memory that all nodes use together, in bytes. A simulated run counts only the stored
+  /// records. A run with real processes counts the resident memory of the processes.
   std::uint64_t memory_bytes = 0;
   /// The bytes that nodes send to other nodes per write.
   double bytes_sent_per_write = 0;
@@ -107,22 +110,25 @@ struct run_record {
   std::vector<request_record> requests;
   /// The write IDs that each record contained after all faults were healed, by key index.
   std::map<std::uint32_t, write_id_set> final_writes;
-  std::set<write_ref> journaled;  ///< The writes that a loss journal on any node recorded as lost.
-  /// The faults of the plan.
+  /// The writes that any node listed in a loss journal, the file in which a replica reports
+  /// discarded writes.
+  std::set<write_ref> journaled;
+  /// The injected faults, each with a start time and an end time.
   std::vector<fault_span> faults;
   /// The roles of all nodes over time.
   std::vector<node_span> role_spans;
   /// The node names, by node index.
   std::vector<std::string> node_names;
   std::vector<std::string> keys;  ///< The record keys, by key index.
-  /// The length of the fault plan.
+  /// The duration of the run's fault plan, which is the schedule of injected faults.
   duration length{0};
-  /// The resource usage. The fields keep their defaults unless the run measured usage.
+  /// The disk, memory, network and CPU usage of the cluster. The fields keep their defaults unless
+  /// the run measured resource usage.
   resource_usage usage;
 };
 
-/// Returns the indexes into `run.requests` of the acknowledged writes that are missing from the
-/// final state.
+/// Returns the lost writes of a run, as indexes into `run.requests`. A write is lost if the write
+/// was acknowledged but is missing from the records after all faults are healed.
 std::vector<std::size_t> lost_writes(const run_record& run);
 
 /// The time at which a request was in flight, relative to the faults of the run.
@@ -134,45 +140,52 @@ enum class phase : std::uint8_t {
 /// The number of values of `phase`.
 inline constexpr std::size_t phase_count = 3;
 
-/// The metrics of one or more runs of one combination.
+/// The availability, latency and consistency metrics of one or more runs with the same failover and
+/// replication patterns.
 struct results {
   /// The number of requests that the clients issued.
   std::uint64_t requests = 0;
   /// The number of requests that received a reply before the timeout.
   std::uint64_t answered = 0;
-  /// The number of requests that received a reply within the latency target.
+  /// The number of requests that received a reply within `experiment::latency_target`.
   std::uint64_t within_target = 0;
   /// The longest time for which any one client received no reply. Clients send requests
   /// continuously.
   duration longest_outage{0};
-  /// The sorted latencies of the answered requests, indexed by `phase`.
+  /// The sorted latencies of the requests that received a reply in time. There is one list for each
+  /// `phase`: before, during and after the faults.
   std::array<std::vector<duration>, phase_count> latencies;
-  std::uint64_t reads = 0;  ///< The number of answered reads.
-  /// The number of answered reads that missed a write that was acknowledged before the read
-  /// started. Lost writes do not make a read stale.
+  std::uint64_t reads = 0;  ///< The number of reads that received a reply before the timeout.
+  /// The number of stale reads. A read is stale if the reply lacks a write that was acknowledged
+  /// before the read started. A write that is permanently lost does not make a read stale.
   std::uint64_t stale_reads = 0;
   /// The longest time from the acknowledgement of a write to the start of a read that missed the
   /// write.
   duration staleness_max{0};
   std::uint64_t writes = 0;  ///< The number of acknowledged writes.
-  /// The number of acknowledged writes that are missing from the final state.
+  /// The number of acknowledged writes that are missing from the records after all faults are
+  /// healed.
   std::uint64_t lost = 0;
-  std::uint64_t journaled = 0;  ///< The number of lost writes that a loss journal recorded.
+  /// The number of lost writes that a replica reported in a loss journal (a file of discarded
+  /// writes).
+  std::uint64_t journaled = 0;
   /// The number of times that a write was applied again after the first execution.
   std::uint64_t duplicated = 0;
   /// The number of acknowledged writes that a later acknowledged write to the same record did not
   /// observe. Either two nodes accepted writes concurrently, or the earlier write was lost.
   std::uint64_t conflicts = 0;
-  /// The resource usage of the combination.
+  /// The disk, memory, network and CPU usage of the cluster with these failover and replication
+  /// patterns.
   resource_usage usage;
 
-  /// Merges the results of another run of the same combination. Adds the counts, merges the
-  /// latencies, and takes the maximum of all other fields.
+  /// Merges the results of another run with the same failover and replication patterns. Adds the
+  /// counts, merges the latencies, and takes the maximum of all other fields.
   results& operator+=(const results& other);
   /// Returns the latency of answered requests at `quantile`, which is between 0 and 1. Returns 0 if
   /// no request was answered.
   duration percentile(double quantile) const;
-  /// Like percentile(quantile), but considers only the requests of `fault_phase`.
+  /// Returns the latency at `quantile` (0 to 1) of the requests in `fault_phase`, that is, before,
+  /// during or after the faults.
   duration percentile(double quantile, phase fault_phase) const;
 };
 

@@ -26,14 +26,16 @@ namespace understudy::checkers {
 /// The outcome of an operation.
 enum class operation_outcome {
   done,  ///< The operation took effect between the invocation and the completion.
-  /// The operation had no effect. For a cas, the register did not hold the expected value.
+  /// The operation had no effect. For a compare-and-set, the register did not hold the expected
+  /// value.
   failed,
   open,  ///< The outcome is unknown. The operation may have taken effect, or may still take effect.
 };
 
 /// The start of an operation: the request that a client sends.
 struct invocation {
-  /// The client or session. A process has at most one pending operation.
+  /// The ID of the client or session that invokes the operation. Each ID has at most one pending
+  /// operation.
   std::int64_t process = 0;
   /// The function name: "read", "write", "cas", "get", "put", "append", or a function of a
   /// user-defined model.
@@ -45,18 +47,23 @@ struct invocation {
   std::int64_t time_ns = 0;
 };
 
-/// An invocation together with the outcome and the positions in the history.
+/// One client operation: the invocation, the outcome, and the positions of the invocation and the
+/// completion in the history's sequence of events.
 struct operation : invocation {
-  /// The value of `completed_at` for an open operation.
+  /// The value of `completed_at` for an operation whose outcome is unknown.
   static constexpr std::size_t never = std::numeric_limits<std::size_t>::max();
 
   history_value output;  ///< The value that a read or get returned.
-  /// The version that was read or written, or 0 if the system reports no versions.
+  /// The version (such as a log index) of the value that the operation read or wrote, or 0 if the
+  /// system under test reports no versions.
   std::uint64_t version = 0;
-  /// The outcome. Stays `open` until the operation completes.
+  /// The outcome of the operation. Stays `open`, which means unknown, until the operation
+  /// completes.
   operation_outcome outcome = operation_outcome::open;
-  std::size_t invoked_at = 0;  ///< The position of the invocation in the history.
-  /// The position of the completion, or `never` if the operation is open.
+  /// The position of the invocation in the history's sequence of events, counted from 0.
+  std::size_t invoked_at = 0;
+  /// The position of the completion in the history's sequence of events, or `never` if the
+  /// operation's outcome is unknown.
   std::size_t completed_at = never;
   /// The time of the completion, in nanoseconds.
   std::int64_t completed_ns = 0;
@@ -73,7 +80,8 @@ struct completion {
   operation_outcome outcome = operation_outcome::done;
   /// The value that a read or get returned.
   history_value output{};
-  /// The version that was read or written, or 0 if the system reports no versions.
+  /// The version (such as a log index) of the value that the operation read or wrote, or 0 if the
+  /// system under test reports no versions.
   std::uint64_t version = 0;
   /// The time of the completion, in nanoseconds.
   std::int64_t time_ns = 0;
@@ -89,8 +97,9 @@ class history {
   /// Records the invocation of an operation and returns the operation's index. `call.process` must
   /// have no pending operation.
   index invoke(invocation call);
-  /// Records the completion of the pending operation `op_index`. With operation_outcome::open, the
-  /// operation stays open, but the process may invoke another operation.
+  /// Records the completion of the pending operation `op_index`. If `result.outcome` is
+  /// operation_outcome::open (unknown), the operation may still take effect at any later time, but
+  /// the client may invoke another operation.
   void complete(index op_index, completion result);
 
   /// Returns all operations in invocation order.
@@ -115,10 +124,10 @@ class history {
 };
 
 /// Formats an operation, such as "write(3)", "cas(1, 2)" or "read() -> null". Appends the outcome
-/// if the operation is failed or open.
+/// if the operation failed or the outcome is unknown.
 std::string to_text(const operation& op);
-/// Like to_text(), but prepends the process and any line numbers, as in "process 4, lines 12-15:
-/// write(3)".
+/// Formats an operation with the ID of the client process and any line numbers in the history file,
+/// as in "process 4, lines 12-15: write(3)".
 std::string to_text_with_location(const operation& op);
 
 }  // namespace understudy::checkers

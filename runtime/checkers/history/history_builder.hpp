@@ -25,9 +25,11 @@ struct history_event {
   std::int64_t process = 0;
   event_type type = event_type::invoke;
   std::string f;
-  /// Optional in a completion. If present, the key must match the invocation's key.
+  /// The key that the operation accesses. A completion event may omit the key, but must not name a
+  /// different key than the invocation.
   std::optional<std::string> key;
-  bool is_pair = false;  ///< True if the value is a list, such as [old, new].
+  /// True if the event's value is a list, such as the [old, new] of a compare-and-set.
+  bool is_pair = false;
   /// Empty if the event has no value. Holds one element for a scalar and two for a pair.
   std::vector<history_value> value;
   std::optional<std::int64_t> time_ns;
@@ -42,7 +44,8 @@ class history_builder {
   /// success.
   std::optional<std::string> add(const history_event& event);
 
-  /// Moves the history out of the builder. Operations without a completion stay open.
+  /// Moves the history out of the builder. Operations without a completion event keep the outcome
+  /// `open` (unknown).
   history build() { return std::move(history_); }
 
  private:

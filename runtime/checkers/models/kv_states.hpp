@@ -36,21 +36,26 @@ class kv_states final : public object_states {
 
  private:
   static constexpr state absent = 1;
-  /// Summarizes all gets that returned the same value. Index 0 stands for the gets that returned
-  /// null.
+  /// Summarizes all get operations that returned the same value. Entry 0 of `read_values_` stands
+  /// for the get operations that returned null.
   struct read_value {
     std::string_view value;
     std::size_t last_completion = 0;
     const encoded_operation* last_read = nullptr;
   };
   struct prefix {
-    /// The index of the first entry of `read_values_` that starts with the prefix.
+    /// The index of the first entry of `read_values_`, the sorted results of all get operations,
+    /// that starts with this string prefix.
     std::uint32_t first = 0;
-    std::uint32_t last = 0;  ///< One past the index of the last such entry.
+    /// One past the index of the last entry of `read_values_` that starts with this string prefix.
+    std::uint32_t last = 0;
     std::size_t length = 0;
-    /// The latest completion of a get whose result starts with the prefix.
+    /// The history position of the latest completion of a get operation whose result starts with
+    /// this string prefix.
     std::size_t last_observation = 0;
-    std::size_t last_invocation = 0;  ///< The latest invocation of such a get.
+    /// The history position of the latest invocation of a get operation whose result starts with
+    /// this string prefix.
+    std::size_t last_invocation = 0;
     bool covers(std::uint32_t value) const { return first <= value && value < last; }
   };
 
@@ -61,30 +66,41 @@ class kv_states final : public object_states {
   void index_substrings();
   void index_substrings_in(std::uint32_t value, std::size_t length);
   std::uint32_t intern_text(const history_value& v);
-  /// Returns the state that results from appending `suffix` to the prefix `base`.
+  /// Returns the state of the key after appending `suffix` to the stored string that `base`
+  /// represents.
   state extend(const prefix& base, std::string_view suffix);
   state intern_prefix(prefix p);
   prefix with_read_bounds(prefix p) const;
   bool contains(std::uint32_t value, std::uint32_t text) const;
 
   static constexpr std::uint32_t null_text = 0;
-  std::deque<std::string> strings_;      ///< Owns the bytes that the string views below refer to.
-  std::vector<read_value> read_values_;  ///< Sorted by value, starting at index 1.
-  /// Indexed by state. The first two states are `dead` and `absent`.
+  /// Owns the bytes that the string views in `read_values_`, `texts_` and `text_ids_` refer to.
+  std::deque<std::string> strings_;
+  /// The distinct results of all get operations. Entry 0 stands for null, and the other entries are
+  /// sorted by value.
+  std::vector<read_value> read_values_;
+  /// The string prefix that each state ID represents. The first two states are `dead` (the value
+  /// starts no get result) and `absent` (the key has no value).
   std::vector<prefix> prefixes_;
-  /// Keyed by `prefix::first` and `prefix::length`.
+  /// Maps a string prefix, identified by `prefix::first` and `prefix::length`, to the prefix's
+  /// state ID.
   std::map<std::pair<std::uint32_t, std::size_t>, state> state_ids_;
   std::vector<std::string_view> texts_;  ///< The distinct arguments of all puts and appends.
   std::unordered_map<std::string_view, std::uint32_t> text_ids_;
-  /// Caches the next state for each pair of state and text ID.
+  /// Caches the state that results from appending a string, for each pair of state ID and index
+  /// into `texts_`.
   std::unordered_map<std::uint64_t, state> transitions_;
-  std::vector<std::size_t> last_restoring_invocation_;  ///< Indexed like `read_values_`.
+  /// For each get result in `read_values_`, the history position of the latest invocation of a put
+  /// from which the key can reach that result.
+  std::vector<std::size_t> last_restoring_invocation_;
   /// Caches the scan in find_later_invalidated() for each pair of previous and current state.
   mutable std::unordered_map<std::uint64_t, const encoded_operation*> invalidated_cache_;
   bool has_substring_index_ = false;
-  /// The pairs of get result and text ID for which the result contains the text.
+  /// Records which get results contain which put or append arguments as a substring. Each element
+  /// combines an index into `read_values_` with an index into `texts_`.
   std::unordered_set<std::uint64_t> substring_index_;
-  /// For each text ID, the latest invocation of a get whose result contains the text.
+  /// For each put or append argument in `texts_`, the history position of the latest invocation of
+  /// a get whose result contains that argument.
   std::vector<std::size_t> last_containing_;
   std::size_t last_read_invocation_ = 0;
 };

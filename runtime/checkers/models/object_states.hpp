@@ -23,11 +23,13 @@ namespace understudy::checkers {
 /// `append` are called mutations.
 struct encoded_operation {
   enum class kind : std::uint8_t {
-    observe,      ///< A read or get that returned `from`.
-    observe_not,  ///< A failed cas, which observed a state other than `from`.
+    observe,      ///< A read or get that returned the value with the ID `from`.
+    observe_not,  ///< A failed compare-and-set, which observed a value other than `from`.
     set,          ///< A write or put, which stores `to` regardless of the previous state.
-    swap,         ///< A successful or open cas, which replaces `from` with `to`.
-    append,       ///< An append of `to` to the current value.
+    /// A compare-and-set that succeeded or has an unknown outcome, and replaces the value `from`
+    /// with `to`.
+    swap,
+    append,  ///< An append of `to` to the current value.
   };
   enum kind kind = kind::observe;
   std::uint32_t from = 0;  ///< The ID of the observed or expected value, assigned by object_states.
@@ -56,45 +58,50 @@ class object_states {
   virtual std::optional<state> apply(state s, const encoded_operation& op) = 0;
   /// Returns true if the observation `op` returns the recorded result in state `s`.
   virtual bool is_consistent(state s, const encoded_operation& op) const = 0;
-  /// Returns the latest completion position of an operation that can distinguish `s` from other
-  /// states, or 0 if no such operation exists.
+  /// Returns the history position of the latest completion of an operation that can distinguish the
+  /// object state `s` from other states. Returns 0 if no such operation exists.
   virtual std::size_t last_observation(state s) const = 0;
 
-  /// Returns true if linearizing `mutation` may produce the state that `op` requires. False
-  /// positives are allowed.
+  /// Returns true if linearizing `mutation` (a write, compare-and-set or append) may produce the
+  /// object state that the operation `op` requires. False positives are allowed.
   virtual bool can_enable(const encoded_operation& mutation, const encoded_operation& op) const = 0;
-  /// Returns an upper bound on the invocation positions of the operations that `mutation` can
-  /// enable.
+  /// Returns an upper bound on the history position at which any operation that `mutation` can
+  /// enable is invoked. A mutation enables an operation by producing the object state that the
+  /// operation requires.
   virtual std::size_t last_enabled_invocation(const encoded_operation& mutation) const = 0;
 
-  /// Returns true if the state that `op` expects is reachable without a `set` from `previous`, but
-  /// not from `current`.
+  /// Returns true if changing the object's state from `previous` to `current` invalidates the
+  /// operation `op`. That is the case if, without an unconditional write, the state that `op`
+  /// expects is reachable from `previous` but not from `current`.
   virtual bool is_invalidated(state previous, state current, const encoded_operation& op) const = 0;
-  /// Returns an operation that is invoked after `position` and that the transition from `previous`
-  /// to `current` invalidates. Returns nullptr if no such operation is known.
+  /// Finds an operation that is invoked after the history position `position` and that
+  /// is_invalidated() reports for the change of the object's state from `previous` to `current`.
+  /// Returns nullptr if no such operation is known.
   virtual const encoded_operation* find_later_invalidated(state previous, state current,
                                                           std::size_t position) const = 0;
-  /// Returns true if `mutation` can be the first step from an unrelated state towards the state
-  /// that `op` expects.
+  /// Returns true if `mutation` can help to bring back the object state that the operation `op`
+  /// expects after that state was overwritten. The mutation must be a possible first step from an
+  /// unrelated state towards the expected state.
   virtual bool can_restore(const encoded_operation& mutation,
                            const encoded_operation& op) const = 0;
-  /// Returns the latest invocation position of a mutation that can restore the state that `op`
-  /// expects.
+  /// Returns the history position of the latest invocation of a mutation that can bring back the
+  /// object state that the operation `op` expects (see can_restore()).
   virtual std::size_t last_restoring_invocation(const encoded_operation& op) const = 0;
 
  protected:
   std::vector<encoded_operation> operations_;
 };
 
-/// Encodes the operations `subset` of `hist` for the history prefix before position `until`.
-/// Operations that complete at or after `until` become open, and operations that are invoked at or
-/// after `until` are omitted.
+/// Encodes the operations of `hist` with the indexes `subset` for the linearizability search, as if
+/// the history ended just before the position `until`. Operations that are invoked at or after
+/// `until` are omitted. Operations that complete at or after `until` get an unknown outcome.
 std::unique_ptr<object_states> make_object_states(const history& hist,
                                                   const std::vector<std::size_t>& subset,
                                                   object_model model, std::size_t until);
 
-/// Encodes the model-independent fields of operation `index`: the positions and the index. Returns
-/// nullopt if the operation is invoked at or after `until`.
+/// Returns an encoded_operation for the operation `index` of `hist`, with only the index and the
+/// positions of the invocation and the completion filled in. Returns nullopt if the operation is
+/// invoked at or after the history position `until`.
 std::optional<encoded_operation> encode_interval(const history& hist, std::size_t index,
                                                  std::size_t until);
 

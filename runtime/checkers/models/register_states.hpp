@@ -27,13 +27,17 @@ class register_states final : public object_states {
 
  private:
   struct value_info {
-    /// The latest completion of a read or cas that tests for the value.
+    /// The history position of the latest completion of a read or compare-and-set that tests for
+    /// this register value.
     std::size_t last_observation = 0;
-    /// The latest invocation of a read or cas that requires the value.
+    /// The history position of the latest invocation of a read or compare-and-set that requires the
+    /// register to hold this value.
     std::size_t last_expecting_invocation = 0;
-    /// The latest invocation of a write or cas that stores the value.
+    /// The history position of the latest invocation of a write or compare-and-set that stores this
+    /// value.
     std::size_t last_writing_invocation = 0;
-    /// The index of the last-invoked completed operation that requires the value.
+    /// Among the completed operations that require the register to hold this value, the index of
+    /// the operation that was invoked last.
     std::optional<std::size_t> last_expecting_operation;
   };
   state intern(const history_value& v);
@@ -42,7 +46,8 @@ class register_states final : public object_states {
 
   std::unordered_map<history_value, state> state_ids_;
   std::vector<value_info> values_;
-  std::size_t last_failed_cas_invocation_ = 0;  ///< The latest invocation of a failed cas.
+  /// The history position of the latest invocation of a failed compare-and-set.
+  std::size_t last_failed_cas_invocation_ = 0;
   state initial_ = dead;
 };
 

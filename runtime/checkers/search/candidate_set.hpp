@@ -20,7 +20,9 @@
 
 namespace understudy::checkers {
 
-/// The size of a candidate's row. `words()` is the length of each of the two bit masks.
+/// The storage size of one candidate (a possible configuration in the linearizability search). A
+/// candidate has one word for the object's state and two bit masks with one bit per pending
+/// operation. `words()` is the length of each mask in 64-bit words.
 struct candidate_layout {
   std::size_t slots = 0;
   std::size_t words() const { return (slots + 63) / 64; }
@@ -34,10 +36,12 @@ class candidate_set {
  public:
   explicit candidate_set(candidate_layout layout) : layout_(layout) {}
 
-  /// Adds `c` and removes the candidates that `c` subsumes. Returns false, and changes nothing, if
-  /// an existing candidate subsumes `c`.
+  /// Adds the search candidate `c` and removes the candidates that `c` subsumes, that is, those
+  /// with the same object state and a subset of the bits of `c`. Returns false, and changes
+  /// nothing, if an existing candidate subsumes `c`.
   bool add(candidate_view c);
-  /// Returns true if a candidate in the set is found to equal or subsume `c`.
+  /// Returns true if the set is found to hold a candidate that makes the search candidate `c`
+  /// redundant, by having the same object state and at least the bits of `c`.
   bool covers(candidate_view c) const;
   void clear();
 
@@ -49,12 +53,13 @@ class candidate_set {
     for (std::size_t row_index = 0; row_index < dropped_.size(); ++row_index)
       if (!dropped_[row_index]) f(row(row_index));
   }
-  /// Keeps only the `count` candidates that have the most bits set.
+  /// Keeps only the `count` search candidates that have the most bits set. Each set bit permits
+  /// more ways to continue the linearization.
   void keep_best(std::size_t count);
 
  private:
-  /// Subsumption checks compare a candidate only with this many of the newest candidates that have
-  /// the same state.
+  /// The maximum number of stored candidates that one check for a redundant candidate examines. The
+  /// check takes the newest candidates that have the same object state.
   static constexpr std::size_t compared_max = 2048;
   candidate_view row(std::size_t row_index) const {
     return {rows_.data() + row_index * layout_.row_words(), layout_.row_words()};

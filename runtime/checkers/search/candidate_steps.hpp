@@ -20,29 +20,35 @@ class candidate_steps {
   using slot = slot_table::slot;
   struct step_result {
     candidate next;
-    /// True if the new state settled another operation or enabled an unsettled cas. Mutations that
-    /// are only hidden before a `set` do not count.
+    /// True if the new object state allows another pending operation to complete, or lets a still
+    /// unlinearized compare-and-set succeed. A mutation that can complete only because an
+    /// unconditional write hides the mutation's effect does not count.
     bool made_progress = false;
   };
 
   candidate_steps(object_states& states, const slot_table& slots)
       : states_(states), slots_(slots), words_(slots.layout().words()) {}
 
-  /// Sets the current position in the history. States that no later operation observes become
-  /// `dead`.
+  /// Sets the search's current position in the history. Object states that no operation observes
+  /// after this position are merged into the single state `dead`.
   void set_position(std::size_t position) { position_ = position; }
   object_states::state canonical_state(object_states::state s) const;
 
-  /// Initializes the bits in `c` for the operation that was just invoked in slot `s`.
+  /// Updates the search candidate `c` for a newly invoked operation, whose bit position (slot) is
+  /// `s`. Initializes the bits that tell whether the operation may still be linearized and whether
+  /// the operation may complete.
   void on_invocation(candidate& c, slot s);
-  /// Linearizes the mutation in slot `s` at the current position. Returns nullopt if the mutation
-  /// cannot take effect or leads to a dead end.
+  /// Linearizes a pending mutation in the search candidate `c` at the current history position, and
+  /// returns the resulting candidate. `s` is the mutation's bit position (slot). Returns nullopt if
+  /// the mutation cannot take effect or rules out every valid linearization.
   std::optional<step_result> linearize(candidate_view c, slot s);
-  /// Fills `out` with the slots of the mutations that the search should try, with the most
-  /// promising mutation last. Includes `set` operations only if `allow_sets` is true.
+  /// Fills `out` with the bit positions (slots) of the pending mutations that the search should try
+  /// to linearize next in the candidate `c`. The most promising mutation comes last. Includes
+  /// unconditional writes only if `allow_sets` is true.
   void collect_moves(candidate_view c, bool allow_sets, std::vector<slot>& out);
 
-  /// Returns true if linearizing the mutation in slot `s` may still enable another operation.
+  /// Returns true if linearizing the pending mutation at bit position `s` of the search candidate
+  /// `c` may still produce an object state that another operation requires.
   bool is_worth_linearizing(candidate_view c, slot s) const;
   bool is_settled(candidate_view c, slot s) const { return has_bit(c.data() + 1 + words_, s); }
   bool is_usable(candidate_view c, slot s) const { return has_bit(c.data() + 1, s); }
@@ -67,7 +73,9 @@ class candidate_steps {
   void normalize_useless(candidate& c) const;
 
   struct move {
-    std::uint64_t effect;  ///< Equal for mutations that are interchangeable. See effect_key().
+    /// A key for the mutation's effect on the object, equal for interchangeable mutations. See
+    /// effect_key().
+    std::uint64_t effect;
     slot slot_index;
     bool needed_later;
   };

@@ -20,25 +20,29 @@ class entry_list {
   static constexpr entry head = 0;
   static constexpr entry tail = static_cast<entry>(-1);
 
-  /// Builds the list for the operations `subset` of `hist`. An operation that completes at or after
-  /// position `until` counts as open.
+  /// Builds the list of invocations and completions for the operations of `hist` with the indexes
+  /// `subset`. Omits each completion at or after the history position `until`, so that the
+  /// operation's outcome counts as unknown.
   entry_list(const history& hist, const std::vector<std::size_t>& subset, std::size_t until);
 
   entry next(entry e) const { return nodes_[e].next; }
-  /// Returns the index into `subset` of the operation to which `e` belongs.
+  /// Returns the operation to which the list entry `e` belongs, as an index into the constructor's
+  /// `subset` argument.
   std::uint32_t operation_of(entry e) const { return nodes_[e].operation; }
   bool is_invocation(entry e) const { return nodes_[e].is_invocation; }
 
   /// Removes the invocation `call` and the matching completion from the list.
   void lift(entry call);
-  /// Undoes the most recent lift(), which must have removed `call`.
+  /// Reinserts the invocation `call` and the matching completion into the list of events. The most
+  /// recent lift() must have removed `call`.
   void unlift(entry call);
 
  private:
   struct node {
     entry previous = head;
     entry next = tail;
-    /// For an invocation, the matching completion, or `head` if the operation is open.
+    /// For an invocation, the list entry of the matching completion, or `head` if the operation
+    /// never completes.
     entry match = head;
     std::uint32_t operation = 0;
     bool is_invocation = false;

@@ -30,7 +30,8 @@ namespace understudy::checkers {
 struct frontier_outcome {
   enum verdict verdict = verdict::undecided;
   std::string undecided_reason;
-  /// The history index of the operation at whose completion the frontier became empty.
+  /// The history index of the operation that the search could not linearize before the operation
+  /// completed, or `search_result::none`.
   std::size_t blocked = search_result::none;
 };
 

@@ -31,13 +31,14 @@ struct search_result {
   enum verdict verdict = verdict::undecided;
   std::string undecided_reason;  ///< "memory limit" or "time limit" if the verdict is `undecided`.
   std::vector<std::size_t> linearized;  ///< The longest linearization found, as operation indexes.
-  /// The operation that completed before the search could linearize the operation.
+  /// The index of the operation at which the search got stuck: the operation completed before the
+  /// search could linearize the operation.
   std::size_t blocked = none;
-  /// The operations that were invoked before `blocked` completed and are not in `linearized`.
-  /// Includes `blocked`.
+  /// The indexes of the operations that the search could not linearize: the operation `blocked`,
+  /// and each operation that was invoked before `blocked` completed and is not in `linearized`.
   std::vector<std::size_t> unplaced;
 
-  /// The value of `blocked` if no operation is blocked.
+  /// The value of `blocked` if the search did not get stuck at any operation.
   static constexpr std::size_t none = static_cast<std::size_t>(-1);
 };
 

@@ -26,14 +26,16 @@ class slot_table {
   candidate_layout layout() const { return layout_; }
   slot acquire(std::uint32_t operation);
   void release(slot s);
-  /// Returns the operation that holds slot `s`, or `free`.
+  /// Returns the index of the pending operation that occupies the bit position (slot) `s`, or
+  /// `free` if the position is unused.
   std::uint32_t operator[](slot s) const { return operation_by_slot_[s]; }
   slot slots() const { return static_cast<slot>(layout_.slots); }
-  /// Returns the mask of the slots whose operations the mutation in slot `s` can enable.
+  /// Returns a bit mask of the pending operations whose required object state the mutation at bit
+  /// position (slot) `s` can produce.
   const mask& enabled_by(slot s) const { return enabled_[s]; }
-  /// Returns the slots of the open operations that can enable no operation that is pending at
-  /// `position` or invoked later. An open operation need not be linearized, so the caller may
-  /// release these slots.
+  /// Returns the bit positions (slots) that the caller may release at the history position
+  /// `position`. These slots belong to operations with an unknown outcome whose effect no pending
+  /// or later operation can need. The search does not have to linearize such operations.
   std::vector<slot> expired_slots(std::size_t position) const;
 
  private:

@@ -17,10 +17,10 @@ class visited_set {
  public:
   explicit visited_set(std::size_t operations);
 
-  /// Adds `operation` to the current set, or removes `operation` if the set already contains the
-  /// operation.
+  /// Flips the membership of `operation` in the current set of linearized operations.
   void toggle(std::uint32_t operation);
-  /// Stores the pair of the current set and `state`. Returns false if the pair was already stored.
+  /// Records that the search has reached the object state `state` with the current set of
+  /// linearized operations. Returns false if that pair was already recorded.
   bool insert(std::uint32_t state);
 
   std::size_t bytes() const;
@@ -31,13 +31,15 @@ class visited_set {
   bool row_equals(std::size_t row_index, std::uint64_t hash, std::uint32_t state) const;
   void grow();
 
-  std::size_t words_;  ///< The number of 64-bit words in one operation set.
+  std::size_t words_;  ///< The number of 64-bit words in one bitset of linearized operations.
   std::vector<std::uint64_t> set_;
   std::uint64_t set_hash_ = 0;
-  /// Each row holds a hash, a state and an operation set.
+  /// The visited search configurations, in blocks of `block_rows` rows. Each row holds a hash, an
+  /// object state and a bitset of linearized operations.
   std::vector<std::unique_ptr<std::uint64_t[]>> blocks_;
   std::size_t rows_ = 0;
-  /// Each bucket holds a row index plus 1, or 0 if the bucket is empty.
+  /// The hash table over the rows in `blocks_`. Each bucket holds a row index plus 1, or 0 if the
+  /// bucket is empty.
   std::vector<std::uint32_t> table_;
 };
 

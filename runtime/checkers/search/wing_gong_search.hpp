@@ -24,9 +24,9 @@ class wing_gong_search {
  public:
   using state = typename Model::state;
 
-  /// `subset` holds the indexes in `hist` of one object's operations, in invocation order. An
-  /// operation that completes at or after position `until` counts as open. All reference arguments
-  /// must outlive this object.
+  /// Prepares the search. `subset` holds the indexes in `hist` of one object's operations, in
+  /// invocation order. An operation that completes at or after the history position `until` is
+  /// treated as having an unknown outcome. All reference arguments must outlive this object.
   wing_gong_search(const history& hist, const std::vector<std::size_t>& subset, const Model& model,
                    const search_limits& limits, std::size_t until = operation::never)
       : history_(hist),

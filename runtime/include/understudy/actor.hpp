@@ -3,7 +3,8 @@
 ///
 /// A node actor runs on the node's event loop, reads time from the node's clock, and exchanges
 /// frames (Cap'n Proto messages with an address envelope) with actors on any node. All time and I/O
-/// go through the node's ports, so the same actor runs in production and in the simulator.
+/// go through the node's ports (replaceable interfaces to the clock, network and disk), so the same
+/// actor runs in production and in the simulator.
 
 #include "messages/frame.hpp"     // IWYU pragma: export
 #include "messages/handlers.hpp"  // IWYU pragma: export
@@ -38,7 +39,8 @@ class node_actor : public loop_actor {
   node_actor(caf::actor_config& config, node_ptr node);
   ~node_actor() override;
 
-  /// Returns the context of the actor's node: its id, ports, timing, metrics and actor registry.
+  /// Returns the context of the actor's node: the node id, the interfaces to clock and I/O (ports),
+  /// the timeouts, the metrics and the actor registry.
   const node_context& node() const { return *node_; }
   /// Returns the node context as a shared pointer, for passing to child actors and clients.
   const node_ptr& shared_node() const { return node_; }
@@ -53,7 +55,7 @@ class node_actor : public loop_actor {
   void after(duration delay, F f) {
     node_->ports.clock->after(delay, handle(), task{std::move(f)});
   }
-  /// Runs `job()` on the executor lane `job_lane`, outside the event loop, and then runs
+  /// Runs `job()` outside the event loop, on the background work queue `job_lane`. Then runs
   /// `on_done(result)` in this actor with the job's return value. Skips `on_done` if the actor has
   /// terminated. The job must not access the actor's state.
   template <class Job, class OnDone>
@@ -110,8 +112,9 @@ class node_actor : public loop_actor {
   void set_stop_handler(std::function<void()> f);
   /// Returns true once a graceful shutdown has started.
   bool is_stopping() const { return stopping_; }
-  /// Sets the sender key of this actor's frames without registering the key. A role actor, such as
-  /// a follower, uses this function to send under the key of its role supervisor.
+  /// Sets the actor key that this actor's frames carry as their sender, without registering the
+  /// key. An actor that plays one role of a replica, such as follower, uses this function to send
+  /// under the key of its parent, which switches between the roles.
   void set_sender_key(actor_key key) { key_ = key; }
 
   /// @internal Lets the simulator check the invariants of `replica` after every event that reaches
@@ -123,7 +126,7 @@ class node_actor : public loop_actor {
   /// Returns the standard behavior of a node actor, which runs tasks and dispatches frames by type.
   ///
   /// After this call, frames and tasks bypass the CAF behavior, even if the actor later calls
-  /// `become()`. Call `receive_directly(false)` to receive frames and tasks through the CAF
+  /// `become()`. Call `set_direct_dispatch(false)` to receive frames and tasks through the CAF
   /// behavior.
   /// @param table the handlers for frames, by message type.
   /// @param handlers the handlers for other values that local actors send with `post()`.
@@ -141,10 +144,11 @@ class node_actor : public loop_actor {
   actor_key key_;
   bool stopping_ = false;
   dispatch_table table_;
-  /// Keeps the replaced table alive, because the handler that called serve() may belong to that
-  /// table and is still running.
+  /// The dispatch table that the last call of serve() replaced. The table is kept alive because the
+  /// handler that called serve() may belong to it and may still be running.
   dispatch_table previous_table_;
-  std::function<void(const frame&)> fallback_;  ///< Must not call serve().
+  /// Receives the frames whose type has no handler in `table_`. Must not call serve().
+  std::function<void(const frame&)> fallback_;
 };
 
 /// Records in the node's metrics and log that the frame `f` was dropped. `reason` is a short

@@ -87,8 +87,8 @@ struct service_config {
   read_policy reads = {};
   /// How handlers see concurrent writes to one record (leader-leader and leaderless).
   conflict_policy conflicts = conflict_policy::newest;
-  /// The maximum lag of an in-sync follower. A follower that lacks an entry for longer is removed
-  /// from the in-sync set, which `acknowledge = "all"` waits for.
+  /// How long a follower may lack a log entry and still count as in sync. With `acknowledge =
+  /// "all"`, a write waits only for the followers that are in sync.
   std::chrono::milliseconds in_sync_lag{1000};
   /// If true, the replica that executes requests serves reads under a lease from its peers, without
   /// a round trip. A lease is safe only while clock drift is bounded: by `clock_drift_ppm` with
@@ -128,7 +128,8 @@ struct log_config {
   std::uint64_t segment_bytes = 16u << 20;
   /// How many bytes of log entries a replica retains although a snapshot covers the entries.
   std::uint64_t retain_bytes = 64u << 20;
-  /// The maximum age of the entries that `retain_bytes` retains (the key `retain_seconds`).
+  /// The maximum age of the log entries that a replica keeps although a snapshot covers them (the
+  /// configuration key `retain_seconds`). See also `retain_bytes`.
   std::chrono::seconds retain_for{86'400};
   /// The minimum number of bytes of log entries between two snapshots.
   std::uint64_t snapshot_bytes = 128u << 20;
@@ -137,7 +138,8 @@ struct log_config {
   std::uint64_t snapshot_rate = 64u << 20;
   /// The maximum number of snapshots that one leader sends concurrently.
   std::uint64_t snapshot_transfers_max = 1;
-  /// The maximum size of a replica's loss journal in bytes. The oldest entries are deleted first.
+  /// The maximum size in bytes of a replica's loss journal, which keeps the log entries that the
+  /// replica had to discard. The journal's oldest entries are deleted first.
   std::uint64_t loss_journal_bytes = 64u << 20;
 };
 
@@ -152,7 +154,8 @@ struct cluster_config {
   /// Declares that the cluster already has data. Nodes that find no data then do not bootstrap an
   /// empty cluster.
   bool existing = false;
-  /// The intervals and timeouts of the profile, with the overrides of the `[timing]` table.
+  /// The heartbeat intervals and timeouts: the defaults that `profile` selects, overridden by the
+  /// `[timing]` table.
   understudy::timing timing;
   /// The limits of the connections between nodes.
   link_config link;
@@ -185,8 +188,9 @@ struct config_schema {
   std::vector<std::string> public_frontend_keys{};
   /// The names of the program's singletons. Each singleton may have a `[singleton.NAME]` table.
   std::vector<std::string> singletons{};
-  /// The services that cannot be partitioned. Maps the service name to the name of a request type
-  /// that does not declare its keys (see service::declare_keys()).
+  /// The services that cannot be partitioned because one of their request types does not declare
+  /// which records it accesses (see service::declare_keys()). Maps the name of each such service to
+  /// the name of that request type.
   std::map<std::string, std::string> unpartitionable{};
   /// The additional top-level keys of the file, which `read_tables` reads.
   std::vector<std::string> tables{};

@@ -15,17 +15,19 @@ struct submit_options {
   /// client or of the service.
   std::optional<acknowledgement> acknowledge = {};
   /// The consistency level of reads. With any mode except `linearizable`, all requests of the batch
-  /// must be read-only; a request that may write is rejected with the reason `notReadOnly`. Such a
-  /// batch needs no session, and needs no leader while a replica satisfies the staleness bound.
+  /// must be read-only; a request that may write is rejected with the reason `notReadOnly`. A batch
+  /// in such a weaker mode needs no client session. The batch also needs no leader as long as some
+  /// replica is recent enough for the staleness bound.
   read_policy reads = {};
   /// Declares that a linearizable batch is read-only; a request that may write is rejected. A
   /// timeout is then reported as rejected instead of unknown, because the batch cannot have changed
   /// anything.
   bool read_only = false;
-  /// A client-chosen key, or the hash of such a key, for a batch with exactly one request. 0 means
-  /// no key. Of all requests with the same key, through any node, the service executes only the
-  /// first and returns the cached reply for the rest. The guarantee lasts until the group evicts
-  /// the key (see client_sessions.hpp).
+  /// A client-chosen key that deduplicates requests, or the hash of such a key. 0 means no key. A
+  /// batch with a key must have exactly one request. Of all requests with the same key, through any
+  /// node, the service executes only the first and returns the cached reply for the rest. The
+  /// guarantee lasts until the replicas evict the key from their reply cache (see
+  /// client_sessions.hpp).
   std::uint64_t idempotency_key = 0;
   /// Makes a write conditional, like HTTP's If-Match (leader-follower only). The request is
   /// rejected with the reason `preconditionFailed` unless the records that the request modifies

@@ -63,8 +63,8 @@ class record_view {
   virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
                              const record_callback& f) = 0;
   /// Returns the time of the request in milliseconds since the Unix epoch. The value is constant
-  /// during a request. A replicated service uses the group clock, which never goes backwards, even
-  /// across a leader change.
+  /// during a request. A replicated service uses a clock that its replicas share (the group clock),
+  /// which never goes backwards, even across a leader change.
   virtual std::int64_t now_ms() const = 0;
   /// Declares that the request never writes, regardless of the state. Executing such a request
   /// twice is harmless, so the replica stores nothing to deduplicate the request.
@@ -89,9 +89,9 @@ class request_view_base : public record_view {
   explicit request_view_base(std::int64_t now_ms, const partition_id& partition = {})
       : now_ms_(now_ms), partition_(partition) {}
 
-  /// Returns the time that was passed to the constructor.
+  /// Returns the time at which the request executes, in milliseconds since the Unix epoch.
   std::int64_t now_ms() const final { return now_ms_; }
-  /// Returns the partition that was passed to the constructor.
+  /// Returns the partition whose records this view shows.
   partition_id partition() const final { return partition_; }
   /// Sets the read-only flag of the current request.
   void read_only() final { read_only_ = true; }
@@ -164,7 +164,7 @@ class in_place_builder final : public capnp::MessageBuilder {
 
   std::string& out_;
   std::size_t words_hint_;
-  /// Used only if the message exceeds the size hint.
+  /// The additional Cap'n Proto segments of a message that exceeds `words_hint_`.
   std::vector<std::unique_ptr<capnp::word[]>> extra_segments_;
 };
 /// Returns the reader options for trusted bytes that the service itself has stored. The options
@@ -205,10 +205,12 @@ class raw_record {
   capnp::MessageReader* reader();
   /// @internal Flushes the record and returns a reader for each concurrent version, newest first.
   std::vector<capnp::MessageReader*> sibling_readers();
-  /// @internal Replaces the buffered message with an empty message. `overwrites` marks a blind
-  ///   write.
+  /// @internal Discards the record's buffered new value and returns an empty builder for another
+  ///   value. `overwrites` is true if that value will not be derived from the stored value (a blind
+  ///   write).
   capnp::MessageBuilder& new_builder(bool overwrites);
-  /// @internal Returns the buffered message, or null if the record has not been modified.
+  /// @internal Returns the builder that holds the record's new value until flush(), or null if the
+  ///   record has not been modified.
   capnp::MessageBuilder* builder() { return builder_ ? &*builder_ : nullptr; }
 
  private:
@@ -218,7 +220,7 @@ class raw_record {
   std::optional<capnp::FlatArrayMessageReader> reader_;
   std::optional<small_message_builder> builder_;
   bool loaded_ = false;
-  /// True if the buffered message is a blind write, not derived from the stored value.
+  /// True if the new value in `builder_` is not derived from the stored value (a blind write).
   bool overwrites_ = false;
   std::vector<record_bytes> siblings_;
   std::vector<std::unique_ptr<capnp::MessageReader>> sibling_readers_;
@@ -306,7 +308,8 @@ class records {
     flush();
     return view_.empty();
   }
-  /// Deletes all records. Open records remain usable and read as records that do not exist.
+  /// Deletes all records. References that `operator[]` has returned remain usable and read as
+  /// records that do not exist.
   void clear() {
     for_each_open([](record<T>& opened) { opened.discard(); });
     view_.clear();
@@ -341,10 +344,12 @@ class records {
   partition_id partition() const { return view_.partition(); }
   /// Declares that this request never writes, regardless of the state. See raw_record::read_only().
   void read_only() { view_.read_only(); }
-  /// Returns the revision of `key`, or 0 if the revision is unknown. Changes that are still
-  /// buffered in open records are not reflected. See record_view::revision().
+  /// Returns a number that changes whenever a request modifies the record at `key`, or 0 if the
+  /// number is unknown. The number does not reflect changes made through `operator[]` that are not
+  /// flushed yet. See record_view::revision().
   std::uint64_t revision(std::string_view key) { return view_.revision(key); }
-  /// @internal Writes the buffered changes of all open records to the view.
+  /// @internal Writes the buffered changes of all records that `operator[]` has returned to the
+  ///   underlying record_view.
   void flush() {
     for_each_open([](record<T>& opened) { opened.flush(); });
   }
@@ -357,7 +362,7 @@ class records {
   }
 
  private:
-  /// Returns the open record at `key`, or null if the record is not open.
+  /// Returns the record that `operator[]` has already opened for `key`, or null if there is none.
   record<T>* find(std::string_view key) {
     if (first_ && first_->key() == key) return &*first_;
     const auto it = open_.find(key);

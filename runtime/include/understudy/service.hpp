@@ -61,15 +61,17 @@ struct rejected : std::runtime_error {
 class paginator {
  public:
   virtual ~paginator() = default;
-  /// Writes the next request of the series into `request`.
-  /// @returns false if the series is complete, or if the next request depends on an outstanding
-  ///   reply.
+  /// Writes the next of the smaller requests, which covers one chunk of the records, into
+  /// `request`.
+  /// @returns false if no request remains, or if the next request depends on a reply that has not
+  ///   arrived yet.
   virtual bool next_request(capnp::AnyPointer::Builder request) = 0;
-  /// Receives the reply to one of the requests that were sent, in any order. If a request is not
-  /// executed, the series ends without a call to this function.
+  /// Receives the reply to one of the smaller requests from next_request(). Replies arrive in any
+  /// order. If one of these requests is not executed, the whole client request ends without a call
+  /// to this function.
   virtual void on_reply(capnp::AnyPointer::Reader reply) = 0;
-  /// Returns the reply for the client as a Cap'n Proto stream message. Called after the last
-  /// request of the series has completed.
+  /// Returns the combined reply to the client's large request, as a Cap'n Proto stream message.
+  /// Called after the last of the smaller requests has completed.
   virtual std::string final_reply() = 0;
 };
 
@@ -275,11 +277,12 @@ class service {
     /// Returns the keys that a request will access. Null if the request type does not declare its
     /// keys.
     std::function<key_set(capnp::AnyPointer::Reader)> keys_of = {};
-    /// Creates the paginator for a request. If the function is null or returns null, the request is
-    /// executed unchanged.
+    /// Creates the paginator, an object that splits one large request into a series of smaller
+    /// requests. If this function is null or returns null, the request is executed unchanged.
     std::function<std::unique_ptr<paginator>(capnp::AnyPointer::Reader, std::uint32_t partitions)>
         make_paginator = {};
-    /// The name for log messages, such as "Add of counter". Valid until the process exits.
+    /// The name of the request type in log messages, such as "Add of counter". The string is valid
+    /// until the process exits.
     const char* label = "";
   };
   /// A task that was registered with service::every().
@@ -288,12 +291,12 @@ class service {
     std::chrono::milliseconds interval;
     /// Runs the task once. Returns true if more work is pending.
     std::function<bool(record_view&)> run;
-    /// The name for log messages, such as "periodic task of counter". Valid until the process
-    /// exits.
+    /// The name of the task in log messages, such as "periodic task of counter". The string is
+    /// valid until the process exits.
     const char* label = "";
 
-    /// Returns the delay until the next run: at most 2 ms if `has_more` is true, otherwise
-    /// `interval`.
+    /// Returns the delay until the task's next run. The delay is at most 2 ms if the last run left
+    /// work pending (`has_more`), and `interval` otherwise.
     std::chrono::milliseconds next_delay(bool has_more) const {
       return has_more ? std::min(interval, std::chrono::milliseconds{2}) : interval;
     }
@@ -307,8 +310,9 @@ class service {
   const request_type* find(std::string_view name) const;
   /// Returns all request types in the order of registration.
   const std::vector<request_type>& requests() const { return requests_; }
-  /// Returns the first request type that does not declare its keys. A service with such a request
-  /// type cannot be partitioned. Returns null if all request types declare their keys.
+  /// Returns the first request type that does not declare which records it accesses (see
+  /// declare_keys()), or null if there is no such type. A service with such a request type cannot
+  /// be partitioned.
   const request_type* first_unroutable() const;
   /// Returns the partition that must execute `request`, whose Cap'n Proto type id is `type`, if the
   /// service has `partitions` partitions. With several partitions, request_route::error is set if
@@ -333,8 +337,8 @@ class service {
   }
   static std::string key_text(std::string text) { return text; }
 
-  /// Registers `run` and passes it a view of only the record type that `Records` (a `record<T>` or
-  /// `records<T>`) refers to.
+  /// Registers `run` as the handler for `Request`. `Records` is a `record<T>` or `records<T>`. The
+  /// handler receives a record_view that contains only the records of type `T`.
   template <class Request, class Reply, class Records, class Run>
   service& on_view(Run run) {
     using type = typename Records::type;
@@ -362,7 +366,8 @@ class service {
   std::vector<periodic_task> periodic_tasks_;
   partition_key_function partition_key_ = nullptr;
   bool has_captures_ = false;
-  /// Shared with the handlers, which may outlive this object.
+  /// The service's record types with their key prefixes and merge functions. Shared with the
+  /// handlers, which may outlive the service object.
   std::shared_ptr<record_kinds> kinds_ = std::make_shared<record_kinds>();
 };
 
@@ -370,9 +375,11 @@ class service {
 struct partitioning {
   /// The number of partitions, at least 1.
   std::uint32_t count = 1;
-  /// Returns the route of a request, given its Cap'n Proto type id. Null if `count` is 1.
+  /// Returns the partition or partitions that must execute a request with the Cap'n Proto type id
+  /// `type`. The function is null if the service has only one partition.
   std::function<request_route(std::uint64_t type, capnp::AnyPointer::Reader)> route = {};
-  /// Returns the paginator for a request, or null if the request is executed unchanged.
+  /// Returns an object that splits a large request into a series of smaller requests, or null if
+  /// the request is executed unchanged.
   std::function<std::unique_ptr<paginator>(std::uint64_t type, capnp::AnyPointer::Reader)>
       make_paginator = {};
 };

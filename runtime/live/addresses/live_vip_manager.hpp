@@ -10,9 +10,10 @@ namespace understudy {
 
 class live_vip_manager final : public vip_manager {
  public:
-  /// Creates the manager. Removes the addresses that a previous process left on the interface, and
-  /// appends these addresses to `stale_addresses`. Fails with a one-line message for the operator
-  /// if capabilities are missing or the interface does not exist.
+  /// Creates a manager for the virtual IP addresses in `options`. Removes any of these addresses
+  /// that a previous process left on the network interface, and appends the removed addresses to
+  /// `stale_addresses`. Fails with a one-line message for the operator if Linux capabilities are
+  /// missing or the interface does not exist.
   static result<std::shared_ptr<live_vip_manager>> open(vip_options options,
                                                         std::vector<ip_prefix>& stale_addresses);
 

@@ -27,8 +27,9 @@ struct claim {
   ip_prefix address;  ///< A host address, with prefix length 32 or 128.
   hardware_address mac{};
 };
-/// Parses the claim in an ARP reply, request or announcement, or in a neighbour advertisement.
-/// Returns nullopt for ARP probes, other frames and malformed frames.
+/// Returns the IP-to-MAC mapping that an Ethernet frame asserts, if the frame is an ARP reply,
+/// request or announcement, or an IPv6 neighbour advertisement. Returns nullopt for ARP probes,
+/// other frames and malformed frames.
 std::optional<claim> read_claim(std::span<const unsigned char> frame);
 
 }  // namespace understudy::neighbour

@@ -36,8 +36,9 @@ struct interface_state {
 
 /// Describes which program configured an address on an interface. Both flags can be true.
 struct address_origin {
-  bool ours = false;     ///< Added by netlink::add(), in this process or a previous process.
-  bool foreign = false;  ///< Added by another program.
+  /// True if netlink::add() added the IP address, in this process or a previous process.
+  bool ours = false;
+  bool foreign = false;  ///< True if another program added the IP address to the network interface.
 };
 
 class netlink {

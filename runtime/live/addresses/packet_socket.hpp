@@ -17,11 +17,11 @@ class packet_socket {
   static result<packet_socket> open(int interface, family kind);
 
   int descriptor() const { return socket_.get(); }
-  /// Sends `frame`, or drops the frame if the socket is not ready. A drop is harmless because
-  /// announcements are repeated.
+  /// Sends the Ethernet frame `frame`, or drops the frame if the socket is not ready. A drop is
+  /// harmless because the announcements of virtual IP addresses are repeated.
   void send(const neighbour::packet& frame) const;
-  /// Returns the next received address claim, or nullopt if no claim is pending. Skips other
-  /// frames.
+  /// Returns the next IP-to-MAC mapping that was received in an ARP packet or neighbour
+  /// advertisement, or nullopt if none is pending. Skips other Ethernet frames.
   std::optional<neighbour::claim> next_claim() const;
 
  private:

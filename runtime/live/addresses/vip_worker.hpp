@@ -40,11 +40,12 @@ class vip_worker {
   using event_callback = std::function<void(const vip_event&)>;
   using probe_callback = std::function<void(std::vector<hardware_address>)>;
 
-  /// Removes the addresses that a previous process left on the interface, appends these addresses
-  /// to `stale_addresses`, and starts the thread.
+  /// Creates the worker and starts its thread. First removes the virtual IP addresses that a
+  /// previous process left on the network interface, and appends these addresses to
+  /// `stale_addresses`.
   static result<std::unique_ptr<vip_worker>> open(vip_options settings,
                                                   std::vector<ip_prefix>& stale_addresses);
-  /// Releases the addresses and joins the thread.
+  /// Removes the virtual IP addresses from the network interface and joins the worker thread.
   ~vip_worker();
 
   const vip_options& options() const { return options_; }
@@ -85,7 +86,8 @@ class vip_worker {
   void check_link();
   void notify(vip_event_kind kind, std::string reason, const hardware_address& claimed_by = {});
   time_point hold_deadline() const { return time_point{duration{hold_deadline_.load()}}; }
-  /// Returns the managed address that equals `address`, ignoring the prefix length, or null.
+  /// Returns the configured virtual IP address that equals `address`, ignoring the prefix length,
+  /// or null if there is none.
   const ip_prefix* find_managed(const ip_prefix& address) const;
 
   vip_options options_;
@@ -96,7 +98,8 @@ class vip_worker {
   std::atomic<duration::rep> hold_deadline_{0};
 
   mutable std::mutex mutex_;
-  interface_state interface_;  ///< Modified only by the worker thread.
+  /// The last known state of the network interface. Modified only by the worker thread.
+  interface_state interface_;
   std::deque<std::function<void()>> commands_;
   bool stopping_ = false;
 
@@ -106,7 +109,8 @@ class vip_worker {
   time_point renew_at_{};
   time_point link_checked_at_{};
   std::vector<running_probe> probes_;
-  /// The time of the last duplicate-address event per MAC address, used to rate-limit the events.
+  /// For each MAC address of another machine, when that machine was last reported for using one of
+  /// the virtual IP addresses. Used to rate-limit these reports.
   std::map<hardware_address, time_point> reported_duplicates_;
   std::thread thread_;
 };

@@ -21,9 +21,9 @@ class line_output {
   /// Formats the line that reports `count` dropped lines.
   using drop_notice_function = std::function<std::string(std::uint64_t count)>;
 
-  /// Returns the process-wide instance that all loggers share. The instance lives as long as any
-  /// caller holds a reference, and uses the `make_drop_notice` of the call that created the
-  /// instance.
+  /// Returns the process-wide line_output that all loggers share, which lives as long as any caller
+  /// holds a reference. `make_drop_notice` formats the message about dropped log lines, and is used
+  /// only if this call creates the object.
   static std::shared_ptr<line_output> shared(const drop_notice_function& make_drop_notice);
 
   explicit line_output(drop_notice_function make_drop_notice);

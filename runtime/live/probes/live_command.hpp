@@ -30,7 +30,8 @@ command_result run_command(const command_line& line);
 
 struct started_command {
   pid_t pid = -1;  ///< The process id, which is also the process group id.
-  /// Becomes readable when the process exits. The owner must then call waitpid().
+  /// A descriptor that becomes readable when the child process exits. The descriptor's owner must
+  /// then call waitpid().
   owned_socket pidfd;
   std::string error;  ///< The reason why the program could not be started. Empty on success.
 };

@@ -18,16 +18,17 @@ class probe_job {
   /// Advances the probe when the descriptor is ready. Returns the result if the probe has finished,
   /// and nullopt otherwise.
   virtual std::optional<probe_result> on_ready() = 0;
-  /// Aborts the probe after a timeout. Returns true if the job may be destroyed immediately.
-  /// Returns false if the caller must keep polling until on_ready() returns a result, which the
-  /// caller discards.
+  /// Aborts the health probe after a timeout. Returns true if this probe_job may be destroyed
+  /// immediately. Returns false if the caller must keep polling descriptor() until on_ready()
+  /// returns a result, which the caller discards.
   virtual bool cancel() { return true; }
 };
 
 /// The outcome of starting a probe: either a running job or an immediate result.
 struct started_probe {
   std::unique_ptr<probe_job> job;
-  probe_result result;  ///< Valid only if `job` is null.
+  /// The outcome of a health probe that finished immediately. Valid only if `job` is null.
+  probe_result result;
 };
 started_probe start_probe(const probe_request& probe);
 

@@ -32,8 +32,8 @@
 
 namespace understudy {
 
-/// One physical network between the nodes. Nodes without an address on this path are reached
-/// through other paths.
+/// One physical network between the nodes, with the UDP address of each node on that network. A
+/// node that has no address on this network is reached through another datagram_path.
 struct datagram_path {
   endpoint local;
   std::map<node_id, endpoint> peers;
@@ -44,7 +44,8 @@ class datagram_network final : public network {
   static constexpr std::size_t datagram_max = 1400;
   using refused_callback = std::function<void(node_id)>;
 
-  /// Binds one socket per path. On failure, the error names the address that cannot be used.
+  /// Creates the UDP network and binds one socket for each physical network in `paths`. On failure,
+  /// the error names the address that cannot be used.
   static result<std::shared_ptr<datagram_network>> open(const std::vector<datagram_path>& paths);
   ~datagram_network() override;
 
@@ -61,7 +62,9 @@ class datagram_network final : public network {
     sockaddr_storage socket_address{};
     socklen_t size = 0;
     endpoint address;
-    std::optional<time_point> hello_sent_at = {};  ///< Guarded by `hello_mutex_`.
+    /// When this node last sent the peer a Hello, which identifies this node's cluster. Guarded by
+    /// `hello_mutex_`.
+    std::optional<time_point> hello_sent_at = {};
     // The following fields are used only by the receiver thread.
     bool is_foreign = false;
     bool wrong_address_logged = false;

@@ -60,11 +60,13 @@ class live_busy_heartbeat final : public busy_heartbeat {
  private:
   struct peer_state {
     sockaddr_storage address{};
-    socklen_t size = 0;             ///< The length of `address`, or 0 while the address is unknown.
-    std::uint64_t incarnation = 0;  ///< Only datagrams with this incarnation are accepted.
-    time_point incarnation_since;   ///< The time at which `incarnation` was set.
+    socklen_t size = 0;  ///< The length of `address`, or 0 while the address is unknown.
+    /// The id of the peer's current process start. Datagrams with another id are ignored.
+    std::uint64_t incarnation = 0;
+    time_point incarnation_since;  ///< The time at which `incarnation` was set.
     bool has_contact = false;
-    bool silence_logged = false;  ///< True once the warning about missing datagrams is logged.
+    /// True once this node has logged the warning that no UDP datagrams arrive from the peer.
+    bool silence_logged = false;
     time_point last_busy_at;
     time_point sent_at;
   };
@@ -75,8 +77,9 @@ class live_busy_heartbeat final : public busy_heartbeat {
   void send_heartbeats();
   bool is_congested(node_id to) const;
   void send(const peer_state& to, std::chrono::milliseconds busy) const;
-  /// Returns the live peers that have sent no datagram within 15 s after set_incarnation(). Each
-  /// incarnation of a peer is returned only once.
+  /// Returns the live peers from which no UDP datagram has arrived within 15 s after
+  /// set_incarnation() registered the peer's current process. Each process start (incarnation) of a
+  /// peer is returned only once.
   std::vector<node_id> newly_unreachable(time_point now);
 
   node_ptr node_;
@@ -84,8 +87,9 @@ class live_busy_heartbeat final : public busy_heartbeat {
   owned_socket socket_;
   owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
   stall_detector stall_detector_;
-  /// True if the event loop has exceeded timing.stall_timeout or is blocked on the disk. No
-  /// datagrams are sent in this state.
+  /// True if the event loop has made no progress for longer than timing.stall_timeout or is blocked
+  /// on the disk. The node then sends no heartbeat datagrams, so that the other nodes treat the
+  /// node as failed.
   bool stalled_ = false;
   mutable std::mutex mutex_;
   std::unordered_map<node_id, peer_state> peers_;

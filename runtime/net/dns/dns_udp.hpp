@@ -19,7 +19,8 @@
 namespace understudy {
 
 struct dns_udp_options {
-  /// The rate limit per source prefix. 0 disables the limit.
+  /// The maximum number of DNS responses per second to one source network (/24 for IPv4, /56 for
+  /// IPv6). 0 disables the limit.
   std::uint32_t responses_per_second = 0;
   std::uint64_t seed = 0;
 };

@@ -40,7 +40,8 @@ class dialer {
   owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
   std::mutex mutex_;
   std::condition_variable changed_;
-  /// The callback of the requested attempt that has not started yet.
+  /// The completion callback of a connection attempt that dial() has requested but the dialer's
+  /// thread has not started yet.
   std::function<void(dial_outcome)> pending_callback_;
   bool stopping_ = false;
   std::jthread thread_;

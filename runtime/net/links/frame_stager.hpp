@@ -28,9 +28,10 @@ class frame_stager {
   bool empty() const { return small_.empty() && large_.empty(); }
   void clear();
 
-  /// Appends queued frames to `out` until `out` holds about `bytes_max` bytes or the queue is
-  /// empty. A large frame starts only after all earlier frames are sent. From then on, each call
-  /// appends at least one fragment, so that small frames cannot starve the large frame.
+  /// Appends the bytes of queued frames to `out` until `out` holds about `bytes_max` bytes or the
+  /// queue is empty. A frame larger than `fragment_bytes` is sent in fragments, and starts only
+  /// after all earlier frames are sent. Once such a frame has started, each call appends at least
+  /// one of its fragments, so that small frames cannot starve it.
   void fill(std::vector<char>& out, std::size_t bytes_max);
 
  private:
@@ -41,10 +42,12 @@ class frame_stager {
   void append_large(std::vector<char>& out);
 
   std::deque<staged_frame> small_;
-  /// Large frames, and small frames that must not overtake a large frame.
+  /// The queue of frames that are large enough to be fragmented, and of small frames that must not
+  /// overtake such a frame.
   std::deque<staged_frame> large_;
   std::uint64_t last_sequence_ = 0;
-  std::size_t sent_bytes_ = 0;  ///< The bytes of the first large frame that are already sent.
+  /// How many bytes of the first frame in `large_` have already been sent.
+  std::size_t sent_bytes_ = 0;
 };
 
 }  // namespace understudy

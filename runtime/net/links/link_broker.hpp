@@ -45,14 +45,15 @@ struct link_setup {
   node_ptr node;
   link_config limits;
   std::shared_ptr<link_network> network;
-  std::shared_ptr<live_busy_heartbeat>
-      heartbeat;  ///< Receives the addresses of the peers from the broker.
+  /// The sender of UDP heartbeats during event loop stalls. The link broker passes it the peers'
+  /// addresses.
+  std::shared_ptr<live_busy_heartbeat> heartbeat;
   owned_socket listener;
   endpoint address;  ///< The address of this node.
   std::map<node_id, endpoint> peer_addresses =
       {};  ///< The configured addresses of the other nodes.
-  /// Starts a TCP connect, which ends with a dial_finished message to `broker`. The broker runs at
-  /// most one connect per node at a time.
+  /// Starts a TCP connect to the given node. The outcome is sent to `broker` as a dial_finished
+  /// message. The broker runs at most one connect per node at a time.
   std::function<void(node_id, const caf::actor& broker)> dial;
   /// Changes the address that later calls of `dial` use for a node.
   std::function<void(node_id, const endpoint&)> set_address;
@@ -111,12 +112,17 @@ class link_broker final : public caf::io::broker {
 
   node_ptr node_;
   std::shared_ptr<link_setup> setup_;
-  std::optional<peer_admission> admission_;  ///< Empty after on_exit().
+  /// Decides which handshakes may establish a connection between nodes. Empty after on_exit().
+  std::optional<peer_admission> admission_;
   frame_limits limits_;
   std::vector<std::unique_ptr<link_peer>> peers_;
-  std::map<node_id, std::string> announced_addresses_;  ///< From node_discovered messages.
-  std::unordered_map<std::int64_t, link_connection_ptr> connections_;  ///< By handle id.
-  std::size_t unauthenticated_count_ = 0;  ///< Inbound connections without a valid Hello.
+  /// The "host:port" addresses of nodes that were added at run time, taken from node_discovered
+  /// messages.
+  std::map<node_id, std::string> announced_addresses_;
+  /// The open TCP connections, by the id of their CAF connection handle.
+  std::unordered_map<std::int64_t, link_connection_ptr> connections_;
+  /// The number of inbound connections that have not yet sent a valid handshake (Hello).
+  std::size_t unauthenticated_count_ = 0;
   std::uint64_t last_serial_ = 0;
 };
 

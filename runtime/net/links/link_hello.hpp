@@ -30,8 +30,9 @@ struct hello {
   std::string expected_node;
   std::uint64_t incarnation = 0;
   cluster_id id;
-  /// The sender's address in the sender's configuration file. A caller that has verified the
-  /// sender's location by other means clears the address before calling check_hello().
+  /// The sender's network address according to the sender's own configuration file. A caller that
+  /// has already verified where the sender runs clears this field, so that check_hello() skips the
+  /// address comparison.
   std::string address;
 };
 
@@ -52,16 +53,17 @@ std::optional<hello> read_hello(const frame& f);
 /// Returns the contents of a HelloRejected frame, or nullopt for any other or malformed frame.
 std::optional<link_rejection> read_rejection(const frame& f);
 
-/// Validates a received Hello. `dialed` is the name of the node that this node dialed, and is
-/// empty for an inbound connection. `expected_address` is the known address of the node that the
-/// Hello names, and is null if the cluster has no such node.
-/// @returns the rejection, whose reason is empty if the Hello is valid.
+/// Validates a received Hello, the first message of a connection between two nodes.
+/// @param dialed The name of the node that this node connected to. Empty for an inbound connection.
+/// @param expected_address The address at which this node expects the Hello's sender. Null if the
+///   cluster has no node with the sender's name.
+/// @returns a link_rejection whose `reason` is empty if the Hello is valid.
 link_rejection check_hello(const node_context& self, const hello& handshake,
                            std::string_view dialed, const endpoint* expected_address);
 
-/// Returns true if node `self` opens the link to node `other`. Only the node with the smaller name
-/// opens the link, so that each pair has one connection. The other node only sends reconnect
-/// requests.
+/// Returns true if node `self` opens the TCP connection to node `other`. The node with the
+/// lexicographically smaller name opens the connection, so that each pair of nodes has one
+/// connection. The node with the larger name can only ask its peer to reconnect.
 inline bool should_dial(std::string_view self, std::string_view other) {
   return self < other;
 }

@@ -18,7 +18,8 @@
 
 namespace understudy {
 
-/// Notifies the link broker that at least one outbox contains frames.
+/// Notifies the link broker (the actor that owns the TCP connections to other nodes) that at least
+/// one peer's send queue contains frames.
 struct link_flush {};
 
 class link_network final : public network {
@@ -27,20 +28,23 @@ class link_network final : public network {
 
   errc send(node_id to, const frame& f) override;
 
-  /// Returns the outbox for `node`, or null if `node` is unknown or is the local node.
+  /// Returns the send queue for `node`, or null if `node` is unknown or is the local node.
   outbox* find(node_id node) const;
-  /// Returns the outbox for `node`, and creates the outbox if the node was discovered at run time.
+  /// Returns the send queue for `node`. Creates the queue if `node` was discovered at run time and
+  /// has no queue yet.
   outbox* add(node_id node);
 
   // Sets the link broker that send() wakes. The broker calls this function before opening any
   // outbox.
   void attach(caf::actor broker) { broker_ = std::move(broker); }
-  /// Re-arms the wakeup. The broker calls this function before draining the outboxes, so that a
-  /// frame that is queued later wakes the broker again.
+  /// Lets the next send() wake the link broker, the actor that writes to the sockets. The broker
+  /// calls this function before draining the send queues, so that a frame that is queued later is
+  /// not missed.
   void begin_flush() { flush_pending_.store(false); }
 
  private:
-  /// The outboxes of the configured nodes. The map is immutable and needs no lock.
+  /// The send queues for the nodes in the configuration file. The map is immutable and needs no
+  /// lock.
   std::unordered_map<node_id, std::unique_ptr<outbox>> outboxes_;
   mutable std::mutex mutex_;
   /// The outboxes of nodes that were discovered at run time. Guarded by `mutex_`. Entries are never

@@ -19,10 +19,12 @@ class link_peer;
 /// One TCP connection, before or after the handshake.
 struct link_connection {
   caf::io::connection_handle handle;
-  std::uint64_t serial = 0;     ///< Unique, whereas CAF reuses handles.
+  /// A unique number for this connection. `handle` is not unique, because CAF reuses handles.
+  std::uint64_t serial = 0;
   std::string remote_address;   ///< For example "127.0.0.1:41234".
   link_peer* dialed = nullptr;  ///< The peer that this node dialed; null for an inbound connection.
-  link_peer* peer = nullptr;    ///< Null until the handshake has succeeded.
+  /// The node at the other end of the connection. Null until the handshake has succeeded.
+  link_peer* peer = nullptr;
   bool closed = false;
   wire_reader reader;
 
@@ -34,7 +36,8 @@ using link_connection_ptr = std::shared_ptr<link_connection>;
 
 class link_peer {
  public:
-  /// `self` and `queue` must outlive the peer.
+  /// Creates the connection state for the remote node `identity`, whose send queue is `queue`.
+  /// `self` and `queue` must outlive this object.
   link_peer(const node_context& self, peer identity, outbox& queue);
 
   node_id id() const { return identity_.id; }
@@ -54,9 +57,9 @@ class link_peer {
   /// Marks the link as down and discards unsent frames. Returns how long the link was up.
   duration detach();
 
-  /// Extends the TCP timeout while the peer is busy in a long handler. A busy peer does not read,
-  /// so the kernel would otherwise close the link and lose the requests in flight.
-  /// Requires an established connection.
+  /// Extends the connection's TCP timeout if `busy` is true, which means that the peer is running a
+  /// long message handler. A busy peer does not read its socket, so the kernel would otherwise
+  /// close the connection and lose the requests in flight. Requires an established connection.
   void set_busy(bool busy);
 
   link_writer& writer() { return writer_; }

@@ -16,7 +16,7 @@ namespace understudy {
 
 class link_writer {
  public:
-  /// `queue` must outlive the writer.
+  /// Creates a writer that drains the send queue `queue`, which must outlive the writer.
   link_writer(outbox& queue, metrics::counter bytes_sent)
       : outbox_(queue), bytes_sent_(std::move(bytes_sent)) {}
 
@@ -26,12 +26,16 @@ class link_writer {
   /// Discards all unsent frames. The outbox rejects new frames until the next open().
   void close();
 
-  /// Writes queued frames until the queue is empty, the socket is full or 1 MiB is written.
-  /// @returns true in the last case: the caller must call again after other actors have run.
+  /// Writes queued frames to the peer's socket until the send queue is empty, the socket is full or
+  /// 1 MiB is written.
+  /// @returns true if writing stopped at the 1 MiB limit. The caller must then call write() again
+  ///   after other actors have run.
   [[nodiscard]] bool write(caf::io::abstract_broker& broker, caf::io::connection_handle handle);
 
-  /// Records that CAF has written `written` bytes of its buffer and still holds `remaining` bytes.
-  /// @returns true if the writer is no longer blocked.
+  /// Records that CAF has written `written` bytes from its write buffer to the socket, and that
+  /// `remaining` bytes are still buffered.
+  /// @returns true if write() can continue, because it no longer has to wait for CAF's buffer to
+  ///   drain.
   bool on_transferred(std::size_t written, std::size_t remaining);
 
  private:
@@ -40,7 +44,9 @@ class link_writer {
   outbox& outbox_;
   frame_stager stager_;
   metrics::counter bytes_sent_;
-  bool blocked_ = false;  ///< The socket is full, and CAF's buffer holds bytes.
+  /// True while writing is suspended because the socket is full and CAF's write buffer holds unsent
+  /// bytes.
+  bool blocked_ = false;
 };
 
 }  // namespace understudy

@@ -29,8 +29,8 @@ class outbox {
   void close();
   /// Moves all queued frames to `stager`.
   void drain_into(frame_stager& stager);
-  /// Records that the kernel has accepted `bytes` bytes, and frees that much capacity. The
-  /// accounting is approximate.
+  /// Records that the kernel has accepted `bytes` bytes for sending, so that these bytes no longer
+  /// count against the send queue's size limit. The accounting is approximate.
   void on_written(std::size_t bytes);
 
   std::size_t inflight_bytes() const;

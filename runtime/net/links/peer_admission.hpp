@@ -26,22 +26,26 @@ class peer_admission {
   void add_peer(node_id peer) { peers_.try_emplace(peer); }
   void set_address(node_id peer, const endpoint& address) { addresses_[peer] = address; }
 
-  /// Validates a Hello that arrived from `remote_address`. `dialed` names the node that this node
-  /// dialed, and is empty for an inbound connection.
-  /// @returns the reason for rejecting the Hello. An empty text means that the Hello is accepted.
+  /// Validates a handshake message (Hello) that arrived from `remote_address`. `dialed` names the
+  /// node that this node connected to, and is empty for an inbound connection.
+  /// @returns the reason for rejecting the handshake. An empty reason means that the handshake is
+  ///   accepted.
   link_rejection check(hello received, const std::string& remote_address, std::string_view dialed);
 
   /// Records that `accepted` has established the link to `peer`.
   void on_link_up(node_id peer, const hello& accepted, const std::string& remote_address);
   void on_link_down(node_id peer) { peers_.at(peer).linked_host.reset(); }
 
-  /// Returns the incarnation in the last accepted Hello of `peer`.
+  /// Returns the id of the process start (incarnation) that `peer` reported in its last accepted
+  /// handshake.
   std::uint64_t incarnation_of(node_id peer) const {
     return peers_.at(peer).last_hello.incarnation;
   }
 
-  /// Forgets the last Hello of `peer` if the Hello named another cluster id than this node has now.
-  /// @returns true in that case. The caller must then close the link.
+  /// Discards the last accepted handshake of `peer` if the cluster id in that handshake differs
+  /// from this node's current cluster id.
+  /// @returns true if the handshake was discarded. The caller must then close the connection to
+  ///   `peer`.
   bool revoke_if_foreign(node_id peer);
 
   /// Counts a rejected connection without logging.
@@ -56,8 +60,11 @@ class peer_admission {
 
  private:
   struct peer_history {
-    hello last_hello;                        ///< Of the current link, or else of the last link.
-    std::optional<std::string> linked_host;  ///< The remote host while the link is up.
+    /// The peer's handshake message on the current connection or, while disconnected, on the
+    /// previous connection.
+    hello last_hello;
+    /// The host from which the peer is connected. Empty while the peer is disconnected.
+    std::optional<std::string> linked_host;
     std::optional<time_point> unexpected_address_since;
   };
 

@@ -17,7 +17,8 @@ class reconnect_state {
   static constexpr std::chrono::milliseconds backoff_min{20};
   static constexpr std::chrono::milliseconds backoff_max{1000};
 
-  /// Starts an attempt. Returns false if an attempt is already running.
+  /// Starts an attempt to connect to the peer. Returns false if a connection attempt is already
+  /// running.
   bool begin_connect() {
     if (phase_ != phase::idle) return false;
     phase_ = phase::connecting;
@@ -47,8 +48,9 @@ class reconnect_state {
   /// successful connect.
   bool on_connection_refused() { return !std::exchange(refusal_reported_, true); }
 
-  /// Marks the retry timer as running and doubles the backoff.
-  /// @returns the upper bound of the delay, or nullopt if the timer is already running.
+  /// Marks the reconnect timer as running, and doubles the backoff for the next retry.
+  /// @returns the maximum delay that the caller may set for this retry, or nullopt if the timer is
+  ///   already running.
   std::optional<std::chrono::milliseconds> start_timer() {
     if (std::exchange(timer_running_, true)) return std::nullopt;
     return std::exchange(backoff_, std::min(backoff_ * 2, backoff_max));

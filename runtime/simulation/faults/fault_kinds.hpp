@@ -16,18 +16,21 @@ enum class fault_kind : std::uint8_t {
   kill,   ///< The process is killed and later restarts. Unsynced writes survive in the page cache.
   /// Graceful shutdown. At the end of the fault, the node is killed if necessary and restarts.
   stop,
-  /// Like `stop`, but the node restarts with the program from node::set_next_program(), if any.
+  /// The node shuts down gracefully, and restarts at the end of the fault with the program from
+  /// node::set_next_program(), if any.
   upgrade,
   replace,  ///< Power loss. The node restarts with an empty disk.
   /// At the end of the fault, the node loses power and restarts from a file-level backup that was
   /// taken at the start of the fault.
   restore_backup,
-  /// Like `restore_backup`, but restores a disk image, so file metadata does not reveal the
-  /// restore.
+  /// At the end of the fault, the node restarts from a disk image that was taken at the start of
+  /// the fault. Unlike with `restore_backup`, file metadata does not reveal the restore.
   disk_rollback,
   clone,  ///< `nodes[1]` loses power and restarts with copies of the files of `nodes[0]`.
   pause,  ///< The process is suspended, as by SIGSTOP.
-  stall,  ///< The event loop is blocked, but the node still sends busy heartbeats.
+  /// The node's event loop is blocked, but the node still sends busy heartbeats, which tell peers
+  /// that the process is alive.
+  stall,
   // -- Network faults.
   partition,          ///< `nodes` are isolated from all other nodes, in both directions.
   partition_one_way,  ///< Frames from `nodes` to all other nodes are dropped.
@@ -73,21 +76,26 @@ struct fault_traits {
   std::string_view name;
   std::size_t nodes_min;
   std::size_t nodes_max;
-  /// The valid range of `fault::amount`. The maximum is below the minimum if the kind takes no
-  /// amount.
+  /// The lower end of the valid range of `fault::amount`, the strength of a fault. `amount_max` is
+  /// below `amount_min` if this kind of fault takes no amount.
   double amount_min;
   double amount_max;
-  /// The relative frequency of the kind in generated plans of intensity `calm`.
+  /// The relative frequency of this kind of fault in randomly generated fault plans of the mildest
+  /// intensity, `calm`.
   std::uint32_t calm_weight;
-  std::uint32_t weight;  ///< The relative frequency at the intensities `rough` and `brutal`.
+  /// The relative frequency of this kind of fault in randomly generated fault plans of intensity
+  /// `rough` or `brutal`.
+  std::uint32_t weight;
 
   bool takes_amount() const { return amount_min <= amount_max; }
 };
 
-/// Returns the traits of all kinds, in the order of the enumeration.
+/// Returns the name, valid parameters and weights of every fault kind, in the order of the
+/// `fault_kind` enumeration.
 std::span<const fault_traits> all_fault_kinds();
 const fault_traits& traits_of(fault_kind kind);
-/// Returns the traits of the kind called `name` in plan files, or null if no kind has that name.
+/// Returns the traits of the fault kind that fault plan files call `name`, or null if no fault kind
+/// has that name.
 const fault_traits* find_fault_kind(std::string_view name);
 std::string to_string(fault_kind kind);
 

@@ -71,7 +71,7 @@ struct generator_options {
 struct fault_plan {
   /// The explicitly scheduled faults.
   std::vector<fault> faults;
-  /// The time for which a run executes the plan.
+  /// The total duration of this fault plan, for which a simulation run keeps executing.
   duration length{0};
   /// If set, simulation::play() adds random faults, generated from the simulation's seed for the
   /// simulation's nodes.
@@ -87,11 +87,13 @@ std::string to_string(const fault_plan& plan);
 /// are sorted by start time, and `generate` is unset in the result.
 fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,
                            const generator_options& generator);
-/// Like the overload above, with the default generator options of `level`.
+/// Generates a plan of random faults for `nodes` that start within the time `length`, with the
+/// default generator options of the intensity `level`.
 fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,
                            intensity level, duration length);
-/// Returns `plan` with the faults from `plan.generate` appended and with `generate` unset. Extends
-/// the plan's length to the generator's length if necessary.
+/// Generates the random faults that `plan.generate` requests, and returns `plan` with those faults
+/// appended and with `generate` unset. Extends `plan.length` to `plan.generate->length` if
+/// necessary.
 fault_plan expand_plan(fault_plan plan, std::uint64_t seed, const std::vector<std::string>& nodes);
 
 }  // namespace understudy

@@ -22,14 +22,16 @@ class foreign_cluster {
  public:
   explicit foreign_cluster(world& sim) : world_(sim) {}
 
-  /// Starts one foreign node for each node other than `target`. Foreign nodes from an earlier call
-  /// with the same target restart with their existing disks.
+  /// Starts the misconfigured second cluster, whose nodes connect to `target`, a node of the tested
+  /// cluster. Each tested node other than `target` gets one foreign node with the same name.
+  /// Foreign nodes from an earlier call with the same target restart with their existing disks.
   void start(const node& target);
-  /// Kills all foreign nodes.
+  /// Kills all nodes of the misconfigured second cluster.
   void stop();
 
-  /// Returns the node that receives the frames that `from` sends to the ID `to`, or null if no link
-  /// exists.
+  /// Returns the node that receives the frames that `from` sends to the node ID `to`, or null if no
+  /// link exists. The receiver may be a node of the tested cluster or a foreign node that uses the
+  /// same ID.
   node* resolve_receiver(const node& from, node_id to) const;
 
  private:

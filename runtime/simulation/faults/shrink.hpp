@@ -14,9 +14,9 @@
 
 namespace understudy {
 
-/// Returns the smallest failing plan found, or `plan` if no reduction fails. `fails` must run the
-/// scenario with the given plan and return true if the run fails. `fails` is called at most
-/// `runs_max` times.
+/// Minimizes a fault plan that makes a simulation fail. Returns the smallest failing plan found, or
+/// `plan` if no smaller plan fails. `fails` must run the simulation with the given plan and return
+/// true if the run fails. `fails` is called at most `runs_max` times.
 fault_plan shrink(const fault_plan& plan, const std::function<bool(const fault_plan&)>& fails,
                   std::size_t runs_max);
 

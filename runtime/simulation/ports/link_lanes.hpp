@@ -19,10 +19,10 @@ struct frame_lane {
 /// The two lanes of one directed link: one lane for small frames and one lane for large frames.
 class link_lanes {
  public:
-  /// Returns the lane for `f`. A frame larger than `small_max` bytes uses the large lane, because a
-  /// real link fragments the frame and lets small frames overtake. A small frame also uses the
-  /// large lane if a large frame to the same actor is in flight and the small frame lacks
-  /// `may_overtake`.
+  /// Chooses the lane (FIFO channel of this link) for the frame `f`. A frame larger than
+  /// `small_max` bytes uses the lane for large frames, because a real link fragments such a frame
+  /// and lets small frames overtake. A small frame also uses that lane if a large frame to the same
+  /// actor is in flight, unless the small frame has the flag `may_overtake`.
   frame_lane& lane_for(const frame& f, std::size_t small_max, duration now) {
     std::erase_if(in_flight_, [now](const auto& each) { return each.arrival <= now; });
     const bool must_wait =
@@ -31,7 +31,8 @@ class link_lanes {
     return f.size() > small_max || must_wait ? large_ : small_;
   }
   bool is_large(const frame_lane& lane) const { return &lane == &large_; }
-  /// Returns the lane of the small frames. A large frame never overtakes an earlier small frame.
+  /// Returns the lane (FIFO channel of this link) for small frames. A large frame never overtakes
+  /// an earlier small frame.
   const frame_lane& small_lane() const { return small_; }
   void record_sent(const frame_lane& lane, const frame& f, duration arrival) {
     if (is_large(lane)) in_flight_.push_back({f.head().to, arrival});

@@ -45,12 +45,13 @@ class clock_state {
   const duration& virtual_now_;
   duration anchor_virtual_{0};
   duration anchor_local_{0};
-  /// The wall clock's reading at `anchor_virtual_`, relative to the start of the run.
+  /// The wall clock's reading at the virtual time `anchor_virtual_`, from which later readings are
+  /// extrapolated. Relative to the start of the simulation.
   duration anchor_wall_{0};
   std::int64_t drift_ppm_ = 0;
 };
 
-/// Creates the clock port of one incarnation.
+/// Creates the simulated implementation of the clock interface for one process of a simulated node.
 /// @internal
 std::shared_ptr<understudy::clock> make_clock_port(std::shared_ptr<incarnation> process);
 

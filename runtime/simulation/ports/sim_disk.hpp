@@ -56,11 +56,11 @@ class disk_image {
   /// Makes each read return one flipped bit with the given probability. The stored data is
   /// unchanged.
   void flip_bits_on_read(double probability = 1) { flip_bits_ = probability; }
-  /// Multiplies the duration of each executor job by `factor`.
+  /// Simulates a slow disk by multiplying the duration of each disk job by `factor`.
   void set_slowdown(double factor) { slowdown_ = factor; }
-  /// Blocks the completion of all executor jobs until unhang() or heal().
+  /// Simulates a hung disk: no disk job completes until unhang() or heal().
   void hang() { hanging_ = true; }
-  /// Ends a hang() and leaves all other faults active.
+  /// Lets disk jobs complete again after hang(). All other injected disk faults stay active.
   void unhang();
   /// Disables all injected faults.
   void heal();
@@ -70,11 +70,12 @@ class disk_image {
   std::uint64_t used_bytes() const { return used_bytes_; }
   /// Returns the disk size in bytes, or 0 if the size is unlimited.
   std::uint64_t capacity() const { return capacity_; }
-  /// Returns the operation counters.
+  /// Returns the numbers of writes, syncs, injected errors and torn writes of this disk.
   const disk_stats& stats() const { return stats_; }
-  /// Returns the boot ID, which changes after every power loss.
+  /// Returns a number that identifies the current boot of the simulated machine. The number changes
+  /// after every power loss.
   std::uint64_t boot_id() const { return boot_id_; }
-  /// Returns the factor from set_slowdown(). 1 is the normal speed.
+  /// Returns the factor by which set_slowdown() lengthens each disk job. 1 is the normal speed.
   double slowdown() const { return slowdown_; }
   /// Returns true between hang() and the next unhang() or heal().
   bool hanging() const { return hanging_; }
@@ -82,7 +83,8 @@ class disk_image {
   /// the file or the byte does not exist.
   bool corrupt_byte(const std::string& path, std::uint64_t offset);
 
-  /// Simulates a power loss: randomly drops, keeps or tears the pending changes.
+  /// Simulates a power loss: randomly drops, keeps or partially applies each change to this disk
+  /// that is not synced yet.
   void lose_unsynced();
   /// Erases all files, as if the disk were replaced. Injected faults stay active.
   void wipe();
@@ -159,8 +161,9 @@ class disk_image {
   std::function<void()> on_unhang_;
 };
 
-/// The handle through which one incarnation accesses the node's disk. After close(), or after the
-/// operations allowed by fail_after(), every disk operation fails without effect.
+/// The handle through which one process of a simulated node accesses the node's disk. Every disk
+/// operation fails without effect after close(), or once the number of operations set by
+/// fail_after() is used up.
 /// @internal
 class disk_access {
  public:
@@ -169,8 +172,8 @@ class disk_access {
   void close() { image_ = nullptr; }
   /// Simulates a power loss after `operations` further disk operations.
   void fail_after(std::uint64_t operations) { operations_left_ = operations; }
-  /// Counts one operation and returns the disk, or returns null if the handle is closed or has no
-  /// operations left.
+  /// Counts one disk operation and returns the disk on which to perform the operation. Returns null
+  /// if this handle is closed, or if the number of operations set by fail_after() is used up.
   disk_image* begin_operation();
 
  private:

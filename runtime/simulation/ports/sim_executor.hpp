@@ -26,16 +26,18 @@ class executor_port final : public understudy::executor {
 
   void run(understudy::lane target_lane, std::function<void()> job, caf::actor receiver,
            task callback) override;
-  /// If the lane is idle and the disk does not hang, runs the job immediately with probability 0.5.
-  /// Otherwise behaves like run().
+  /// Runs the disk job `job` immediately with probability 0.5 if the job queue `target_lane` is
+  /// idle and the disk does not hang. Otherwise queues the job, as run() does.
   void try_run_inline(understudy::lane target_lane, std::function<void()> job, caf::actor receiver,
                       task callback) override;
 
-  // Executes and completes the first job of the lane. If the disk hangs, parks the lane instead.
+  // Executes and completes the oldest disk job in the job queue `lane_index`. If the disk hangs,
+  // suspends the queue until resume_parked() instead.
   void finish_job(std::size_t lane_index);
   /// Schedules the immediate completion of the jobs that became due while the disk was hanging.
   void resume_parked();
-  /// Simulates a crash: partially executes the first job of each lane and discards all jobs.
+  /// Simulates a crash: partially executes the oldest disk job of each job queue, and discards all
+  /// jobs.
   void crash();
   /// Executes all queued jobs immediately, without callbacks. Used for a graceful shutdown.
   void drain();

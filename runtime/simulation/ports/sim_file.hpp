@@ -39,8 +39,9 @@ class sparse_bytes {
 };
 
 struct stored_file {
-  /// An unsynced change: a write of `bytes` or of `zeros` zero bytes at `offset`. If `is_resize` is
-  /// true, the change sets the file size to `offset` instead.
+  /// An unsynced change to a file. If `is_resize` is false, the change writes data at `offset`:
+  /// either the contents of `bytes`, or a run of zero bytes whose length is `zeros`. If `is_resize`
+  /// is true, the change sets the file size to `offset`.
   struct change {
     std::uint64_t offset;
     std::vector<std::byte> bytes = {};
@@ -61,8 +62,9 @@ struct stored_file {
   /// Simulates a failed sync. Each pending change is randomly lost, made durable or torn, and all
   /// changes stay readable. Returns the number of torn writes.
   std::uint64_t resolve_pending(random_stream& random);
-  /// Simulates a power loss. Like resolve_pending(), but afterwards only the durable contents are
-  /// readable.
+  /// Simulates a power loss. Each unsynced change to this file is randomly lost, made durable or
+  /// torn, and afterwards only the durable contents are readable. Returns the number of torn
+  /// writes.
   std::uint64_t lose_unsynced(random_stream& random);
 
  private:

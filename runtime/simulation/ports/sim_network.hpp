@@ -68,7 +68,7 @@ struct link_stats {
   std::uint64_t corruption_detected = 0;
   /// Frames that arrived while the receiving node was down.
   std::uint64_t receiver_down = 0;
-  /// Frames for which no actor was registered under the destination key.
+  /// Frames whose destination actor was not registered on the receiving node.
   std::uint64_t no_receiver = 0;
   std::uint64_t rejected = 0;  ///< Frames for which send() returned overloaded or unreachable.
 
@@ -76,7 +76,8 @@ struct link_stats {
   link_stats& operator+=(const link_stats& other);
 };
 
-/// Describes a sent frame and the frame's planned outcome, for the observer of the network.
+/// Describes a frame sent over the simulated network, and whether the frame will be delivered,
+/// damaged or dropped. Passed to the callback of sim_network::set_observer().
 /// @internal
 struct frame_event {
   enum class outcome : std::uint8_t { delivered, damaged, lost, cut };
@@ -130,8 +131,9 @@ class sim_network {
   void heal_link(std::string_view from, std::string_view to);
   /// Holds the frames from `from` to `to` for `length`, and then delivers all held frames at once.
   void clog(std::string_view from, std::string_view to, duration length);
-  /// Removes all cuts, clogs and bursts, and disables loss, duplication, reordering and corruption.
-  /// The configured delays and bandwidth limits stay in effect.
+  /// Ends the injected network faults: cut links, held frames (clog()) and temporary network-wide
+  /// faults (start_burst()). Also disables loss, duplication, reordering and corruption. The
+  /// configured delays and bandwidth limits stay in effect.
   void heal();
 
   // -- temporary faults, which apply in addition to the link rules and end after `length`
@@ -148,9 +150,10 @@ class sim_network {
     reorder,
     /// Damages each frame with probability `amount`.
     corrupt,
-    /// Limits links to `amount` bytes per second. Queued frames leave when the burst ends.
+    /// Limits each link to `amount` bytes per second. Queued frames are sent when this temporary
+    /// fault ends.
     throttle,
-    hold_large,  ///< Holds frames larger than `amount` bytes until the burst ends.
+    hold_large,  ///< Holds frames larger than `amount` bytes until this temporary fault ends.
   };
   /// @internal
   static constexpr std::size_t burst_kind_count = 9;
@@ -191,7 +194,8 @@ class sim_network {
   /// directions.
   template <class F>
   void for_each_crossing_link(const node_names& group, F f);
-  /// Returns the amount of the active burst of `kind`, or 0 if no such burst is active.
+  /// Returns the strength (`amount`) of the active burst of `kind`, or 0 if no such burst is
+  /// active. A burst is a temporary fault on all links.
   double burst_amount(burst_kind kind) const;
   double with_burst(burst_kind kind, double amount) const;
   bool is_cut(const link& l) const;
@@ -212,7 +216,8 @@ class sim_network {
   std::vector<std::unique_ptr<link>> links_;  ///< Indexed by `from * node_count_ + to`.
 };
 
-/// Creates the network port of one incarnation.
+/// Creates the simulated implementation of the network interface for one process of a simulated
+/// node.
 /// @internal
 std::shared_ptr<understudy::network> make_network_port(std::shared_ptr<incarnation> process);
 

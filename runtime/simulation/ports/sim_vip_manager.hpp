@@ -23,14 +23,19 @@ class sim_vip_manager;
 
 class vip_tracker {
  public:
-  /// A span of virtual time during which one node holds the addresses.
+  /// A span of virtual time during which one node holds the virtual IP addresses.
   struct hold_interval {
     std::string node;
     duration from{};
-    duration to{};  ///< A renewal may extend the end time, and a release may shorten the end time.
-    bool releasing = false;  ///< True once a release has started. Renewals are then ignored.
+    /// The time at which the node stops holding the virtual IP addresses. Renewing the addresses'
+    /// lifetime may postpone this time, and releasing the addresses may advance this time.
+    duration to{};
+    /// True once the node has started to release the virtual IP addresses. Renewals of the
+    /// addresses' lifetime are then ignored.
+    bool releasing = false;
   };
-  /// Two nodes that held the addresses at the same time, and the total length of the overlap.
+  /// Two nodes that held the virtual IP addresses at the same time, and the total length of the
+  /// overlap.
   struct overlap {
     std::string first;
     std::string second;
@@ -40,24 +45,26 @@ class vip_tracker {
   /// Connects the tracker to `sim`. After `sim` is destroyed, the tracker may only be destroyed.
   void attach(simulation& sim) { sim_ = &sim; }
 
-  /// Creates the vip_manager for a new incarnation of `node`. Releases any addresses that the
-  /// previous incarnation still holds.
+  /// Creates the vip_manager, which acquires and releases virtual IP addresses, for a newly started
+  /// process of `node`. Releases any addresses that the node's previous process still holds.
   std::shared_ptr<vip_manager> make_manager(const node_ptr& node);
-  /// Delivers a network interface event to the actor that watches the vip_manager of `node`.
+  /// Delivers a network interface event to the actor on `node` that watches the node's virtual IP
+  /// addresses through the vip_manager.
   void inject_event(const std::string& node, const vip_event& event);
 
-  /// Returns the sorted names of the nodes that currently hold the addresses.
+  /// Returns the sorted names of the nodes that currently hold the virtual IP addresses.
   std::vector<std::string> holders() const;
-  /// Returns an error message if several nodes hold the addresses, or nullopt otherwise. Intended
-  /// for simulation::add_check().
+  /// Returns an error message if several nodes hold the virtual IP addresses, or nullopt otherwise.
+  /// Intended for simulation::add_check().
   std::optional<std::string> check_single_holder() const;
-  /// Returns the total time for which each pair of nodes has held the addresses simultaneously.
-  /// Omits pairs without an overlap.
+  /// Returns the total time for which each pair of nodes has held the virtual IP addresses
+  /// simultaneously. Omits pairs without an overlap.
   std::vector<overlap> overlaps() const;
-  /// Returns the longest time between `from` and `to` during which no node held the addresses.
+  /// Returns the longest time between `from` and `to` during which no node held the virtual IP
+  /// addresses.
   duration longest_gap(duration from, duration to) const;
-  /// If set, simulates an unrelated host with this MAC address that uses the addresses. ARP probes
-  /// report the host.
+  /// If set, the MAC address of a simulated host outside the cluster that also uses the virtual IP
+  /// addresses. ARP probes report that host as an address conflict.
   std::optional<hardware_address> conflicting_host;
 
  private:
@@ -66,7 +73,8 @@ class vip_tracker {
 
   simulation* sim_ = nullptr;
   std::vector<hold_interval> holds_;
-  /// The index in `holds_` of each node's latest interval.
+  /// For each node name, the index in `holds_` of the latest time span in which the node held the
+  /// virtual IP addresses.
   std::map<std::string, std::size_t> latest_hold_;
   std::map<std::string, std::weak_ptr<sim_vip_manager>> managers_;
 };

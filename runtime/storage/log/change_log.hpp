@@ -70,19 +70,23 @@ struct log_entry {
 /// twice in one epoch.
 struct vote {
   understudy::epoch epoch;
-  node_id candidate;  ///< 0 if the replica has not voted in this epoch.
+  /// The node that received the vote, or 0 if the replica has not voted in this epoch.
+  node_id candidate;
 };
 
 /// Limits how much of the log compaction retains for lagging followers to catch up from.
 struct log_retention {
   std::uint64_t bytes = 64u << 20;
-  duration age = std::chrono::hours{24};  ///< Measured from when a segment became full.
+  /// Age at which compaction discards a log segment, measured from when the segment became full.
+  duration age = std::chrono::hours{24};
 };
 
 /// Describes the state in which a crash may have left the log records that were written but not yet
 /// synced.
 enum class unsynced_tail : unsigned char {
-  none,  ///< The log reported no record as durable before syncing the record.
+  /// No unsynced records need handling: the log always synced a record before reporting the record
+  /// as durable.
+  none,
   /// Only the process crashed. All records are readable, but may exist only in the page cache.
   cached,
   lost,  ///< The machine lost power. Any part of the unsynced records may be missing.
@@ -95,7 +99,8 @@ struct log_options {
   /// durable once written, and is synced within this interval. Votes and truncations are always
   /// synced immediately.
   duration sync_interval{0};
-  unsynced_tail tail_state = unsynced_tail::none;  ///< The state that recovery should expect.
+  /// What the last crash may have done to unsynced records. Tells recovery which damage to expect.
+  unsynced_tail tail_state = unsynced_tail::none;
 };
 
 class change_log {
@@ -110,8 +115,8 @@ class change_log {
 
   virtual ~change_log() = default;
 
-  /// Makes `owner` the log's owner, replacing any previous owner. The callbacks run in the context
-  /// of that actor.
+  /// Makes the actor `owner` the only user of the log, replacing any previous owner. The callbacks
+  /// in `handlers` run in the context of `owner`.
   virtual void attach(caf::actor owner, callbacks handlers) = 0;
 
   // -- log state, including entries that are not yet durable
@@ -129,9 +134,9 @@ class change_log {
   /// is a lower bound on the true commit index.
   virtual log_index stored_commit_index() const = 0;
   virtual bool is_full() const = 0;
-  /// Returns true if `bytes` more bytes fit into the log, in addition to the pending records. May
-  /// return true while is_full() is true, because the log keeps space for writes that are already
-  /// in flight.
+  /// Returns true if the log's disk space can hold `bytes` more bytes after the records that are
+  /// queued for writing. May return true while is_full() is true, because is_full() gives early
+  /// warning while preallocated space remains.
   virtual bool has_room(std::uint64_t bytes) const = 0;
   /// Returns true if no record is queued or being written.
   virtual bool is_idle() const = 0;
@@ -148,10 +153,10 @@ class change_log {
   /// Removes all entries after `last`. The truncation is visible immediately and becomes durable
   /// asynchronously.
   virtual void truncate_after(log_index last) = 0;
-  /// Discards the oldest entries, at most through `up_to`, which must be synced. Keeps at least
-  /// `retention.bytes` of log, but always discards entries older than `retention.age`. Only whole
-  /// segments are deleted, so first_index() may end up anywhere up to up_to.next(). A crash may
-  /// undo the compaction.
+  /// Discards the oldest log entries, but none after `up_to`, which must be synced. Within that
+  /// limit, keeps at least `retention.bytes` of log, except for entries older than `retention.age`.
+  /// Only whole segment files are deleted, so fewer entries than requested may be discarded. A
+  /// crash may undo the compaction.
   virtual void compact(log_index up_to, const log_retention& retention) = 0;
   /// Discards all entries and continues the log after `last`. A durable snapshot must cover `last`,
   /// whose epoch is `epoch`. The reset is visible immediately and becomes durable asynchronously.

@@ -81,7 +81,8 @@ class entry_locations {
   std::uint64_t offset_of(log_index index) const;
 
   log_index base_index_;
-  std::deque<std::uint32_t> offsets_;  // In units of 8 bytes.
+  // Offset of each entry within its segment file, in units of 8 bytes.
+  std::deque<std::uint32_t> offsets_;
   std::vector<run> runs_;
 };
 

@@ -41,7 +41,9 @@ struct log_files {
   std::shared_ptr<disk> storage;
   std::string directory;
   job_gate write_gate;
-  job_gate sync_gate;  ///< May be entered while write_gate is held.
+  /// Serializes syncs, and blocks them once the log is reopened. May be entered while write_gate is
+  /// held.
+  job_gate sync_gate;
   job_gate allocation_gate;
   std::optional<failure> sync_error;  ///< The error of the first failed sync. Guarded by sync_gate.
 

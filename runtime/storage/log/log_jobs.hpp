@@ -27,8 +27,10 @@ struct pending_record {
   std::uint64_t index = 0;
   understudy::epoch epoch;
   log_index commit;
-  entry_bytes bytes;            ///< Set only for entry records.
-  std::uint64_t operation = 0;  ///< Sequence number among all operations requested from the log.
+  entry_bytes bytes;  ///< Set only for entry records.
+  /// Sequence number of this record among all appends, votes, truncations and resets that were
+  /// requested from the log.
+  std::uint64_t operation = 0;
 
   std::uint64_t disk_bytes() const { return log_record_bytes(bytes ? bytes->size() : 0); }
 };
@@ -37,15 +39,18 @@ struct pending_record {
 /// The log reuses the job and the job's buffers for every group.
 struct write_job {
   std::shared_ptr<log_files> files;
-  /// A full segment that must be synced before this write, or null.
+  /// The preceding segment file, if that file is full and must be synced before this write.
+  /// Otherwise null.
   std::shared_ptr<file> previous_segment;
   std::shared_ptr<file> target;
   bool sync = true;
   std::uint64_t seed = 0;
   std::uint64_t offset = 0;
   std::uint64_t bytes = 0;
-  std::optional<segment_header> header;  ///< Set if this group is the first group in its segment.
-  /// If `header` is set, the first record is a placeholder for the header.
+  /// The header of the segment file. Set only if this job is the first write to that file.
+  std::optional<segment_header> header;
+  /// The log records to write. If `header` is set, the first record is a placeholder for the
+  /// segment header.
   std::vector<pending_record> records;
   status outcome = done{};
 
@@ -55,11 +60,13 @@ struct write_job {
   void encode();
   status write();
 
-  std::vector<std::byte> buffer_;  ///< The encoded group, except for large payloads.
+  /// The encoded log records of this write. Large payloads are not copied into this buffer.
+  std::vector<std::byte> buffer_;
   std::vector<std::span<const std::byte>> slices_;  ///< The byte ranges to write, in file order.
 };
 
-/// Syncs earlier writes to a segment. Runs concurrently with the writes of later groups.
+/// Syncs earlier writes to a log segment file. Later group commits may write to the file
+/// concurrently.
 struct sync_job {
   std::shared_ptr<log_files> files;
   std::shared_ptr<file> target;
@@ -72,7 +79,8 @@ struct sync_job {
 /// record.
 struct preallocate_job {
   std::shared_ptr<log_files> files;
-  segment_file segment;  ///< If the segment has no file handle, the job creates the file.
+  /// The log segment to preallocate. If the segment has no file handle, the job creates the file.
+  segment_file segment;
   std::uint64_t bytes = 0;
   preallocation mode = preallocation::zeroed;
   status outcome = done{};

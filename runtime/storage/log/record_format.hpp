@@ -67,10 +67,11 @@ void encode_record(const log_record& record, const log_record_location& location
 void encode_header(const log_record& record, const log_record_location& location, std::byte* out);
 
 struct record_header {
-  log_record record;  ///< decode_header() leaves the payload empty.
+  log_record record;  ///< The fields of the log record. decode_header() leaves the payload empty.
   std::uint32_t length = 0;
   std::uint64_t hash = 0;
-  std::uint64_t group_offset = 0;  ///< In bytes.
+  /// Byte offset in the segment file of the first record of this record's group commit.
+  std::uint64_t group_offset = 0;
 
   std::uint64_t total_bytes() const { return log_record_bytes(length); }
 };
@@ -85,15 +86,16 @@ std::optional<record_header> decode_header(std::span<const std::byte> bytes, std
 std::optional<record_header> decode_record(std::span<const std::byte> bytes, std::uint64_t seed,
                                            std::uint64_t offset);
 
-/// The payload of a segment's first record. The header repeats the vote, so that the vote survives
-/// the deletion of earlier segments.
+/// The payload of the first record in a log segment file. The header repeats the replica's latest
+/// Raft vote, so that the vote survives the deletion of earlier segments.
 struct segment_header {
   std::uint64_t number = 0;        ///< Segments are numbered consecutively from 1.
   std::uint64_t previous_end = 0;  ///< Offset at which the records of the previous segment end.
   understudy::epoch vote_epoch;
   node_id vote_candidate;
   std::uint32_t version = log_format_version;
-  /// Identity of the file that this header was written to. See file_id_of().
+  /// Hash of the birth time of the segment file that this header was written to. A mismatch shows
+  /// that the file is a copy. See file_id_of().
   std::uint32_t file_id = 0;
 };
 constexpr std::size_t segment_header_payload_bytes = 48;

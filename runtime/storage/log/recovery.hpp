@@ -34,8 +34,8 @@ struct scanned_segment {
   segment_header header;
   std::uint64_t end = 0;                ///< Offset just past the last valid record.
   std::uint64_t last_group_offset = 0;  ///< Offset of the last valid group commit.
-  /// Offset after which the file holds only zeros. A value greater than `end` indicates a torn
-  /// tail.
+  /// Offset after which the segment file holds only zeros. A value greater than `end` means that a
+  /// torn write left bytes after the last valid record.
   std::uint64_t dirty_end = 0;
 };
 
@@ -65,9 +65,10 @@ struct recovered_log {
 
 result<recovered_log> scan_log(disk& storage, const std::string& directory,
                                unsynced_tail tail_state = unsynced_tail::none);
-/// Makes the recovered records durable, erases a torn tail and deletes unused segments. If
-/// `tail_state` is `cached`, rewrites and syncs the whole newest segment instead of only the last
-/// group.
+/// Makes the recovered log records durable, erases the remains of a torn write, and deletes segment
+/// files without records. Normally rewrites and syncs only the last group commit. If `tail_state`
+/// is `cached` (unsynced records may exist only in the page cache), rewrites and syncs the whole
+/// newest segment.
 status repair_log(disk& storage, const std::string& directory, const recovered_log& log,
                   unsynced_tail tail_state = unsynced_tail::none);
 

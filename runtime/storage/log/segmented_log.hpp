@@ -69,8 +69,8 @@ class segmented_log final : public change_log {
             std::function<void(result<std::vector<log_entry>>)> callback) override;
 
  private:
-  /// The link to one owner. The owner's tasks do nothing after another owner is attached or the log
-  /// is destroyed.
+  /// Connects the log to the actor that called attach(), the log's owner. Tasks that were queued
+  /// for that actor do nothing once another actor has attached or the log is destroyed.
   struct attachment {
     std::atomic<segmented_log*> log;
     caf::actor owner;
@@ -87,7 +87,8 @@ class segmented_log final : public change_log {
   };
   using read_result = result<std::vector<log_entry>>;
 
-  /// Returns a task that calls f(log) unless the owner has changed by then.
+  /// Returns a task that calls f(log). The task does nothing if another actor has called attach()
+  /// in the meantime.
   template <class F>
   task bind_to_owner(F f) const {
     return task{[attached = attachment_, f = std::move(f)] {
@@ -123,11 +124,14 @@ class segmented_log final : public change_log {
   std::shared_ptr<executor> executor_;
   std::shared_ptr<clock> clock_;
   log_options options_;
-  std::shared_ptr<attachment> attachment_;  ///< null before the first attach()
-  task write_done_task_;                    ///< created once per owner, reused for every group
+  /// The actor that owns the log, and that actor's callbacks. Null before the first attach().
+  std::shared_ptr<attachment> attachment_;
+  /// Notifies the log that a group commit has finished. Created once per attach(), and reused for
+  /// every write.
+  task write_done_task_;
 
   entry_epochs epochs_;        ///< Epochs of all appended entries.
-  entry_locations locations_;  ///< Locations of the entries that were assigned to a group.
+  entry_locations locations_;  ///< File locations of the entries that are written or being written.
   entry_cache cache_;
   understudy::vote vote_{};
   log_index commit_;
@@ -140,26 +144,39 @@ class segmented_log final : public change_log {
   std::uint64_t sealed_bytes_ = 0;     ///< Total size of all segments before the current segment.
   std::optional<segment_file> current_;
   std::uint64_t current_end_ = 0;
-  std::optional<segment_file> next_segment_;  ///< preallocated and still empty
+  /// The segment file that follows the current segment: preallocated and still empty.
+  std::optional<segment_file> next_segment_;
   bool preallocating_ = false;
   bool retry_scheduled_ = false;
 
   std::deque<pending_record> pending_;
-  std::uint64_t last_operation_ = 0;          ///< number of the last requested operation
-  std::uint64_t operations_grouped_ = 0;      ///< last operation that was assigned to a group
-  std::uint64_t last_durable_operation_ = 0;  ///< last operation that was written
-  std::uint64_t last_truncation_ = 0;         ///< last operation that removed entries
+  /// Sequence number of the last operation (append, vote, truncation or reset) that was requested
+  /// from the log.
+  std::uint64_t last_operation_ = 0;
+  /// Sequence number of the last log operation that was included in a group commit.
+  std::uint64_t operations_grouped_ = 0;
+  /// Sequence number of the last log operation whose disk write has completed.
+  std::uint64_t last_durable_operation_ = 0;
+  /// Sequence number of the last log operation that removed entries.
+  std::uint64_t last_truncation_ = 0;
   std::deque<pending_vote> pending_votes_;
-  understudy::vote grouped_vote_{};  ///< last grouped vote, for the next segment's header
+  /// The last Raft vote that was included in a group commit. The next segment's header repeats this
+  /// vote.
+  understudy::vote grouped_vote_{};
   log_index grouped_commit_;
-  understudy::epoch grouped_epoch_;  ///< Epoch of the entry at locations_.last().
-  bool has_unsynced_data_ = false;   ///< written records exist for which no sync has started
+  /// Epoch of the last entry that is written or being written, at index locations_.last().
+  understudy::epoch grouped_epoch_;
+  /// True if log records were written for which no sync has started yet.
+  bool has_unsynced_data_ = false;
   bool sync_timer_armed_ = false;
-  bool sync_due_ = false;  ///< the sync starts once no write or sync is running
+  /// True if the periodic sync is due. The sync starts once no write or other sync is running.
+  bool sync_due_ = false;
   bool syncing_ = false;
-  log_index syncing_up_to_;  ///< value of synced_ after the running sync
+  /// The last log index that the running sync covers. Becomes synced_ when the sync completes.
+  log_index syncing_up_to_;
   bool writing_ = false;
-  log_index writing_up_to_;  ///< value of durable_ after the running write
+  /// The last log index that the running write covers. Becomes durable_ when the write completes.
+  log_index writing_up_to_;
   std::shared_ptr<write_job> write_job_;
   std::shared_ptr<sync_job> sync_job_;
   std::shared_ptr<preallocate_job> preallocate_job_;

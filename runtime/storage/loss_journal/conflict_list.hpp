@@ -23,13 +23,16 @@ struct conflict_list {
   struct record {
     std::string key;
     std::uint64_t conflicts = 0;  ///< Lower bound on the record's number of conflicts.
-    /// True if it is not yet decided which writes to the record are lost.
+    /// True if the replica has not yet decided which of the record's concurrent writes are lost.
     bool unresolved = false;
   };
-  std::uint64_t unresolved_count = 0;  ///< Number of all unresolved records, listed or not.
+  /// Number of records for which the lost writes are not yet decided, including records that
+  /// `records` omits.
+  std::uint64_t unresolved_count = 0;
   std::vector<record> records;  ///< The records with the most conflicts, in descending order.
-  /// Encoded version vector of the writes whose conflicts are all resolved. Only the replica uses
-  /// this vector. The `losses` command does not print the vector.
+  /// Encoded version vector of the writes for which the replica has decided every conflict. The
+  /// replica stores this vector for its own use, and the `losses` command does not print the
+  /// vector.
   std::string resolved_vector = {};
 
   bool empty() const { return unresolved_count == 0 && records.empty() && resolved_vector.empty(); }

@@ -31,8 +31,8 @@ struct loss_key {
   std::uint32_t position = 0;  ///< Position of the request within the entry.
   friend constexpr auto operator<=>(const loss_key&, const loss_key&) = default;
 };
-/// The loss_key::position of a loss that covers all changes of a log entry that are not journaled
-/// as individual requests.
+/// A special value of loss_key::position. The loss then stands for the remainder of a discarded log
+/// entry: all changes that the loss journal does not list as individual requests.
 constexpr std::uint32_t rest_of_entry = UINT32_MAX;
 
 struct loss {
@@ -41,7 +41,7 @@ struct loss {
   std::string service;
   partition_id partition;
   std::string origin_node;  ///< The node that executed the request.
-  std::string node;         ///< The node that journaled the loss.
+  std::string node;         ///< The node that recorded the discarded write in its loss journal.
   std::string reason;
   std::int64_t executed_at_ms = 0;
   std::int64_t lost_at_ms = 0;
@@ -51,22 +51,24 @@ struct loss {
   /// Cap'n Proto type id of the request, or 0 if the request was not retained.
   std::uint64_t type = 0;
   std::string body;  ///< The request as a serialized Cap'n Proto message.
-  /// Digest (see records_digest) of the records at `keys` in the state that the group kept after
-  /// the loss, or 0 if unknown. A different current digest means that the records were written
+  /// Hash (see records_digest) of the records at `keys` as the replication group held them after
+  /// discarding the write, or 0 if unknown. If the current hash differs, the records were written
   /// since.
   std::uint64_t etag = 0;
 };
 
-/// A change to the state of a journaled loss.
+/// A change to the state of a discarded write in the loss journal, for example from lost to
+/// survived.
 struct loss_update {
   loss_key key;
   loss_state state = loss_state::LOST;
   std::int64_t wall_ms = 0;
 };
 
-/// Returns the state of a loss after an update. Updates from replay attempts are read after the
-/// replica's own updates, but may be older. A pending or rejected replay therefore never overrides
-/// the states `survived` and `executed again`.
+/// Returns the state of a discarded write after `update` is applied to the state `current`. A
+/// pending or rejected replay (re-execution of the lost write) never overrides the states
+/// `survived` and `executed again`. The reason is that updates from replays are read last, but may
+/// be older than the replica's own updates.
 loss_state next_loss_state(loss_state current, loss_state update);
 /// Returns true if the write is still lost and is eligible for replay.
 constexpr bool is_lost(loss_state state) {

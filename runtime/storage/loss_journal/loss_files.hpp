@@ -37,20 +37,23 @@ enum class loss_file_kind : unsigned char { losses, replays };
 
 /// Statistics about the files of one loss journal.
 struct loss_files_summary {
-  std::uint64_t dropped = 0;  ///< Number of losses that were dropped because of the size limit.
+  /// Number of discarded writes whose records were deleted to keep the loss journal within its size
+  /// limit.
+  std::uint64_t dropped = 0;
   std::uint64_t unreadable_bytes = 0;  ///< Number of bytes that failed verification.
   /// True if a file is a copy, for example from a backup. Losses that were journaled after the copy
   /// was made may be missing.
   bool has_copied_file = false;
 };
 
-/// Visits every record of a loss journal: first the replica's records in the order of writing, then
-/// the updates from replays. A missing directory counts as an empty journal.
+/// Visits every record of a loss journal. The replica's own records come first, in the order of
+/// writing. The state updates from the process that replays lost writes follow. A missing directory
+/// counts as an empty journal.
 result<loss_files_summary> read_loss_files(disk& storage, const std::string& directory,
                                            const loss_visitor& visit);
 
-/// Visits only the updates from replays. Another process may be writing the replay files
-/// concurrently.
+/// Visits only the state updates from the process that replays (re-executes) lost writes. That
+/// process may be appending updates concurrently.
 status read_replays(disk& storage, const std::string& directory,
                     const std::function<void(const loss_update&)>& visit);
 
@@ -73,7 +76,8 @@ class loss_writer {
   /// may have been written.
   status append(std::span<const std::string> entries);
 
-  /// Returns the number of losses that this writer knows were dropped because of the size limit.
+  /// Returns the number of discarded writes whose records were deleted to keep the loss journal
+  /// within its size limit, as far as this object knows.
   std::uint64_t dropped() const { return dropped_; }
 
  private:

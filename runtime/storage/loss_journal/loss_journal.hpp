@@ -37,22 +37,24 @@ class loss_journal {
   loss_journal(const loss_journal&) = delete;
   loss_journal& operator=(const loss_journal&) = delete;
 
-  /// Called when the set of lost writes changes, and when an owner is attached.
+  /// Called when the set of lost writes changes, and when an actor calls attach().
   using changed_callback = std::function<void(const loss_journal&)>;
   /// Makes `owner` the actor in whose context callbacks run. Pending add() calls of the previous
   /// owner still complete, but their callbacks are not called.
   void attach(caf::actor owner, changed_callback on_changed);
 
-  /// Returns true if the loss is durably journaled.
+  /// Returns true if the discarded write `key` is durably recorded in the loss journal.
   bool contains(const loss_key& key) const;
-  /// Journals the losses that are not yet in the journal. Once the losses are durable, calls
-  /// `callback` in the owner's context with the newly added losses, or with the disk error.
+  /// Records the discarded writes in `losses`, skipping those that the journal already holds. Once
+  /// the records are durable, calls `callback` with the newly added losses. On failure, `callback`
+  /// receives the disk error. `callback` runs in the actor that called attach().
   void add(std::vector<loss> losses, std::function<void(result<std::vector<loss>>)> callback);
 
   /// Returns true if any journaled write still counts as lost. Such a write may yet turn out to
   /// have survived.
   bool has_open_losses() const { return lost_count_ > 0; }
-  /// Marks all losses of a log entry as survived, because the entry was committed after all.
+  /// Marks all journaled writes of a discarded log entry as survived, because the replication group
+  /// committed the entry after all.
   void on_entry_survived(understudy::epoch epoch, log_index index);
   /// Marks a lost request as executed again, because a committed entry contains the client's retry.
   /// `changed` is true if the retry changed any record.
@@ -61,7 +63,7 @@ class loss_journal {
   /// unless that state is LOST.
   void reevaluate(
       const std::function<loss_state(const loss_key&, session_id, request_sequence)>& evaluate);
-  /// Returns true if no state update is waiting to be written.
+  /// Returns true if no change to the state of a journaled write is waiting to be written to disk.
   bool is_idle() const { return pending_updates_.empty(); }
 
   std::size_t lost_count(loss_kind kind) const;
@@ -81,7 +83,8 @@ class loss_journal {
   };
   struct append_job {
     std::vector<std::string> entries;
-    /// Keys of the losses in `entries`. Empty if the job writes updates.
+    /// Keys of the discarded writes that `entries` records. Empty if `entries` holds only state
+    /// updates of earlier losses.
     std::vector<loss_key> losses;
     status outcome = done{};
     std::uint64_t dropped = 0;
@@ -95,11 +98,12 @@ class loss_journal {
         clock_(node_ports.clock),
         writer_(std::move(writer)) {}
 
-  /// Starts tracking a loss. Returns false if the loss is already tracked, whether durable or still
-  /// being written.
+  /// Adds a discarded write to the in-memory table `losses_`. Returns false if the table already
+  /// holds the write, whether or not its journal record is durable yet.
   bool track(const loss& record, bool durable);
   void untrack(const loss_key& key);
-  /// Completes the pending appends up to and including `last`, which the executor has finished.
+  /// Marks the losses of the pending append jobs as durable or, after a disk error, forgets those
+  /// losses. Handles the jobs up to and including `last`, which the executor has finished.
   void complete_appends(const std::shared_ptr<append_job>& last);
   void record_update(const loss_key& key, loss_state state);
   void set_state(const loss_key& key, loss_state state);
@@ -120,18 +124,24 @@ class loss_journal {
   std::shared_ptr<attachment> attachment_;
   changed_callback on_changed_;
   std::map<loss_key, tracked_loss> losses_;
-  /// Acknowledged writes that still count as lost.
+  /// The writes that were acknowledged to a client and still count as lost, by client session and
+  /// request number.
   std::multimap<request_id, loss_key> by_request_;
-  std::size_t lost_count_ = 0;  ///< Lost writes, acknowledged or not.
+  /// Number of journaled writes that still count as lost, whether or not a client received an
+  /// acknowledgement.
+  std::size_t lost_count_ = 0;
   std::size_t lost_acknowledged_ = 0;
   std::uint64_t dropped_ = 0;
-  /// Writes of new losses that are in flight, in submission order.
+  /// Running jobs that append newly discarded writes to the journal files, in submission order.
   std::deque<std::shared_ptr<append_job>> pending_appends_;
-  std::vector<loss_update> pending_updates_;  ///< State updates that are not yet durable.
+  /// Changes to the state of journaled writes that are not yet durable.
+  std::vector<loss_update> pending_updates_;
   bool writing_updates_ = false;
-  /// Delay before retrying a failed write of updates. 0 if the last write succeeded.
+  /// Delay before retrying a failed disk write of `pending_updates_`. 0 if the last disk write
+  /// succeeded.
   duration update_backoff_{0};
-  bool retry_scheduled_ = false;  ///< True while the retry timer is running.
+  /// True while the timer for retrying a failed disk write of `pending_updates_` is running.
+  bool retry_scheduled_ = false;
   bool poll_scheduled_ = false;
 };
 

@@ -30,8 +30,8 @@ constexpr std::string_view metadata_key{
     "about",
     6};
 constexpr std::size_t slot_bytes = 2;
-/// Replaces `out` with the RocksDB key of a record. An empty `key` yields the start of the slot's
-/// key range.
+/// Replaces `out` with the RocksDB key of a record: the number of the record's hash slot (bucket of
+/// keys), followed by `key`. An empty `key` yields the start of that slot's key range.
 void encode_key(std::string& out, std::uint32_t slot, std::string_view key);
 
 /// Converts a RocksDB error to a failure whose message starts with `path`.
@@ -79,8 +79,8 @@ class database {
   rocksdb::DB& db() { return *db_; }
   const std::string& path() const { return path_; }
   flush_listener& listener() { return *listener_; }
-  /// Closes the database, after waiting for any cursor read in progress. Only the owning state may
-  /// call this function.
+  /// Closes the database, after waiting for any cursor read in progress. Only the rocks_state that
+  /// owns the database may call this function.
   void close();
   std::unique_ptr<record_cursor> open_cursor();
   /// Records a corruption error in the database's directory. The first report only marks the
@@ -106,7 +106,7 @@ class database {
   std::shared_ptr<flush_listener> listener_;
   std::unique_ptr<rocksdb::DB> db_;
   mutable std::mutex corruption_mutex_;
-  /// Errors reported since the database was opened.
+  /// Messages of the corruption errors that were reported since the database was opened.
   mutable std::set<std::string> reported_corruptions_;
   std::mutex cursor_mutex_;  ///< Serializes cursor operations and close().
   std::list<scan_state> scans_;

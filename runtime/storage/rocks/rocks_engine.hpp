@@ -18,7 +18,8 @@ namespace understudy {
 
 struct rocks_limits {
   std::size_t memtable_bytes = 32u << 20;  ///< Bytes of changes that trigger a memtable flush.
-  /// Size of the block cache, including Bloom filters. All states of one engine share the cache.
+  /// Size of RocksDB's block cache, including Bloom filters. All databases that one engine opens
+  /// share the cache.
   std::size_t cache_bytes = 64u << 20;
 };
 

@@ -25,9 +25,9 @@ class rocks_state final : public state, public persistent_state {
   rocks_state(const rocks_state&) = delete;
   rocks_state& operator=(const rocks_state&) = delete;
 
-  /// Loads the metadata of an existing database. Fails with `corrupted` if the database belongs to
-  /// another store or was never completed, and with `newer_format` if a newer program wrote the
-  /// database.
+  /// Loads the metadata of an existing database. Fails with `corrupted` if the database is not the
+  /// one that name() identifies, or if the creation of the database never finished. Fails with
+  /// `newer_format` if a newer program wrote the database.
   status load();
 
   // -- state
@@ -57,7 +57,8 @@ class rocks_state final : public state, public persistent_state {
   bool exists(std::string_view key) const;
   void clear();
   std::string encode_metadata() const;
-  /// Advances durable_ past the completed flushes. Returns true if flushes are still in progress.
+  /// Advances durable_, the last log index on disk, past the memtable flushes that RocksDB has
+  /// completed. Returns true if flushes are still in progress.
   bool poll_flushes();
   bool try_resume(log_index synced);
   void mark_all_flushed();

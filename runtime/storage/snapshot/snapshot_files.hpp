@@ -55,13 +55,16 @@ struct snapshot_info {
 bool references_store(disk& storage, const std::string& path);
 
 struct snapshot_visitor {
-  /// Receives the payload of a sessions block. Returns false if the payload is malformed.
+  /// Receives the snapshot block that holds the client sessions. Returns false if the payload is
+  /// malformed.
   std::function<bool(std::string_view payload)> on_sessions;
-  /// Receives the records of one block as `put` changes.
+  /// Receives the key-value records of one snapshot block as `put` changes.
   std::function<void(std::span<const state_change> records)> on_records;
-  /// Receives the payload of the epochs block. Returns false if the payload is malformed.
+  /// Receives the snapshot block that holds the log's history of epochs (Raft terms). Returns false
+  /// if the payload is malformed.
   std::function<bool(std::string_view payload)> on_epochs = [](std::string_view) { return true; };
-  /// Receives the payload of the members block. Returns false if the payload is malformed.
+  /// Receives the snapshot block that holds the members of the Raft group. Returns false if the
+  /// payload is malformed.
   std::function<bool(std::string_view payload)> on_members = [](std::string_view) { return true; };
 };
 
@@ -87,8 +90,9 @@ class snapshot_reader {
 result<snapshot_info> read_snapshot(disk& storage, const std::string& path,
                                     const snapshot_visitor& visit);
 
-/// Returns the offset just past the last valid block of an incomplete snapshot file, where a
-/// transfer can resume. Returns 0 if the file does not hold the snapshot `id`.
+/// Returns the offset just past the last valid block of a partly received snapshot file. The
+/// snapshot transfer from the leader can resume at that offset. Returns 0 if the file does not hold
+/// the snapshot `id`.
 result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& path,
                                             const snapshot_id& id);
 

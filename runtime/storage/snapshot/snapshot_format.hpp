@@ -39,8 +39,8 @@ constexpr std::uint32_t snapshot_format_version = 1;
 constexpr std::size_t snapshot_header_bytes = 64;
 constexpr std::size_t snapshot_block_header_bytes = 16;
 
-/// Identifies a snapshot. Two fuzzy snapshots at the same index can differ, so each snapshot has
-/// its own salt.
+/// Identifies a snapshot. Snapshots are taken while writes continue, so two snapshots at the same
+/// log index can differ. The salt tells such snapshots apart.
 struct snapshot_id {
   log_index index;          ///< The snapshot includes all entries up to this index.
   understudy::epoch epoch;  ///< Epoch of the entry at `index`.
@@ -73,7 +73,8 @@ void encode_snapshot_header(const snapshot_id& id, std::string& out,
 /// Decodes a snapshot header. Fails with `corrupted` or `newer_format`. `path` is used only in the
 /// error message.
 result<snapshot_id> decode_snapshot_header(std::string_view bytes, const std::string& path);
-/// Returns where the records are stored. decode_snapshot_header() must have accepted `header`.
+/// Returns whether a snapshot embeds its records or refers to an external database.
+/// decode_snapshot_header() must have accepted the snapshot's `header`.
 snapshot_records snapshot_records_of(std::string_view header);
 
 /// Reserves room for a block header in `out`, and returns the block's start position. The caller

@@ -7,11 +7,13 @@
 
 namespace understudy {
 
-/// The number of slots in each partition. A scan position is a slot number below this count.
+/// The number of hash slots (fixed buckets of keys) in each partition. A scan of the records uses a
+/// slot number below this count as its position.
 inline constexpr std::uint32_t slots_per_partition = 16384;
 
-/// Returns the 64-bit hash of a record key. The low bits select the slot, and the higher bits
-/// select the bucket within the slot. `partition_of()` uses an independent hash.
+/// Returns the 64-bit hash of a record key. The low bits select the key's slot (one of the fixed
+/// key groups of a partition), and the higher bits select the bucket in that slot's hash table.
+/// `partition_of()` uses an independent hash.
 std::uint64_t key_hash(std::string_view key);
 
 }  // namespace understudy

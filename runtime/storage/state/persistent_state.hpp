@@ -19,11 +19,13 @@
 
 namespace understudy {
 
-/// Identifies the on-disk state that belongs to a snapshot without embedded records. The name
-/// consists of the state engine's name and the number that the state received at creation.
+/// Identifies the on-disk database that holds a replica's records. A snapshot can store this name
+/// instead of the records. The name consists of the storage engine's name and the number that the
+/// database received at creation.
 struct store_name {
   std::string engine;
-  std::uint64_t number = 0;  ///< Never 0 for an existing state.
+  /// The number that the database received at creation. Never 0 for an existing database.
+  std::uint64_t number = 0;
   friend bool operator==(const store_name&, const store_name&) = default;
 };
 
@@ -44,8 +46,8 @@ class persistent_state {
  public:
   virtual ~persistent_state() = default;
   virtual const store_name& name() const = 0;
-  /// Requests a flush of all applied entries. state::prepare_apply() starts the flush once the
-  /// change log has synced those entries.
+  /// Requests that the changes of all applied log entries be flushed to disk.
+  /// state::prepare_apply() starts the flush once the change log has synced those entries.
   virtual void request_flush() = 0;
   /// Returns the index of the last entry that is flushed to disk, or the error that prevents
   /// flushing.

@@ -13,10 +13,12 @@
 
 namespace understudy {
 
-/// The number of steps that one chunk of a scan may still take.
+/// Limits the work in one uninterrupted chunk of a scan over records. The unit is a step: the cost
+/// of visiting one small record in memory.
 class scan_budget {
  public:
-  /// Bounds how long a scan delays other requests.
+  /// The default number of steps (visits of small records) in one chunk of a scan. Bounds how long
+  /// a scan delays other requests.
   static constexpr std::size_t default_steps = 4096;
 
   /// Creates a budget of `steps` steps.
@@ -24,7 +26,8 @@ class scan_budget {
 
   /// Subtracts `steps` from the budget, down to a minimum of 0.
   void spend(std::size_t steps) { remaining_ -= std::min(remaining_, steps); }
-  /// Ends the scan after the current slot. The scan's visitor may call this function.
+  /// Sets the budget to 0, so that the scan stops after the current hash slot (bucket of keys). The
+  /// callback that visits the records may call this function.
   void exhaust() { remaining_ = 0; }
   /// Returns true if no steps are left.
   bool is_exhausted() const { return remaining_ == 0; }

@@ -37,16 +37,19 @@ class slot_table {
     std::string_view value;
   };
 
-  /// Returns the record's block, or null if the key is absent. `hash` must be key_hash(key).
+  /// Returns the allocation that holds the record's key and value, or null if the key is absent.
+  /// Decode the allocation with read(). `hash` must be key_hash(key).
   const std::byte* find(std::string_view key, std::uint64_t hash) const;
   static entry read(const std::byte* block);
 
-  /// Prefetch the three stages of a lookup: the bucket, the block's header and the rest of the
-  /// block. Each stage reads the memory that the previous stage prefetched.
+  /// Prefetch the memory for a lookup into the CPU cache in three stages: the hash bucket, the
+  /// start of the record, and the rest of the record. Each stage reads the memory that the previous
+  /// stage prefetched.
   void prefetch_buckets(std::uint64_t hash) const;
   void prefetch_header(std::uint64_t hash) const;
   void prefetch_body(std::uint64_t hash) const;
-  /// Prefetch the two stages of a scan: the bucket array, then the blocks.
+  /// Prefetch the memory for a scan into the CPU cache in two stages: the bucket array, then the
+  /// records.
   void prefetch_buckets() const { prefetch(buckets_.get()); }
   void prefetch_blocks() const;
 
@@ -54,8 +57,8 @@ class slot_table {
   bool put(std::string_view key, std::uint64_t hash, std::string_view value);
   bool erase(std::string_view key, std::uint64_t hash);
 
-  /// Returns the cost of for_each() in scan_budget steps. Empty buckets are cheap, but are counted
-  /// because a table never shrinks.
+  /// Returns the cost of for_each() in scan_budget steps, where one step is a visit of one record.
+  /// Empty buckets are cheap, but are counted because a table never shrinks.
   std::size_t scan_cost() const { return count_ + capacity_ / 128; }
   template <class F>
   void for_each(F&& visit) const {
@@ -78,9 +81,9 @@ class slot_table {
   void grow();
   void release();
 
-  /// `capacity_` block pointers, followed by as many tags.
+  /// `capacity_` pointers to records, followed by one byte of each record's key hash.
   std::unique_ptr<std::byte*[]> buckets_;
-  std::uint32_t capacity_ = 0;  ///< 0 or a power of two
+  std::uint32_t capacity_ = 0;  ///< Number of buckets: 0 or a power of two.
   std::uint32_t count_ = 0;
 };
 

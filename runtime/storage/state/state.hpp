@@ -79,14 +79,16 @@ class state {
   }
   virtual std::uint64_t size() const = 0;
   bool empty() const { return size() == 0; }
-  /// Calls `visit` for the records in `first_slot` and the following slots, until the budget is
-  /// spent. Always visits whole slots, and at least one slot. Returns the slot at which to resume,
-  /// or 0 if the scan is complete. Values are 8-byte aligned. `visit` must not modify the state.
+  /// Calls `visit` for the records in hash slot (bucket of keys) `first_slot` and the following
+  /// slots, until `budget` is spent. Always visits whole slots, and at least one slot. Returns the
+  /// slot at which to resume, or 0 if the scan is complete. Values are 8-byte aligned. `visit` must
+  /// not modify the state.
   virtual std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                              const record_callback& visit) const = 0;
-  /// Returns ownership of the records that a clear removed, if freeing the records may be slow. The
-  /// caller should destroy the records on a background thread. Returns null if there are no such
-  /// records. Records that the caller never collects are freed by a later clear.
+  /// Returns ownership of the records that a `cleared` change (erase all) removed, if freeing the
+  /// records may be slow. The caller should destroy the records on a background thread. Returns
+  /// null if there are no such records. Records that the caller never collects are freed by a later
+  /// `cleared` change.
   virtual std::shared_ptr<const void> release_cleared() { return nullptr; }
   /// Returns the interface for flushing, or null if the state exists only in memory and is rebuilt
   /// from a snapshot and the log.

@@ -18,7 +18,7 @@
 
 namespace understudy {
 
-/// The disk and directory in which a replica stores its states.
+/// The disk and directory in which a replica stores its key-value states (databases of records).
 struct state_location {
   std::shared_ptr<disk> storage;
   std::string directory;
@@ -40,9 +40,9 @@ using engine_ptr = std::shared_ptr<const state_engine>;
 
 engine_ptr memory_engine();
 
-/// Returns the directory of the state with this number.
+/// Returns the directory of the on-disk key-value state that was created with `number`.
 std::string state_directory(const state_location& location, std::uint64_t number);
-/// Deletes the state with this number, if the state exists.
+/// Deletes the on-disk key-value state that was created with `number`, if that state exists.
 status remove_state(const state_location& location, std::uint64_t number);
 /// Deletes all states in `location` except the state `kept_number`. If `kept_number` is 0, deletes
 /// all states.

@@ -1,5 +1,6 @@
 #pragma once
-/// One invocation of a local command. Only the implementations in this folder use this header.
+/// One invocation of a Redis command that the frontend executes without the kv service, such as
+/// PING. Only the implementations in this folder use this header.
 
 #include "apps/kv/frontend/local/local_commands.hpp"
 
@@ -18,7 +19,9 @@ using local_handler = void (*)(local_call&);
 /// A variant of a command that the first argument selects, such as CLIENT SETNAME.
 struct subcommand {
   std::string_view name;  ///< In upper case.
-  int arity;              ///< Includes the command's name. A negative value is a minimum.
+  /// The number of arguments, including the command's name. A negative value -n means at least n
+  /// arguments.
+  int arity;
   local_handler run;
 };
 

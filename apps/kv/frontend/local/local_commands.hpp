@@ -16,7 +16,7 @@
 
 namespace kv {
 
-/// The state of one frontend, as local commands report it.
+/// The state of one Redis frontend, as commands such as INFO and CLIENT report it.
 struct server_info {
   std::string node;
   std::string cluster;
@@ -27,7 +27,8 @@ struct server_info {
   std::uint64_t connections_total = 0;
   std::uint64_t commands_total = 0;
   understudy::time_point started_at{};
-  understudy::read_policy default_reads;  ///< Applies to new connections and after RESET.
+  /// The read policy of new connections and of connections after RESET.
+  understudy::read_policy default_reads;
   bool loading = false;  ///< The node is still loading its data and rejects commands on keys.
   std::shared_ptr<script_cache> scripts = std::make_shared<script_cache>();
   std::function<understudy::time_point()> now = [] { return understudy::time_point{}; };
@@ -37,7 +38,8 @@ struct server_info {
 
 enum class after_reply { keep_open, close };
 
-/// Executes a command whose `run` is null and writes the reply. The caller has checked the arity.
+/// Executes a Redis command that needs no access to the kv service, such as PING, and writes the
+/// reply. `spec.run` must be null, and the caller must have checked the argument count.
 after_reply execute_local_command(const command& spec, std::span<const std::string_view> arguments,
                                   session& client, const server_info& server, resp_writer& writer);
 

@@ -13,7 +13,8 @@ namespace kv {
 
 class command_reader {
  public:
-  /// Appends received bytes. Invalidates all arguments.
+  /// Appends received bytes to the input buffer. Invalidates the argument views of all parsed
+  /// commands.
   void append(std::span<const char> bytes) {
     input_.append(bytes.data(), bytes.size());
     may_have_command_ = true;
@@ -34,12 +35,13 @@ class command_reader {
   std::size_t unparsed_bytes() const { return input_.size() - parsed_; }
   std::size_t capacity() const { return input_.capacity(); }
 
-  /// Reserves space for the whole of a large incomplete command, to avoid repeated reallocation.
-  /// An announced size alone reserves nothing: an eighth of the bytes must have arrived.
-  /// Invalidates all arguments.
+  /// Reserves buffer space for the whole of a large incomplete command, to avoid repeated
+  /// reallocation. Reserves nothing until an eighth of the command's expected size has arrived, so
+  /// a client cannot claim memory by only announcing a size. Invalidates the argument views of all
+  /// parsed commands.
   void reserve_for_command();
 
-  /// Discards the parsed input. Invalidates all arguments.
+  /// Discards the parsed input. Invalidates the argument views of all parsed commands.
   void release_parsed();
 
   /// Like release_parsed(), and also frees unused memory.

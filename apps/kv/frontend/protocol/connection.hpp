@@ -1,10 +1,11 @@
 #pragma once
 /// The Redis protocol state machine of one client (sans I/O: no socket, actor or clock).
 ///
-/// The connection takes commands from its `command_reader`, executes local commands, and submits
-/// the other commands in batches. At most one batch is in flight, so the commands of a connection
-/// are never reordered. The `reply_queue` keeps the replies in command order. The commands between
-/// MULTI and EXEC wait in the session and are submitted as one request.
+/// The connection takes commands from its `command_reader`. The connection executes commands such
+/// as PING itself, and submits the commands that access keys to the kv service in batches. At most
+/// one batch is in flight, so the commands of a connection are never reordered. The `reply_queue`
+/// keeps the replies in command order. The commands between MULTI and EXEC wait in the session and
+/// are submitted as one request.
 ///
 /// After QUIT or a protocol error, closing() is true: the caller writes the output and then closes
 /// the socket.
@@ -28,12 +29,13 @@ class connection {
   /// expected size of the replies. A batch always has room for one command.
   static constexpr std::size_t batch_commands_max = 1024;
   static constexpr std::size_t batch_bytes_max = 8u << 20;
-  /// No command is processed while this much output is unsent.
+  /// The connection processes no command while this many reply bytes are unsent.
   static constexpr std::size_t output_pause_bytes = 1u << 20;
 
-  /// Submits a command, whose reply belongs in slot `index`. `executed` is the transaction if the
-  /// command is EXEC, and otherwise null. Both stay valid until release_input(). The function
-  /// returns null, or an error that becomes the reply.
+  /// A callback that submits one command to the kv service. `index` is the position of the
+  /// command's reply in the reply queue. `executed` is the transaction if the command is EXEC, and
+  /// otherwise null. `arguments` and `executed` stay valid until release_input(). The callback
+  /// returns null on success, or an error text that becomes the reply.
   using submit_function =
       std::function<const char*(std::uint32_t index, std::span<const std::string_view> arguments,
                                 const transaction* executed)>;
@@ -48,17 +50,21 @@ class connection {
     if (!closing()) reader_.append(bytes);
   }
 
-  /// Processes the next batch of commands. Does nothing while busy().
-  /// @returns the number of commands, including local and rejected commands.
+  /// Processes the client's next batch of commands. Does nothing while an earlier batch is in
+  /// flight.
+  /// @returns the number of commands processed, including rejected commands and commands that the
+  ///   frontend executed itself.
   std::size_t process_input(const server_info& server, const submit_function& submit);
 
-  /// Returns the command that is being submitted. Valid only inside the submit function.
+  /// Returns the command that is being submitted. Valid only inside the `submit` callback of
+  /// process_input().
   const command& current_command() const { return *current_command_; }
 
   /// Discards the input of the submitted commands and invalidates their arguments.
   void release_input() { reader_.release_parsed(); }
 
-  /// Completes slot `index` with the service's reply. Slots may complete in any order.
+  /// Stores the kv service's reply at position `index` of the reply queue. Replies may arrive in
+  /// any order.
   void complete(std::uint32_t index, Reply::Reader reply);
 
   /// Returns true while a batch is in flight.

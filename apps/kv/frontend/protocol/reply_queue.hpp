@@ -2,9 +2,11 @@
 /// A reorder buffer for the replies of one connection. Replies complete in any order and reach the
 /// output in the order of their commands.
 ///
-/// Each submitted command of the current batch has a slot, identified by its index. The reply to a
-/// local command takes a slot only if an earlier reply is pending. Indexes restart at 0 once all
-/// slots are complete. Invariant: the oldest slot that is not in the output is pending.
+/// Each submitted command of the current batch has a slot: a numbered place in the queue for the
+/// command's reply. A reply that the frontend produces itself, for example to PING, takes a slot
+/// only if an earlier reply is pending. The numbering restarts at 0 once all slots have their
+/// replies. Invariant: the oldest slot that has not been moved to the output still waits for its
+/// reply.
 
 #include "apps/kv/commands/transaction.hpp"
 #include "apps/kv/resp/resp_writer.hpp"
@@ -20,9 +22,9 @@ namespace kv {
 
 /// The properties of a command that are needed to write its reply.
 struct reply_context {
-  bool resp3 = false;  ///< The protocol version at the time when the command was parsed.
+  bool resp3 = false;  ///< True if the connection used RESP3 when the command was parsed.
   bool may_be_large = false;
-  bool suppressed = false;  ///< CLIENT REPLY OFF or SKIP.
+  bool suppressed = false;  ///< True if CLIENT REPLY OFF or SKIP suppresses the command's reply.
   bool is_watch = false;
   bool read_only = false;
   std::unique_ptr<transaction> executed = {};  ///< The transaction, if the command is EXEC.
@@ -30,30 +32,32 @@ struct reply_context {
 
 class reply_queue {
  public:
-  /// Returns the number of slots, which is also the index of the next slot.
+  /// Returns the number of reply positions in the queue, which is also the index of the next
+  /// position.
   std::uint32_t size() const { return static_cast<std::uint32_t>(slots_.size()); }
   bool has_pending() const { return oldest_pending_ < slots_.size(); }
-  /// Requires has_pending().
+  /// Returns the position of the oldest reply that is still pending. Requires has_pending().
   std::uint32_t oldest_pending() const { return static_cast<std::uint32_t>(oldest_pending_); }
   const reply_context& context(std::uint32_t index) const { return slots_.at(index).context; }
 
   /// Estimates the total size of the batch's large replies from the sizes in earlier batches.
   std::size_t expected_bytes() const { return large_reply_count_ * large_reply_estimate_; }
 
-  /// Adds a pending slot for a submitted command.
+  /// Reserves the next position in the queue for the reply to a submitted command.
   void add_pending(reply_context context);
 
   /// Returns the buffer to which the caller must append a reply that is available immediately.
   std::string& buffer_for_immediate_reply();
 
-  /// Completes a slot with the reply that `write` produces. Each slot is completed once.
+  /// Stores the reply that `write` produces at the reserved position `index`. Call once per
+  /// position.
   void complete(std::uint32_t index, const std::function<void(resp_writer&)>& write);
 
-  /// Completes a slot with an error.
+  /// Stores an error reply at the reserved position `index`.
   void fail(std::uint32_t index, std::string_view error);
 
-  /// Appends one chunk of the oldest pending reply. `write` returns true if more chunks follow, in
-  /// which case the slot stays pending.
+  /// Appends one chunk of the oldest pending reply, whose position is `index`. `write` returns true
+  /// if more chunks follow, in which case the reply stays pending.
   void append_chunk(std::uint32_t index, const std::function<bool(resp_writer&)>& write);
 
   /// Returns the bytes that are ready to be sent. The caller removes the bytes that it has sent.
@@ -76,9 +80,11 @@ class reply_queue {
   std::vector<slot> slots_;
   std::size_t oldest_pending_ = 0;
   std::string output_;
-  std::size_t large_reply_estimate_ = 128u << 10;  ///< In bytes; a decaying maximum.
-  std::size_t large_reply_count_ = 0;              ///< In this batch.
-  std::size_t largest_reply_bytes_ = 0;            ///< In this batch.
+  /// The expected size in bytes of one large reply: a decaying maximum over earlier batches.
+  std::size_t large_reply_estimate_ = 128u << 10;
+  /// The number of commands in the current batch whose replies may be large.
+  std::size_t large_reply_count_ = 0;
+  std::size_t largest_reply_bytes_ = 0;  ///< The size of the largest reply in the current batch.
 };
 
 }  // namespace kv

@@ -1,6 +1,6 @@
 #pragma once
-/// The state that a Redis client has built up on one connection: settings, names, the open
-/// transaction, and the position for session consistency.
+/// The state that a Redis client has built up on one connection: settings, names, the transaction
+/// since MULTI, and the newest data version that the client has seen (for session consistency).
 
 #include <understudy/client.hpp>
 #include <understudy/options.hpp>
@@ -17,19 +17,22 @@ namespace kv {
 
 /// The settings that determine how the commands of a connection are executed and replied to.
 struct session_settings {
-  /// CLIENT REPLY. `skip_next` becomes `skip` for the duration of the next command.
+  /// The mode that CLIENT REPLY sets, which selects the commands that get a reply. `skip_next`
+  /// becomes `skip` for the duration of the next command.
   enum class reply_mode : std::uint8_t { all, none, skip_next, skip };
-  /// The bits of `rejected_settings`.
+  /// The connection settings whose change can be rejected, as bits of `rejected_settings`.
   enum setting : std::uint8_t { database = 1, acknowledge_mode = 2, read_mode = 4 };
 
   bool resp3 = false;
   reply_mode replies = reply_mode::all;
-  /// CLIENT ACKNOWLEDGE. With nullopt, the service's configuration applies.
+  /// The acknowledgement policy for writes, as set by CLIENT ACKNOWLEDGE. With nullopt, the
+  /// service's configuration applies.
   std::optional<understudy::acknowledgement> acknowledge;
   /// CLIENT READS: the consistency of read-only commands.
   understudy::read_policy reads;
-  /// The settings whose last change was rejected. Commands that the client has pipelined behind the
-  /// change expect another database or durability, so no command is executed while a bit is set.
+  /// A bit mask of the connection settings whose last change was rejected. No command is executed
+  /// while a bit is set, because commands that the client has pipelined behind the change expect
+  /// another database or durability.
   unsigned rejected_settings = 0;
 
   /// Records whether the last change of a setting was accepted.
@@ -43,18 +46,20 @@ struct session_settings {
 
 struct session : session_settings {
   std::uint64_t id = 0;
-  std::string peer;  ///< For example "127.0.0.1:50568".
+  std::string peer;  ///< The client's address, for example "127.0.0.1:50568".
   understudy::time_point connected_at{};
-  std::string name;     ///< CLIENT SETNAME
-  std::string library;  ///< CLIENT SETINFO
+  std::string name;     ///< The connection name, as set by CLIENT SETNAME.
+  std::string library;  ///< The name of the client library, as set by CLIENT SETINFO.
   std::string library_version;
   std::unique_ptr<transaction> open_transaction;  ///< Set between MULTI and EXEC.
   watched_keys watched;
   understudy::log_index seen_index;  ///< The highest log index that a reply has reflected.
-  /// The equivalent of `seen_index` for multi-writer patterns. See outcome::session_token.
+  /// The versions that the replies to this client have reflected, if several nodes accept writes
+  /// and there is no single log. See outcome::session_token.
   std::string seen_versions;
 
-  /// Advances the session's position to include `reply` (read-your-writes and monotonic reads).
+  /// Records that the client has seen the data version of `reply`, so that later reads return no
+  /// older data (read-your-writes and monotonic reads).
   void observe(const understudy::outcome& reply) {
     seen_index = std::max(seen_index, reply.index);
     if (seen_versions == reply.session_token)

@@ -26,7 +26,8 @@ struct node_reply {
     unknown,         ///< The request may have been executed, or may still be executed.
   };
   kind code = kind::unknown;
-  /// The IDs of the writes that the record contained when the request was executed.
+  /// The IDs of the writes that had been applied to the accessed record when the node executed the
+  /// request.
   write_id_set write_ids = {};
   bool changed = false;  ///< True if the request changed a record.
 };

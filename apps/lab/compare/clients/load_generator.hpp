@@ -44,7 +44,8 @@ class load_generator {
 
   std::vector<request_record> take_requests() { return std::move(requests_); }
   const std::vector<std::string>& keys() const { return keys_; }
-  /// Returns the key index and the write ID of a request that was read from a loss journal.
+  /// Returns the key index and the write ID of a discarded write, given the request that a replica
+  /// saved in a loss journal.
   write_ref identify_write(message::TrackedRequest::Reader request);
 
  private:
@@ -54,7 +55,8 @@ class load_generator {
     std::size_t sent_to = 0;
     duration sent_at{0};
     unsigned attempts = 0;
-    /// True if the latest attempt was not rejected and may have been executed.
+    /// True if the latest attempt to send this request was not rejected, so a node may have
+    /// executed the request.
     bool maybe_executed = false;
   };
 
@@ -84,7 +86,8 @@ class load_generator {
   std::vector<duration> last_reply_at_;
   std::vector<std::string> keys_;
   std::map<std::string, std::uint32_t> key_ids_;  ///< Maps a key to the key's index in `keys_`.
-  /// The number of writes per key index and client. Used to assign consecutive write IDs.
+  /// The number of writes that each client has issued to each key, by key index and client. Used to
+  /// assign consecutive write IDs.
   std::map<write_ref, std::uint64_t> write_counts_;
   bool stopped_ = false;
 };

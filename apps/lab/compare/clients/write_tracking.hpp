@@ -27,7 +27,8 @@ class write_id_set {
 
   void add(std::uint64_t id);
   bool contains(std::uint64_t id) const;
-  /// Returns the number of repeated entries. An ID that was added n times contributes n - 1.
+  /// Returns the number of duplicate write IDs in this multiset. An ID that was added n times
+  /// contributes n - 1.
   std::uint64_t duplicate_count() const;
   bool empty() const { return ranges_.empty(); }
   /// Serializes the ranges into `to`, which must have range_count() elements.

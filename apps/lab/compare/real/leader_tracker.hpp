@@ -14,11 +14,12 @@ class leader_tracker {
   explicit leader_tracker(std::size_t nodes) : reports_(nodes) {}
 
   void update(std::size_t node, const role_report& report) { reports_[node] = report; }
-  /// Discards the last report of a node that is down or paused.
+  /// Discards the role and the leader that `node` last reported. Called when the node is down or
+  /// paused.
   void mark_unreachable(std::size_t node) { reports_[node] = {}; }
 
-  /// Returns the leader with the highest epoch in any report, or node 0 if no report names a
-  /// leader.
+  /// Returns the index of the leader with the highest epoch (Raft term) among the status reports of
+  /// all nodes. Returns 0 if no node has reported a leader.
   std::size_t latest_leader() const {
     const role_report* found = nullptr;
     for (const auto& each : reports_)

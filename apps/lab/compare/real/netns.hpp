@@ -34,7 +34,8 @@ class netns_topology {
   /// Disconnects the node in `rack` from all hosts, including the rack's clients, as in a power
   /// loss.
   void unplug(std::size_t rack) const;
-  /// Undoes partition() and unplug() for `rack`, and undoes drop_outgoing() for all racks.
+  /// Reconnects `rack` and the rack's node to the emulated network, which undoes partition() and
+  /// unplug(). Also ends the one-way packet loss of drop_outgoing() for all racks.
   void heal(std::size_t rack) const;
 
   enum class host { node, clients };
@@ -65,7 +66,8 @@ class netns_topology {
   void add_rack(std::size_t number);
 
   int original_namespace_;
-  /// The namespace that contains the rack bridges and the bridge that connects the racks.
+  /// The file descriptor of the network namespace that acts as the switch. That namespace contains
+  /// the bridge of each rack and the bridge that connects the racks.
   int switch_namespace_;
   std::vector<rack> racks_;
 };

@@ -30,16 +30,17 @@ class node_processes {
   const node_layout& layout(std::size_t node) const { return nodes_[node].layout; }
   const netns_topology* topology() const { return topology_.get(); }
 
-  /// Starts each process of `node` that is not running. Returns false if a process that was
-  /// signaled to stop has not exited yet. In that case the function sends SIGKILL and starts no
-  /// process, and the caller should retry. The kernel may need seconds to end a process.
+  /// Starts each process of `node` that is not running. If an earlier process of the node was
+  /// signaled to stop but has not exited yet, sends SIGKILL instead and starts nothing.
+  /// @returns false if nothing was started for that reason. The caller should retry, because the
+  ///   kernel may need seconds to end a process.
   [[nodiscard]] bool start(std::size_t node);
   void signal(std::size_t node, int signal_number);
   /// Returns true if all processes of `node` are alive and were not sent SIGKILL. Also collects the
   /// processes' output and reaps exited processes.
   bool running(std::size_t node);
-  /// Returns true if `node` was sent SIGKILL but a process has not exited yet. The node's ports
-  /// stay open until the process exits.
+  /// Returns true if `node` was sent SIGKILL but one of the node's processes has not exited yet.
+  /// The node's TCP ports stay open until that process exits.
   bool dying(std::size_t node);
   bool paused(std::size_t node) const { return nodes_[node].paused; }
   bool is_partitioned(std::size_t node) const { return nodes_[node].partitioned; }

@@ -16,7 +16,8 @@ class role_poller {
   /// is destroyed.
   role_poller(node_processes& nodes, socket_transport& transport, const system_under_test& system);
 
-  /// Discards the roles recorded so far. Later times are relative to this call.
+  /// Discards the node roles recorded so far, and makes the current time the zero point of the role
+  /// timeline.
   void start();
   std::vector<node_span> finish() { return roles_.finish(transport_.now() - started_at_); }
 

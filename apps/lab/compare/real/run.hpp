@@ -1,5 +1,6 @@
 #pragma once
-/// Runs one combination under one fault plan with real processes on this machine (`--real`).
+/// Runs one combination of failover and replication patterns under one fault plan, with real
+/// processes on this machine (`lab compare --real`).
 
 #include <understudy/lab.hpp>
 
@@ -10,16 +11,18 @@
 
 namespace understudy::compare {
 
-/// Returns Understudy's combinations and the baseline systems from baselines/. Each baseline
-/// follows the combinations that have the same failover pattern.
+/// Returns the table rows of `lab compare --real`: Understudy's combinations of failover and
+/// replication patterns, and the baselines (other products, such as etcd). Each baseline is listed
+/// after the Understudy rows with the same failover pattern.
 const std::vector<combination>& real_combinations();
-/// Returns the reason why this machine cannot run the combination or the plan with real processes,
-/// or an empty string if the run is possible.
+/// Returns the reason why this machine cannot run the given failover and replication patterns, or
+/// the given fault plan, with real processes. Returns an empty string if the run is possible.
 std::string real_skip_reason(const combination& combo);
 std::string real_skip_reason(const fault_plan& plan);
 
-/// Like run_simulated(), but with real processes in real time. Throws system_unavailable if the
-/// cluster does not serve requests before the faults start or after the faults are healed.
+/// Runs the fault plan `plan` under client load with real processes in real time, and returns the
+/// raw data of the run. Throws system_unavailable if the cluster does not serve requests before the
+/// faults start or after the faults are healed.
 run_record run_real(const experiment& spec, const combination& combo, const fault_plan& plan,
                     std::uint64_t seed);
 /// Measures the resource usage of `combo` under a write-only load without faults.

@@ -46,11 +46,14 @@ class system_under_test {
     std::string path;
     std::vector<std::string> args;  ///< The argument vector, including the program name.
   };
-  /// The names of counters in the response to counters_request(). The value of a counter is the sum
-  /// of the trailing numbers of all lines that start with one of the names.
+  /// The names of the metrics that report a node's network and disk activity in the response to
+  /// counters_request(). To compute one total, the lab selects the response lines that start with a
+  /// listed name and adds up the numbers at the ends of those lines.
   struct counter_names {
-    std::vector<std::string> bytes_sent;  ///< Counters of the bytes sent to other nodes.
-    /// Counters of disk syncs. Empty if the system has no such counter.
+    /// The names of the metrics that count the bytes sent to other nodes.
+    std::vector<std::string> bytes_sent;
+    /// The names of the metrics that count disk syncs. Empty if the system under test has no such
+    /// metric.
     std::vector<std::string> syncs;
   };
 

@@ -62,7 +62,8 @@ class tcp_client {
 
   void poll_once(duration deadline);
   void complete(std::list<connection>::iterator conn, const tcp_response& response);
-  /// Completes the connect, sends or receives, depending on the state of the connection.
+  /// Handles a socket that poll() reported as ready. Depending on the state of `conn`, finishes
+  /// connecting, sends request bytes or receives response bytes.
   void on_ready(std::list<connection>::iterator conn);
   void send(std::list<connection>::iterator conn);
   void receive(std::list<connection>::iterator conn);

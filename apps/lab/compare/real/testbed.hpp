@@ -27,11 +27,13 @@ class real_testbed {
 
   /// Runs the event loop for `length` of real time.
   void advance(duration length);
-  /// Schedules the injection of a fault at `spec.at` from now, and the healing `spec.lasts` later.
+  /// Schedules the fault `spec`. The fault starts `spec.at` from now and is healed `spec.lasts`
+  /// after the start.
   void play(const fault& spec);
   /// Resumes or restarts all nodes and removes all network partitions.
   void heal();
-  /// Returns the writes that the loss journals of all nodes recorded.
+  /// Returns the writes that any node listed in a loss journal, the file in which a replica reports
+  /// discarded writes.
   std::set<write_ref> journaled_writes();
 
   struct traffic {
@@ -39,7 +41,8 @@ class real_testbed {
     /// The number of disk syncs, or nullopt if the system does not count syncs.
     std::optional<double> syncs;
   };
-  /// Returns the current values of the traffic counters, summed over all nodes.
+  /// Returns the number of bytes sent between nodes and the number of disk syncs so far, summed
+  /// over all nodes.
   traffic read_traffic();
 
  private:

@@ -13,8 +13,9 @@ namespace understudy::compare {
 
 class understudy_system final : public system_under_test {
  public:
-  /// `combo` and `service` must outlive this object. If `track_writes` is true, requests are
-  /// wrapped in TrackedRequest and store write IDs. Otherwise requests are sent unwrapped.
+  /// Creates the system under test. `combo` and `service` must outlive this object. If
+  /// `track_writes` is true, each request is wrapped in a TrackedRequest, so that each write stores
+  /// an ID by which the lab detects lost writes.
   understudy_system(const combination& combo, const understudy::service& service, bool track_writes)
       : combo_(combo), service_(service), track_writes_(track_writes) {}
 

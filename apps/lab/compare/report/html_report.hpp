@@ -19,8 +19,9 @@ struct report_section {
   const comparison* result;
 };
 
-/// Returns the HTML report. All sections must use the same combinations and latency target. The
-/// report initially shows the first section.
+/// Returns the HTML report of `lab compare`, which initially shows the first of `sections`. All
+/// sections must compare the same failover and replication patterns and use the same latency
+/// target.
 std::string to_html(const std::vector<report_section>& sections);
 
 }  // namespace understudy::compare

@@ -7,8 +7,8 @@
 
 namespace understudy::compare {
 
-/// Returns four tables: the summary, the outage per fault plan, the latency per phase, and the
-/// resource usage.
+/// Formats the results of `lab compare` as four text tables: the summary, the outage per fault
+/// plan, the latency before, during and after the faults, and the resource usage.
 std::string to_text(const comparison& result);
 
 /// Returns the column descriptions, formatted for `--help`.

@@ -1,5 +1,5 @@
 #pragma once
-/// Runs one combination under one fault plan in the simulator.
+/// Runs one combination of failover and replication patterns under one fault plan in the simulator.
 
 #include <understudy/lab.hpp>
 

@@ -24,8 +24,9 @@ namespace understudy::compare {
 
 class simulated_transport final : public client_transport {
  public:
-  /// All reference arguments must outlive this object. If `track_writes` is true, requests are
-  /// wrapped in TrackedRequest and store write IDs. Otherwise requests are sent unwrapped.
+  /// Creates the transport. All reference arguments must outlive this object. If `track_writes` is
+  /// true, each request is wrapped in a TrackedRequest, so that each write stores an ID by which
+  /// the lab detects lost writes.
   simulated_transport(simulated_cluster& cluster, const combination& combo,
                       const vip_tracker& addresses, std::string service, bool track_writes)
       : cluster_(cluster),

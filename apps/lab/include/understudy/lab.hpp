@@ -115,8 +115,8 @@ struct experiment {
   std::function<understudy::service()> service;
   /// The requests that the clients send to `service`.
   workload load;
-  /// Creates a service that stores no records, for the strategies without replication. If null,
-  /// these strategies are skipped.
+  /// Creates a service that stores no records. The lab runs this service to evaluate the failover
+  /// patterns without replication. If null, the lab skips those runs.
   std::function<understudy::service()> stateless_service = {};
   /// The requests that the clients send to `stateless_service`.
   workload stateless_load = {};
@@ -126,14 +126,17 @@ struct experiment {
   client_options clients = {};
   /// The latency up to which a request counts as answered in time.
   duration latency_target = std::chrono::milliseconds{100};
-  /// The fault scenarios. Each plan runs on a new cluster.
+  /// The fault plans (schedules of injected faults) to run. Each plan runs on a new cluster.
   std::vector<named_plan> fault_plans = named_plans();
-  /// Selects the strategies whose names contain one of these strings. Empty selects all strategies.
+  /// Selects the strategies (combinations of failover and replication) whose names contain one of
+  /// these strings. An empty list selects all strategies.
   std::vector<std::string> name_filters = {};
   /// The first random seed.
   std::uint64_t seed = 1;
-  std::uint64_t seeds = 1;  ///< The number of seeds to run for each strategy and fault plan.
-  unsigned jobs = 0;        ///< The number of concurrent runs. 0 means one run per processor.
+  /// The number of random seeds to run for each pair of fault plan and failover and replication
+  /// strategy.
+  std::uint64_t seeds = 1;
+  unsigned jobs = 0;  ///< The number of concurrent runs. 0 means one run per processor.
   /// If set, called with the number of finished runs and the total number of runs.
   std::function<void(std::size_t done, std::size_t total)> progress = {};
   /// If true, the nodes run as real processes on this machine instead of in a simulation. The
@@ -145,14 +148,17 @@ struct experiment {
 struct comparison_row {
   /// The name of the strategy, such as "leader-follower quorum, active-active".
   std::string name;
-  labeled_choice replication_label;  ///< The replication part of the name, with an explanation.
-  labeled_choice failover_label;     ///< The failover part of the name, with an explanation.
-  /// False if the strategy ran experiment::stateless_service.
+  /// The name and explanation of this row's replication pattern.
+  labeled_choice replication_label;
+  labeled_choice failover_label;  ///< The name and explanation of this row's failover pattern.
+  /// True if this row measures a service that stores records. False if the row measures
+  /// experiment::stateless_service.
   bool is_stateful = true;
   results total;  ///< The results over all fault plans and seeds.
-  /// The results over all seeds, in the order of comparison::fault_plans.
+  /// One result per fault plan, merged over all seeds, in the order of comparison::fault_plans.
   std::vector<results> by_plan;
-  std::vector<run_record> sample_runs;  ///< The run with the first seed, for each fault plan.
+  /// The raw data of one run per fault plan, namely the run with the first seed.
+  std::vector<run_record> sample_runs;
 };
 
 /// The results of an experiment.
@@ -160,10 +166,10 @@ struct comparison {
   /// The fault plans that were run.
   std::vector<named_plan> fault_plans;
   duration latency_target{0};  ///< A copy of experiment::latency_target.
-  /// One row per strategy.
+  /// One row of results for each combination of failover and replication patterns.
   std::vector<comparison_row> rows;
-  /// One line of explanation for each baseline (another product) that failed to start or stopped
-  /// working. These baselines have no row.
+  /// One line of explanation for each baseline (another product, such as etcd) that failed to start
+  /// or stopped working. These baselines have no entry in `rows`.
   std::vector<std::string> skipped = {};
 
   /// Returns the total results of the strategy `name`.

@@ -13,7 +13,8 @@
 namespace understudy::compare {
 
 struct baseline {
-  /// The baseline's row in the table. The description lists the settings that affect the results.
+  /// The row that represents this product (such as etcd) in the comparison table. The row's
+  /// description lists the product settings that affect the results.
   combination combo;
   std::string program;  ///< The name of the executable that must be installed.
   std::string package;  ///< The Debian package that contains `program`.
@@ -22,7 +23,8 @@ struct baseline {
 };
 
 const std::vector<baseline>& baselines();
-/// Returns the baseline that `combo` describes, or nullptr if `combo` is an Understudy combination.
+/// Returns the baseline (another product, such as etcd) for the table row `combo`, or nullptr if
+/// the row describes an Understudy configuration.
 const baseline* find_baseline(const combination& combo);
 /// Searches PATH for the executable `name`. Returns the path, or an empty string if the search
 /// fails.

@@ -1,6 +1,6 @@
 #pragma once
 /// Strong types for the ids and counters that messages carry. The types are not interchangeable, so
-/// comparing an epoch with a log index is a compile error.
+/// comparing an epoch (Raft term) with a log index is a compile error.
 
 #include <compare>
 #include <cstdint>

@@ -5,14 +5,15 @@
 /// The role sends FailoverHeartbeat, Handover and, in lease mode, LeaseRequest and LeaseRelease.
 /// The role receives FailoverHeartbeat, HandoverRequest and LeaseReply.
 ///
-/// The node holds the addresses until a deadline on the local clock. In heartbeat mode, every tick
-/// extends the deadline. In lease mode, every majority of lease grants extends the deadline. The
-/// VIP manager enforces the deadline independently, and this actor also checks the deadline before
-/// handling a message.
+/// The node may hold the addresses only until a deadline on the local clock. In heartbeat mode, the
+/// node extends the deadline once per heartbeat interval. In lease mode, the node extends the
+/// deadline whenever a majority of the group grants the lease. The VIP manager, which adds and
+/// removes the addresses, enforces the deadline independently. This actor also checks the deadline
+/// before handling a message.
 ///
-/// If two nodes are active, the node with the lower-ranked claim steps down. The remaining node
-/// then announces the addresses again, because neighbors may have cached the wrong MAC address. The
-/// role releases the addresses before the next role starts.
+/// If two nodes are active, one steps down. The higher epoch wins, then the higher priority, then
+/// the lower node id. The remaining node then announces the addresses again, because neighbors may
+/// have cached the wrong MAC address. The role releases the addresses before the next role starts.
 
 #include "actors/active_passive/lease_rules.hpp"
 #include "actors/active_passive/role_actor.hpp"

@@ -2,11 +2,13 @@
 /// Virtual IPs that follow the leader of a service (failover = "active-passive" with replication =
 /// "leader-follower").
 ///
-/// An active-passive group of the service's nodes decides which node holds the addresses, so the
-/// group's lease prevents two holders. The service's leader election only selects the node that may
-/// campaign. A deposed leader releases the addresses and hands over to the new leader. If a leader
-/// crashes, the new leader takes over after the lease has expired. See election_rules.hpp and
-/// lease_rules.hpp for the rules.
+/// The service's nodes also form an active-passive group. A node needs the group's lease to hold
+/// the addresses, so two nodes never hold the addresses at the same time. The service's leader
+/// election only selects the node that may request the lease.
+///
+/// A node that loses the leadership releases the addresses and hands over to the new leader. If a
+/// leader crashes, the new leader takes over after the lease has expired. See election_rules.hpp
+/// and lease_rules.hpp for the rules.
 
 #include "runtime/config/address_config.hpp"
 #include "runtime/node/context.hpp"

@@ -1,13 +1,15 @@
 #pragma once
 /// The candidate role of an active-passive group, which completes the preconditions for taking the
 /// virtual IPs. In lease mode, the candidate needs grants from a majority. If fencing is
-/// configured, the candidate must also fence the previously active node.
+/// configured, the candidate must also fence (forcibly shut out) the previously active node.
 ///
-/// The role sends FailoverHeartbeat and, in lease mode, LeaseRequest to all nodes once per
-/// heartbeat interval, and LeaseRelease when giving up. The role receives LeaseReply and
-/// FailoverHeartbeat. The candidate yields to any active peer except the peer that is handing over.
-/// If fencing fails or no majority grants the lease in time, the node becomes passive and waits for
-/// a random backoff.
+/// The role sends FailoverHeartbeat to all nodes once per heartbeat interval. In lease mode, the
+/// role also sends LeaseRequest at that interval, and LeaseRelease when giving up. The role
+/// receives LeaseReply and FailoverHeartbeat.
+///
+/// The candidate gives up if a peer is active, unless that peer is handing the addresses over to
+/// this node. If fencing fails or no majority grants the lease in time, the node becomes passive
+/// and waits for a random backoff.
 
 #include "actors/active_passive/lease_rules.hpp"
 #include "actors/active_passive/role_actor.hpp"

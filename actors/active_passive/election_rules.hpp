@@ -3,8 +3,8 @@
 /// passive node takes over. The rules use no actors, clocks or I/O. lease_rules.hpp has the rules
 /// that prevent two active nodes.
 ///
-/// Source: VRRP (RFC 9568) for missed heartbeats and the skew time by priority, and Raft for the
-/// epoch that resolves conflicts.
+/// Source: VRRP (RFC 9568) for counting missed heartbeats and for delaying the takeover of
+/// lower-priority nodes. Raft for the epoch (term), which decides between two active nodes.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"

@@ -1,7 +1,8 @@
 #pragma once
 /// The state of an active-passive group as seen by one node: the last heartbeat of each peer, the
-/// highest epoch, and the node's own last active period. Each role passes the view on to the next
-/// role.
+/// highest epoch, and the node's own last active period. When the node changes its role, for
+/// example from passive to candidate, the old role's actor passes this state on to the new role's
+/// actor.
 
 #include "actors/active_passive/election_rules.hpp"
 #include "actors/active_passive/group.hpp"
@@ -54,8 +55,8 @@ struct group_view {
   rules::flap_damper damper{0, {}};
 
   /// Returns the peer that reported the active role in a heartbeat within `timeout`, or a null id
-  /// if no peer did. Among several active peers, the highest epoch wins, then the highest priority,
-  /// then the lowest node id.
+  /// if no peer did. Ignores peers that are known to have stopped. Among several active peers, the
+  /// highest epoch wins, then the highest priority, then the lowest node id.
   node_id current_active(time_point now, duration timeout) const;
   /// Returns the passive and candidate peers that sent a heartbeat within `timeout`.
   std::vector<rules::contender> contenders(time_point now, duration timeout) const;

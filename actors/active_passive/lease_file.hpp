@@ -1,12 +1,14 @@
 #pragma once
-/// The file that stores the last lease grant of a node.
+/// The file in which a node of an active-passive group records to which node it last granted the
+/// lease, so that the grant survives a restart.
 ///
 /// The file has room for two records, which are overwritten alternately, so a torn write leaves the
 /// previous record intact. Loading and saving block, so call both functions only at startup or from
 /// an executor job.
 ///
-/// A file that was restored from a backup may lack the latest grant. A record from such a copy is
-/// loaded without a lease holder, so that the node grants no lease for one full lease duration.
+/// A file that was restored from a backup may lack the latest grant. Loading such a copy therefore
+/// clears the recorded lease holder. The node then grants the lease to nobody for one full lease
+/// duration.
 ///
 /// Both functions return disk errors. Loading returns errc::corrupted if the file was written but
 /// neither record is readable. The node's last grant is then unknown, and the node must not grant

@@ -1,6 +1,7 @@
 #pragma once
-/// Grants leases on one node of an active-passive group and persists the grants. The role
-/// supervisor owns the granter, so the granter outlives role changes.
+/// Grants leases on one node of an active-passive group and persists the grants. The granter
+/// outlives the node's role changes, because its owner is the role supervisor, the actor that
+/// starts each role.
 ///
 /// The granter handles LeaseRequest and LeaseRelease, and sends LeaseReply. Requests are rejected
 /// while the lease file is being written. A write error throws an exception, after which the role

@@ -8,9 +8,9 @@
 /// holder therefore steps down, even when isolated, before any granter can grant the lease to
 /// another node.
 ///
-/// A granter persists each new (epoch, holder) pair before replying. The time of the grant is not
-/// persisted, so for one lease duration after a restart, the node grants the lease only to the
-/// recorded holder.
+/// A granter writes each new (epoch, holder) pair to disk before replying. The time of the grant is
+/// not written, so a restarted granter cannot tell whether the lease has expired. For one lease
+/// duration after the restart, the granter therefore grants the lease only to the recorded holder.
 ///
 /// Source: Gray and Cheriton 1989 for leases, and the promises of Lamport's Paxos for the durable
 /// grants.

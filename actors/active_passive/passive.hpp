@@ -2,9 +2,9 @@
 /// The passive role of an active-passive group, which waits to take over the virtual IPs.
 ///
 /// The node becomes a candidate when the active node's heartbeats time out, when the active node
-/// announces its departure, or when the active node's host reports that the process is gone. Each
-/// higher-ranked peer delays the takeover. After a local pause, the node restarts the timeout
-/// before declaring the active node dead.
+/// announces its departure, or when the active node's host reports that the process is gone. The
+/// node waits longer for each peer that precedes it in the takeover order. If the local process was
+/// paused, the node may have missed heartbeats and therefore restarts the timeout.
 ///
 /// The role sends FailoverHeartbeat, and receives FailoverHeartbeat and Handover. If preemption is
 /// enabled and this node has had a higher priority than the active node for `preempt_delay`, the

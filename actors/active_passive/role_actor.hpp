@@ -2,14 +2,15 @@
 /// The base class of the four role actors of an active-passive group: passive, candidate, active
 /// and ineligible.
 ///
-/// A role actor broadcasts a FailoverHeartbeat once per heartbeat interval, records the heartbeats
-/// of the other nodes, and sends all frames under the address of the role supervisor. The role
-/// actor owns the group_view until transition_to() returns the view to the supervisor.
+/// A role actor broadcasts a FailoverHeartbeat once per heartbeat interval and records the
+/// heartbeats of the other nodes. Its messages name the role supervisor (the actor that starts each
+/// role) as the sender. The role actor owns the node's view of the group (group_view) until
+/// transition_to() returns the view to the supervisor.
 ///
-/// A late tick means that the local process was paused and may have missed heartbeats. The
-/// callbacks receive the lateness, so that a role can wait for new heartbeats before suspecting a
-/// peer. After begin_exit(), the actor queues incoming messages for the next role, so a role change
-/// loses no message.
+/// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
+/// The callbacks receive the lateness, so that a role can wait for new heartbeats before suspecting
+/// a peer. After begin_exit(), the actor queues incoming messages for the next role, so a role
+/// change loses no message.
 
 #include <understudy/actor.hpp>
 

@@ -1,14 +1,15 @@
 #pragma once
 /// The actor that represents one node in an active-passive (virtual IP failover) group.
 ///
-/// The supervisor has a stable address and runs one role actor at a time. When a role finishes, the
-/// supervisor starts the next role with the same group_view. The supervisor owns the lease granter,
-/// the node conditions (health, link, maintenance) and, during a role change, the view and the
-/// queued messages.
+/// The supervisor has a stable address and runs one role actor at a time: passive, candidate,
+/// active or ineligible. When a role finishes, the supervisor starts the next role and passes on
+/// the node's view of the group (group_view). Between two roles, the supervisor keeps that view and
+/// queues incoming messages. The supervisor also owns the lease granter and the node's health, link
+/// and maintenance state.
 ///
 /// The supervisor receives all messages for the group on this node. LeaseRequest, LeaseRelease and
-/// StatusRequest are handled here in every role; other frames are forwarded to the role actor. Each
-/// role change is sent to group::listener as role_changed.
+/// StatusRequest are handled here in every role; other network messages are forwarded to the role
+/// actor. Each role change is sent to group::listener as role_changed.
 ///
 /// If a role crashes, or the lease file cannot be read or written, the supervisor releases the
 /// virtual IPs and exits with an error. The parent supervisor then restarts this actor with

@@ -13,9 +13,9 @@
 ///   any role   -> ineligible  failed health check, link down, maintenance, or address conflict
 ///   ineligible -> passive     the cause has cleared
 ///
-/// An external selector, such as the leader election of a service, may choose the active node. A
-/// passive node then campaigns only while selected, and an active node or candidate becomes passive
-/// when no longer selected.
+/// A component outside the group, such as the leader election of a service, may select the active
+/// node. A passive node then tries to take over only while selected. An active node or a candidate
+/// becomes passive when no longer selected.
 
 #include "messages/ids.hpp"
 #include "runtime/caf/post.hpp"

@@ -1,8 +1,10 @@
 #pragma once
-/// Counts the attempts to send one batch, and derives what a client may conclude from the counts.
+/// Counts a client's attempts to send one batch of requests. The counts tell the client whether the
+/// batch may have been executed, and when to retry.
 ///
 /// An attempt is in doubt from the moment it is sent: a replica may execute the attempt at any
-/// later time. Only a redirect from the replica on the client's own node removes the doubt.
+/// later time. The doubt ends only if the replica on the client's own node replies with a redirect,
+/// which says that the attempt was not executed.
 ///
 /// Poison requests: if two leaders crashed while they held the batch, the batch may be the cause.
 /// The client then does not send the batch to a third node.
@@ -25,8 +27,8 @@ class attempt_history {
     if (succeeded) ++sent_;
   }
 
-  /// Records that a replica redirected one attempt to send the batch, so that attempt was certainly
-  /// not executed.
+  /// Records that the replica on the client's own node redirected one attempt to send the batch.
+  /// That attempt was certainly not executed.
   void record_redirect() {
     if (any_in_doubt()) ++redirected_;
   }

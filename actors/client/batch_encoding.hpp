@@ -1,5 +1,6 @@
 #pragma once
-/// Pure functions that build the SubmitBatch frame of a pending batch.
+/// Pure functions that encode a client's batch of requests as a SubmitBatch frame, for the first
+/// attempt and for retries.
 
 #include <understudy/options.hpp>
 

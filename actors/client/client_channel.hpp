@@ -1,8 +1,9 @@
 #pragma once
 /// Addresses the frames that one client sends to one service.
 ///
-/// The replicas of a service have the same actor key on every node. A channel therefore reaches any
-/// of these replicas by node id alone. A channel is immutable, so each part of a client has a copy.
+/// An actor's address consists of a node id and an actor key. The replicas of a service have the
+/// same actor key on every node, so a channel needs only a node id to reach any of them. A channel
+/// is immutable, and each component of a client keeps its own copy.
 
 #include "messages/frame.hpp"
 #include "runtime/node/context.hpp"

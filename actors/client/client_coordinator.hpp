@@ -6,8 +6,9 @@
 /// executor to execute its copy. Each replica replies once the write is on its disk, and the client
 /// counts these replies until they form the write quorum.
 ///
-/// The coordinator is active only while LeaderChanged lists replicas. For all other services,
-/// `choose_executor` returns none and every batch goes to the replica on the client's node.
+/// The client coordinates a service only while the service's LeaderChanged message lists the
+/// replicas. Without such a list, `choose_executor` returns none and every batch goes to the
+/// replica on the client's node.
 ///
 /// Sends SubmitBatch and ExecuteStandby to the replicas.
 

@@ -3,8 +3,8 @@
 ///
 /// The service deduplicates requests by session id and sequence number, which makes retries safe.
 /// This class obtains the session id, and forgets the id when the service reports that the session
-/// has expired. A random nonce matches a reply to its request, because several clients can share
-/// one host actor.
+/// has expired. Several clients can live inside one actor and share its address. Each request for a
+/// session therefore carries a random nonce, by which the client recognizes the reply.
 ///
 /// Sends OpenSession to the replica on the client's node. Receives SessionOpened.
 

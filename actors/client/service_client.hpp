@@ -74,7 +74,7 @@ struct outcome {
   /// Identifies the writes that the request saw or made, in leader-leader and leaderless services,
   /// which do not use `index`. Pass the token as read_policy::min_vector to get read-your-writes.
   std::string_view session_token = {};
-  /// The digest of the request's records after execution, like an HTTP ETag. Set only if the
+  /// The new digest of the records that the request changed, like an HTTP ETag. Set only if the
   /// request was executed with submit_options::if_match.
   std::uint64_t etag = 0;
 };

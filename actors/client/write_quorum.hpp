@@ -6,8 +6,8 @@
 /// Two replicas that cannot reach each other may both execute the same request, each creating its
 /// own entry. Only acknowledgements of the same entry count towards one quorum.
 ///
-/// The acknowledgements of a replica are dropped when the replica stops serving. After a restart,
-/// the replica may truncate an entry that no other replica has stored (see
+/// When a replica stops serving, its earlier acknowledgements no longer count. The reason is that
+/// the replica may restart, and then may truncate an entry that no other replica has stored (see
 /// actors/leaderless/divergent_tail.hpp).
 
 #include "messages/ids.hpp"

@@ -1,10 +1,11 @@
 #pragma once
 /// Combines the health check results of several nodes by majority vote. Performs no I/O.
 ///
-/// A target is down if more than half of the nodes that have a current result, including the local
-/// node, report the target as down. A tie counts as up, so one faulty checker cannot remove a
-/// target that another node reaches. An isolated node uses only the local results. A peer's report
-/// expires `ttl` after arrival. Reordered and duplicate reports are ignored.
+/// A target is a backend that the nodes check. The nodes that have a current result for a target
+/// vote, including the local node. The target is down if more than half of these nodes report it as
+/// down. A tie counts as up, so one faulty checker cannot remove a target that another node
+/// reaches. An isolated node uses only the local results. A peer's report expires `ttl` after
+/// arrival. Reordered and duplicate reports are ignored.
 
 #include "messages/ids.hpp"
 #include "runtime/cluster/health_check.hpp"

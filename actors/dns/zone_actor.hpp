@@ -2,10 +2,10 @@
 /// The actor that keeps a DNS zone up to date, so that answers contain only healthy backends.
 ///
 /// Each node runs one zone actor, registered under zone_actor_key(). The actor owns a health
-/// checker and a health_view. The actor receives check_changed from the checker and exchanges
-/// HealthReport frames with the zone actors of the other nodes. A report expires after the
-/// heartbeat timeout, so the actor sends a report on every change and also several times per
-/// timeout.
+/// checker, which probes the backends and reports each change in a check_changed message. The actor
+/// sends these results to the zone actors of the other nodes in HealthReport frames. A health_view
+/// combines the results of all nodes by majority vote. A report expires after the heartbeat
+/// timeout, so the actor sends a report on every change and also several times per timeout.
 ///
 /// When the set of healthy backends changes, the actor logs an event and publishes a new answer
 /// table to the DNS responders. The responders fail all queries until the first table exists. The

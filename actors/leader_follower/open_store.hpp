@@ -2,10 +2,12 @@
 /// Startup recovery of a Raft replica: loads the newest usable snapshot from disk and replays the
 /// log entries that follow the snapshot.
 ///
-/// A corrupted snapshot is logged and skipped. The previous snapshot is used instead, provided that
-/// the log reaches back to that snapshot. If the files cannot restore everything that the replica
-/// has acknowledged, the files are quarantined and the replica starts empty in the `recovering`
-/// state (recovery_state.hpp).
+/// A corrupted snapshot is reported and skipped. The previous snapshot is used instead, provided
+/// that the log reaches back to that snapshot.
+///
+/// The files may be unable to restore every entry that the replica has acknowledged to a leader.
+/// The files are then set aside (quarantined), and the replica starts empty. The replica does not
+/// count toward quorums until it has caught up (recovery_state.hpp).
 
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/store.hpp"

@@ -1,9 +1,9 @@
 #pragma once
 /// The common base of the Raft role actors: bootstrap, follower, candidate and leader.
 ///
-/// A role actor owns the replica's store for the actor's lifetime and sends messages from the
-/// address of the role supervisor. A role ends by calling transition_to(), which returns the store
-/// to the supervisor.
+/// A replica runs one role actor at a time, under a long-lived role supervisor. The role actor owns
+/// the replica's store (its log and records) and sends messages from the supervisor's address. A
+/// role ends by calling transition_to(), which hands the store back to the supervisor.
 ///
 /// If a message handler throws (a broken invariant or a disk failure), the role actor exits with an
 /// error. The in-memory store is then destroyed, and the replica is reopened from disk.

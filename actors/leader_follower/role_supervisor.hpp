@@ -3,8 +3,9 @@
 /// actor (bootstrap, follower, candidate or leader) at a time and starts the next role when a role
 /// ends.
 ///
-/// The supervisor owns the replica's store between two roles. Frames for the replica are routed
-/// directly to the current role. Between roles, the supervisor queues a bounded number of frames.
+/// While a role runs, the role owns the replica's store (its log and records) and receives the
+/// replica's messages directly. Between two roles, the supervisor holds the store and queues a
+/// bounded number of messages.
 ///
 /// Receives: role_ended and leader_update from the role; WatchLeader from local clients.
 /// Sends: LeaderChanged to local clients; stop_request to the role.

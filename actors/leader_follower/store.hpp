@@ -6,7 +6,8 @@
 /// Invariants:
 /// - applied <= commit <= log->last_index().
 /// - `unapplied` holds exactly the entries in (applied, log->last_index()].
-/// - A state loaded from a fuzzy snapshot is consistent once applied >= consistent_index
+/// - A state loaded from a snapshot is consistent once applied >= consistent_index. Before that,
+///   the state may be inconsistent, because snapshots are written while the records keep changing
 ///   (runtime/storage/snapshot/snapshot_format.hpp).
 
 #include "actors/leader_follower/reads/staleness_bound.hpp"

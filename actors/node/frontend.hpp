@@ -1,5 +1,6 @@
 #pragma once
-/// The definition of a frontend, as an `app` lists it.
+/// Defines a frontend: an actor that serves the clients of one network protocol, such as Redis or
+/// DNS. An application lists its frontends in its `app` definition.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>

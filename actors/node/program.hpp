@@ -1,6 +1,7 @@
 #pragma once
-/// Assembles the actors of a node from an `app` and a configuration, and validates both inputs.
-/// The command line, the test kit and the lab use these functions. They are not public API.
+/// Assembles the actors of a node from an application definition (`app`) and a cluster
+/// configuration, and validates both inputs. The command line, the test kit and the lab use these
+/// functions. They are not public API.
 
 #include <understudy/app.hpp>
 

@@ -1,6 +1,6 @@
 #pragma once
-/// Schedules the periodic tasks of a service, such as expiring keys. The replication pattern
-/// decides on which replica the tasks run.
+/// Schedules the periodic tasks of a service, such as expiring keys. The service's replication
+/// pattern, such as leader-follower, decides on which replica the tasks run.
 
 #include <understudy/actor.hpp>
 

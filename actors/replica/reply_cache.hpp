@@ -2,10 +2,10 @@
 /// An in-memory reply cache that deduplicates client retries, for actors that execute or forward
 /// requests without a replicated session table. The cache has no actor or clock and does no I/O.
 ///
-/// For each session, the cache tracks the in-flight requests and the replies that the client may
-/// still ask for, starting at the session's first open sequence number. Sessions exist only in this
-/// cache. A session from before a restart, or an evicted session, is unknown, and the caller must
-/// reject that session's requests.
+/// For each client session, the cache tracks the requests in progress and the replies that the
+/// client may still ask for. Older replies are discarded. Sessions exist only in this cache, so a
+/// restart or an eviction makes a session unknown. The caller must reject the requests of an
+/// unknown session.
 ///
 /// The cache limits the number of sessions, the requests per session and the total reply bytes.
 /// Eviction removes the least recently used session as a whole, never a single reply of a live

@@ -1,5 +1,6 @@
 #pragma once
-/// The extra time that both clients and replicas add to their timeouts for a large request.
+/// Computes the extra time allowed for transferring a large request. Both clients and replicas add
+/// this time to their timeouts.
 
 #include "runtime/ports/clock.hpp"
 

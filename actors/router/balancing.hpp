@@ -1,6 +1,6 @@
 #pragma once
-/// Load-balancing strategies that choose the node for a request. The functions use no clock and no
-/// I/O.
+/// Load-balancing strategies that choose which node executes a request to a stateless service. The
+/// functions use no clock and no I/O.
 ///
 /// Each function takes a non-empty list of candidates and returns a position in that list.
 ///

@@ -1,14 +1,17 @@
 #pragma once
-/// The state of one request in a router (a call), and the rules that determine the call's next
-/// step. The rules use no clock and no I/O.
+/// The state of one request in a router, the client-side load balancer of a stateless service. Such
+/// a request is named a call. This header also has the rules that decide when to send, retry or
+/// give up a call. The rules use no clock and no I/O.
 ///
 /// An attempt is the request sent to one node under one request id. An attempt is in doubt until
 /// the node rejects the request, because the node may still execute the request and reply at any
 /// time.
 ///
-/// - An idempotent request is first hedged and then retried at other nodes.
-/// - A non-idempotent request goes to another node only if no attempt is in doubt. Otherwise the
-///   router resends the same request id to the same node, which deduplicates the request.
+/// - An idempotent request that gets no timely reply is first also sent to a second node (hedged).
+///   After a timeout, the request is retried at other nodes.
+/// - A non-idempotent request must not run on two nodes. While an attempt is in doubt, the router
+///   resends the same request id to the same node, which deduplicates the request. When no attempt
+///   is in doubt, the router may choose another node.
 /// - At the deadline, the outcome is unknown if an attempt is in doubt, and rejected otherwise.
 
 #include "messages/frame.hpp"

@@ -1,5 +1,6 @@
 #pragma once
-/// Holds the pending calls of a router and sends their attempts to the targets.
+/// Holds the pending requests (calls) of a router, the client-side load balancer, and sends them to
+/// the nodes that can execute them (targets). Each send of a call to a target is an attempt.
 ///
 /// The dispatcher chooses a target for each attempt, numbers the attempt in that target's session,
 /// and maps replies back to calls. The router decides when an attempt is made. The dispatcher is

@@ -1,5 +1,6 @@
 #pragma once
-/// A timer queue that lets all calls of a router share one timer.
+/// A timer queue that lets all pending requests (calls) of a router, the client-side load balancer,
+/// share one timer.
 ///
 /// The schedule has no clock. The schedule returns a `wakeup` whenever the caller must set a timer,
 /// and the caller passes that wakeup back when the timer fires. Entries are never cancelled, so the

@@ -4,8 +4,8 @@
 /// Each node has many points on a ring, and a key maps to the node with the next point. When a node
 /// fails, only that node's keys move, and the keys spread over all remaining nodes. The ring skips
 /// a node whose in-flight requests would exceed `load_factor` times the average, so that a hot key
-/// cannot overload one node. The points depend only on the node names, so all routers build the
-/// same ring.
+/// cannot overload one node. The points depend only on the node names, so the load balancers on all
+/// nodes build the same ring.
 ///
 /// Sources: Karger et al. 1997; Mirrokni, Thorup and Zadimoghaddam 2016.
 

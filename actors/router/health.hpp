@@ -1,13 +1,14 @@
 #pragma once
-/// Tracks the health of one target node of a router, with active health checks and passive outlier
-/// detection. The caller passes in the time.
+/// Tracks the health of one node to which a router (the client-side load balancer) sends requests.
+/// The evidence comes from periodic health checks and from failed requests (outlier detection). The
+/// caller passes in the time.
 ///
 /// - A node is down if the node misses too many health checks or the heartbeat monitor suspects the
 ///   node. A reply to a health check marks the node as up again.
-/// - A node is ejected after several consecutive failed requests (timeout, unreachable,
-///   overloaded). The ejection time grows with each ejection and shrinks again while the node stays
-///   in service. Ejection is a heuristic, so can_eject() and should_panic() limit the effect on the
-///   whole cluster.
+/// - A node is ejected, that is, not used for a while, after several consecutive failed requests
+///   (timeout, unreachable, overloaded). The ejection time grows with each ejection and shrinks
+///   again while the node stays in service. Ejection is a heuristic, so can_eject() and
+///   should_panic() limit the effect on the whole cluster.
 /// - After being down or ejected, a node regains full weight gradually (slow start).
 ///
 /// Source: Envoy's outlier detection and panic threshold.

@@ -1,7 +1,7 @@
 #pragma once
-/// Computes the delay for hedged requests. A router sends an idempotent request to a second node
-/// once the request has taken longer than a quantile (by default 95%) of the recent latencies, and
-/// uses the first reply.
+/// Computes the delay for hedged requests. Hedging hides a slow node. The load balancer waits for a
+/// reply to an idempotent request for a quantile (by default 95%) of the recent latencies. It then
+/// also sends the request to a second node, and uses the first reply.
 ///
 /// Source: Dean and Barroso, "The Tail at Scale", 2013.
 

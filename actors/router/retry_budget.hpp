@@ -1,6 +1,7 @@
 #pragma once
-/// A token bucket that limits retries and hedged requests to a fraction of all requests, so that a
-/// router does not multiply the load on overloaded nodes. The caller passes in the time.
+/// Keeps the client-side load balancer from multiplying the load on overloaded nodes. A token
+/// bucket limits retries and hedges (extra copies of slow requests) to a fraction of all requests.
+/// The caller passes in the time.
 ///
 /// Each request deposits `ratio` tokens, each second adds `per_second_min` tokens, and each retry
 /// withdraws one token. A failover from a failed node is always allowed, because a failover adds no

@@ -1,15 +1,15 @@
 #pragma once
-/// An actor that hosts a router, so that clients on any node can send requests to the router as if
-/// the router were a replica. Each node runs one router actor per service, registered under
-/// router_key().
+/// An actor that hosts a router, the load balancer of a stateless service. Clients on any node send
+/// requests to this actor as if it were a replica. Each node runs one router actor per service,
+/// registered under router_key().
 ///
 /// Receives OpenSession, SubmitBatch and WatchLeader, and names the local node as the leader. A
 /// service_client therefore works through the router actor without changes. Sends SessionOpened,
 /// ReplyBatch and LeaderChanged.
 ///
-/// Each request id is routed at most once, and a duplicate request gets the same reply. Requests in
-/// a session of a previous incarnation of the actor are rejected. The limits of reply_cache and
-/// router bound the memory.
+/// Each request id is routed at most once, and a duplicate request gets the same reply. After a
+/// restart, the actor rejects requests in sessions that were opened before the restart. The limits
+/// of reply_cache and router bound the memory.
 
 #include "actors/router/router.hpp"
 

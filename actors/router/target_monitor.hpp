@@ -1,5 +1,6 @@
 #pragma once
-/// Health checking for the targets of a router.
+/// Checks the health of the nodes (targets) to which a router, the client-side load balancer, sends
+/// requests.
 ///
 /// The monitor keeps a session open with each target. The monitor combines active health checks,
 /// the suspicions of the node's failure detector, and outlier detection by failed requests (see

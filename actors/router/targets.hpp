@@ -1,11 +1,14 @@
 #pragma once
-/// The table of a router's target nodes, and the choice of a target for a request. The table sends
-/// no messages, and the caller passes in time and randomness.
+/// Lists the nodes (targets) to which a router, the client-side load balancer, can send requests,
+/// and chooses a target for each request. The table sends no messages, and the caller passes in
+/// time and randomness.
 ///
 /// For each target, the table owns the session, the in-flight requests, the health and the draining
-/// flag. Only targets that have had a session count toward the ejection limit and the panic
-/// threshold. A target without a session is never chosen. The other targets are chosen in this
-/// order:
+/// flag, which says that the target is shutting down. Two limits keep the router from avoiding too
+/// many targets. The ejection limit bounds how many targets are avoided because of failed requests.
+/// The panic threshold makes the router ignore health (panic mode) when too few targets are
+/// healthy. Both limits count only the targets that have had a session. A target without a session
+/// is never chosen. The other targets are chosen in this order:
 ///
 /// 1. Healthy targets, unless the router is in panic mode.
 /// 2. All targets that are not draining.

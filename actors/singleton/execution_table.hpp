@@ -3,8 +3,9 @@
 /// delivered to the instance, and the request's result. A duplicate is therefore not executed
 /// again, and a lost reply can be sent again. The table has no clock and sends nothing.
 ///
-/// For each origin (one incarnation of a proxy), the table holds the requests from the origin's
-/// oldest pending request onwards.
+/// Requests come from proxies, the per-node actors that forward requests to the instance. Each
+/// start of a proxy is a separate sender, named an origin. For each origin, the table holds the
+/// oldest request that the origin still waits for, and all later requests.
 ///
 /// The table bounds the number of origins, the requests per origin, and the total bytes of results.
 /// A request beyond the first two limits is not accepted. A result beyond the byte limit is sent

@@ -3,8 +3,9 @@
 /// handlers, and the actor base class.
 ///
 /// An instance receives pending_request messages from the manager (the actor that starts and stops
-/// instances on the node), tasks, and any messages that the user adds. After its lease has expired,
-/// an instance handles no more requests or tasks.
+/// instances on the node), tasks, and any messages that the user adds. The lease is the
+/// time-limited right of this node to run the instance. After the lease has expired, an instance
+/// handles no more requests or tasks.
 ///
 /// If a handler throws `rejected`, or the request is malformed, the request is rejected. Any other
 /// exception terminates the instance, and the manager restarts the instance.

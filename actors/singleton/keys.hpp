@@ -1,7 +1,8 @@
 #pragma once
-/// The actor keys under which each node registers the parts of a singleton. In addition, the role
-/// supervisor of the singleton's group uses replica_key(name), and the proxy uses
-/// singleton_key(name).
+/// The actor keys under which each node registers the parts of a singleton. Two more keys are
+/// defined elsewhere. replica_key(name) addresses the actor that supervises this node's active or
+/// standby role. singleton_key(name) addresses the proxy, which forwards client requests to the
+/// instance.
 
 #include "messages/ids.hpp"
 

@@ -1,15 +1,17 @@
 #pragma once
-/// Runs the instance of a singleton while this node is the active node of the singleton's group.
-/// The manager starts the instance, delivers requests, restarts the instance after a crash, and
-/// stops the instance gracefully on a handover. The manager kills the instance when the lease
+/// The manager is the actor that runs a singleton's instance while this node is elected as the
+/// singleton's active node. The manager starts the instance, delivers requests, restarts the
+/// instance after a crash, and stops the instance gracefully when another node is to take over. The
+/// manager kills the instance when the lease, this node's time-limited right to run the instance,
 /// expires on this node's clock.
 ///
 /// Owns the instance and its lease. Also owns the execution tables of the last few instances, which
 /// hold the results for duplicate requests.
 ///
-/// Receives SingletonRequest from proxies, and calls from instance_adapter as tasks. Sends
-/// SingletonLocation and SingletonReply to proxies, and health_changed to the group's role
-/// supervisor.
+/// Receives SingletonRequest from proxies, the per-node actors that forward client requests. Sends
+/// SingletonLocation and SingletonReply to the proxies. Receives the commands to start and stop the
+/// instance from instance_adapter, as tasks. Sends health_changed to the actor that supervises this
+/// node's active or standby role.
 ///
 /// Invariants:
 /// - At most one instance exists. The next instance starts only after the previous instance is

@@ -1,11 +1,12 @@
 #pragma once
-/// The state machines of a singleton proxy: instance_locator tracks the live instance, and
-/// pending_requests tracks the requests without an outcome. Neither class has a clock or sends
-/// messages.
+/// The state machines of a singleton's proxy, the per-node actor that forwards requests to the
+/// singleton's instance. instance_locator tracks the live instance, and pending_requests tracks the
+/// requests without an outcome. Neither class has a clock or sends messages.
 ///
-/// Execution is at-most-once. The proxy retries a request at the same instance until the instance's
-/// manager replies. The proxy sends the request to another instance only if the manager replies
-/// NOT_ACCEPTED, which guarantees that the first instance never executes the request.
+/// Execution is at-most-once. The proxy retries a request at the same instance until the manager,
+/// the actor that runs the instance, replies. The proxy sends the request to another instance only
+/// if the manager replies NOT_ACCEPTED, which guarantees that the first instance never executes the
+/// request.
 ///
 /// The outcome of a request is:
 /// - the manager's reply, if a reply arrives;

@@ -3,8 +3,9 @@
 /// forwards the requests to the instance's node, and reports exactly one outcome per request.
 ///
 /// Receives OpenSession, SubmitBatch and WatchLeader from local clients (a service_client whose
-/// target is singleton_key()), and SingletonLocation and SingletonReply from managers. Sends
-/// SessionOpened, ReplyBatch and LeaderChanged to clients, and SingletonRequest to managers.
+/// target is singleton_key()), and SingletonLocation and SingletonReply from managers, the actors
+/// that run the instance on their node. Sends SessionOpened, ReplyBatch and LeaderChanged to
+/// clients, and SingletonRequest to managers.
 ///
 /// A request that was never sent to an instance can be rejected. A request that was sent gets the
 /// manager's result or the outcome unknown (see pending_requests.hpp). The proxy deduplicates the

@@ -1,14 +1,14 @@
 #pragma once
 /// The actor that executes the requests of a stateless service (replication = "none").
 ///
-/// Every node runs one worker per stateless service. Clients send requests to the router on their
-/// own node, and the routers balance the requests across the workers.
+/// Every node runs one worker per stateless service. Clients send requests to the router (a load
+/// balancer) on their own node, and the routers balance the requests across the workers.
 ///
 /// The worker receives and replies to OpenSession, SubmitBatch, WatchLeader (the reply always names
 /// the local node), StatusRequest and HealthCheck. A request that is not idempotent executes at
-/// most once: the reply_cache keeps the reply until the client acknowledges the reply, and sessions
-/// of an earlier worker incarnation are rejected. A request is rejected if the handler throws or
-/// writes a record.
+/// most once. To ensure this, the worker caches the reply until the client confirms that it has the
+/// reply. A restart loses the cache, so a restarted worker rejects requests in sessions from before
+/// the restart. A request is rejected if the handler throws or writes a record.
 ///
 /// On user_shutdown, the worker drains. The worker sends Draining to all recently seen routers and
 /// keeps executing requests until each router has sent DrainAck, which means that no more requests

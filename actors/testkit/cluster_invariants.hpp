@@ -7,7 +7,8 @@
 /// - State machine safety: all replicas commit the same entry at each index.
 /// - The epoch and the commit index of a running replica never decrease. After a restart, the
 ///   commit index may be lower.
-/// - The group clock never decreases from one committed entry to the next.
+/// - The timestamp, taken from the clock that the replicas share, never decreases from one
+///   committed entry to the next.
 /// - A deposed leader steps down within a bounded time.
 ///
 /// Committed entries may be lost in one case: so many replicas lost power at once that the next

@@ -1,7 +1,8 @@
 #pragma once
-/// Runs a scenario for one seed of a sweep. If the run fails, shrinks the fault plan to a shorter
-/// plan that still fails, and builds a report. This header does not depend on a test framework; see
-/// understudy/testing.hpp for GoogleTest.
+/// Runs a simulation test (a scenario) for one of the many random seeds of a sweep. If the run
+/// fails, searches for a shorter list of injected faults (fault plan) that still fails, and builds
+/// a report. This header does not depend on a test framework; see understudy/testing.hpp for
+/// GoogleTest.
 ///
 /// A scenario builds a cluster from the given options, which carry the seed and the fault plan, and
 /// throws on failure. A scenario must take time and random numbers only from the cluster, so that

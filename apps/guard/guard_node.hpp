@@ -1,9 +1,10 @@
 #pragma once
 /// One running node of `guard`, the virtual IP failover daemon.
 ///
-/// A guard_node owns the resources that the actors use: the live node, the datagram sockets, the
-/// VIP manager, the hook executor and the HTTP server. The actors run on the node's event loop
-/// until shutdown or until the root supervisor fails.
+/// A guard_node owns the resources that the actors use: the node's runtime, the UDP sockets, the
+/// manager that adds and removes the virtual IPs, the executor for the user's hook commands, and
+/// the HTTP server. The actors run on the node's event loop until shutdown or until the root
+/// supervisor fails.
 
 #include "actors/node/admin/admin_api.hpp"
 #include "apps/guard/guard_config.hpp"

@@ -3,9 +3,11 @@
 /// commands.
 ///
 /// The actor receives check_changed from the health checker and sends health_changed to the role
-/// supervisor. A check that fails, or has no result yet, makes the node ineligible. The actor also
-/// receives role_changed from the role supervisor, updates the group's metrics, and runs the
-/// matching hook. Hooks run sequentially and outside the event loop.
+/// supervisor, the actor that manages the node's failover role. A check that fails, or has no
+/// result yet, prevents the node from becoming active.
+///
+/// The actor also receives role_changed from the role supervisor, updates the group's metrics, and
+/// runs the matching hook. Hooks run sequentially and outside the event loop.
 
 #include "apps/guard/guard_config.hpp"
 #include "runtime/node/context.hpp"

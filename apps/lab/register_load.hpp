@@ -4,8 +4,8 @@
 ///
 /// Each client has at most one request in flight: a read, a write of a unique value, or a
 /// compare-and-set (cas). If all clients are busy when a request is due, the request is skipped. A
-/// rejected read or write is recorded as failed. A request with an unknown outcome stays open in
-/// the history.
+/// rejected read or write is recorded as failed. A request with an unknown outcome is recorded
+/// without an end, so the checker assumes that the request may have taken effect or not.
 
 #include <understudy/simulated_cluster.hpp>
 

@@ -1,6 +1,6 @@
 #pragma once
-/// One run of `lab simulate`: the register service runs in a simulated cluster under a fault plan,
-/// and the run then checks liveness and linearizability.
+/// One run of `lab simulate`: a service with one integer register per key runs in a simulated
+/// cluster while faults are injected. The run then checks liveness and linearizability.
 
 #include "apps/lab/register_load.hpp"
 

@@ -3,8 +3,9 @@
 ///
 /// A history is linearizable if each operation can be assigned a linearization point between the
 /// operation's invocation and completion, such that a sequential execution in that order returns
-/// the recorded results. An open operation may be linearized or omitted. A failed operation is
-/// omitted, except that a failed compare-and-set (cas) counts as an observation of the register.
+/// the recorded results. An open operation (one with an unknown outcome) may be linearized or
+/// omitted. A failed operation is omitted, except that a failed compare-and-set (cas) counts as an
+/// observation of the register.
 ///
 /// Each key is checked separately, because linearizability is a local property (theorem 1 of the
 /// paper). The problem is NP-complete, so the search has memory and time limits. A search that

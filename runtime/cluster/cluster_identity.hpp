@@ -7,9 +7,9 @@
 /// other. The id is generated once, when all nodes are reachable and no node has an id. A node
 /// without an id obtains the id from its peers (see cluster_id_actor.hpp).
 ///
-/// Unless both sides of a handshake have an id, a peer is admitted only if the peer's address
-/// matches the configuration file. Without this rule, a new node of a test cluster could adopt the
-/// production cluster's id.
+/// If either side of a handshake has no id yet, the ids cannot be compared. The peer's address must
+/// then match the configuration file. Without this rule, a new node of a test cluster could adopt
+/// the production cluster's id.
 ///
 /// The class cluster_identity is thread-safe. The functions that access files block.
 

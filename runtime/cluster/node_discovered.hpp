@@ -1,7 +1,8 @@
 #pragma once
 /// A local message that announces a node that was added to a replication group at run time. This
-/// node's configuration file may lack the new node or list a different address. The heartbeat
-/// monitor and the link broker receive the message, and handle duplicates idempotently.
+/// node's configuration file may lack the new node or list a different address. The message goes to
+/// the heartbeat monitor (the failure detector) and to the link broker (the owner of the TCP
+/// connections). Both tolerate duplicates.
 
 #include "messages/ids.hpp"
 

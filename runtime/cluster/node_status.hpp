@@ -57,9 +57,9 @@ struct watch_nodes {
   /// The local actor that receives the node_status_changed messages.
   caf::actor watcher;
   /// If true, the subscriber is warned before a node is suspected of failure. The warning is the
-  /// state `unknown`, sent when the connection to the node closes or after half of the heartbeat
-  /// timeout. Such warnings are wrong more often, so they suit subscribers for which a false alarm
-  /// is cheap.
+  /// state `unknown`, sent when the connection to the node closes or when heartbeats are unusually
+  /// late (at least 100 ms of silence and a phi accrual value of at least 3). Such warnings are
+  /// wrong more often, so they suit subscribers for which a false alarm is cheap.
   bool early = false;
 };
 

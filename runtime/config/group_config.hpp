@@ -1,6 +1,7 @@
 #pragma once
 /// The failure detection and lease settings with which an active-passive group selects its active
-/// node. Virtual addresses and singletons share these settings.
+/// node. Virtual IP addresses and cluster singletons (actors with one instance per cluster) share
+/// these settings.
 
 #include "runtime/node/timing.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
-/// The settings of a cluster singleton, from a `[singleton.NAME]` table. Every key has a default,
-/// so the table is optional.
+/// The settings of a cluster singleton (an actor with one instance per cluster), from a
+/// `[singleton.NAME]` table. Every key has a default, so the table is optional.
 
 #include "runtime/config/group_config.hpp"
 

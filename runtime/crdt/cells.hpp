@@ -2,10 +2,11 @@
 /// Cells are the independently merged parts of a CRDT record. This module defines cells and the
 /// effect of a write on cells.
 ///
-/// A cell is a field, a set element or a map entry. Each cell is a multi-value register that
-/// follows the rule of records.hpp: a version survives until a write that has observed the version
-/// replaces it. A counter cell also holds one contribution per origin (writer). Cells are
-/// independent of the schema, so replicas with different schema versions apply a write identically.
+/// A cell is a field, a set element or a map entry. Each cell is a multi-value register that can
+/// hold several concurrent versions. A version survives until a write that has observed the version
+/// replaces it. A counter cell also holds the sum of the increments of each origin (a writing
+/// replica). Cells are independent of the schema, so replicas with different schema versions apply
+/// a write identically.
 ///
 /// Counters are observed-reset counters. An increment replaces nothing, and an overwrite resets
 /// only the increments that the overwrite has observed. To avoid storing each increment, a cell

@@ -2,10 +2,11 @@
 /// Support for counter records: CRDT records that consist only of counters and an optional expiry
 /// time.
 ///
-/// A counter record is stored as a single value, like a record without merge annotations, and has
-/// the same 16 bytes of overhead. Increments are stored next to that value as per-origin
-/// contributions (see cells.hpp) until a write replaces the whole record. A counter is an Int64, or
-/// a Text or Data that holds a decimal number.
+/// Unlike other records with counters, a counter record is not split into independently merged
+/// parts. The record is stored as a single value, with the usual 16 bytes of overhead. Next to that
+/// value, the sum of each writer's increments is kept (see cells.hpp). A read adds these sums to
+/// the value. A write that replaces the whole record resets the increments that the write has
+/// observed. A counter is an Int64, or a Text or Data that holds a decimal number.
 
 #include "runtime/crdt/crdt_codec.hpp"
 

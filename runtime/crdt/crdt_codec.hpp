@@ -1,19 +1,21 @@
 #pragma once
-/// Converts between Cap'n Proto records and CRDT cells (independently merged parts), according to
-/// the merge_plan of the record's type. records.hpp decides which versions survive, and
-/// sibling_store.hpp decides which concurrent version wins.
+/// Splits a Cap'n Proto record into CRDT cells (independently merged parts), and rebuilds the
+/// record from the cells. The merge_plan of the record's type says which fields are counters, sets
+/// or maps. This module does not decide which versions survive (see records.hpp) or which
+/// concurrent version wins (see sibling_store.hpp).
 ///
 /// Request handlers are unaware of CRDTs. The codec derives the CRDT operations by comparing the
 /// record that a handler read with the record that the handler wrote. For example, a counter that
 /// went from 5 to 7 becomes an increment of 2, and differences in a set become additions and
 /// removals.
 ///
-/// All fields without a merge annotation share one cell. Every write stores that cell in full, so
-/// that a write which survives a concurrent delete restores all of these fields. The cell has a
-/// timestamp per field, and the newest value of each field wins.
+/// A schema annotation can give a field its own merge rule. All fields without such an annotation
+/// share one cell. Every write stores that cell in full, so that a write which survives a
+/// concurrent delete restores all of these fields. The cell has a timestamp per field, and the
+/// newest value of each field wins.
 ///
-/// Storing a record unchanged rewrites all set elements and map entries, so that the elements and
-/// entries survive a concurrent removal.
+/// A handler may store a record without changing it. Such a write adds all set elements and map
+/// entries again, so that they survive a concurrent removal.
 
 #include "runtime/crdt/cells.hpp"
 #include "runtime/crdt/merge_plan.hpp"

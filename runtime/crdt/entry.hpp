@@ -4,9 +4,10 @@
 /// applied.
 ///
 /// Entries are sent and logged in batches. Each entry is delta-encoded against the earlier entries
-/// of the batch, which leaves about a dozen bytes of overhead besides key and value. The context of
-/// an origin's first entry in a batch is encoded relative to a base vector (see
-/// version_vector.hpp), if a base vector exists.
+/// of the batch, which leaves about a dozen bytes of overhead besides key and value. The first
+/// entry of each origin (writing replica) in a batch has no earlier context to refer to. That
+/// entry's context is encoded against a base vector if one exists. A base vector is a version
+/// vector that the replicas share for this purpose (see version_vector.hpp).
 ///
 /// Keys, values and node names are views, either into memory of the entry's creator or into the
 /// encoded batch. Batches come from peers and disks, so the reader validates all input.

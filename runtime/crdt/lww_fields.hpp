@@ -1,10 +1,10 @@
 #pragma once
-/// Per-field last-write-wins (LWW) merging for the fields of a CRDT record that have no merge
-/// annotation.
+/// Merges the ordinary fields of a CRDT record: the fields that the schema does not annotate with a
+/// merge rule such as counter, set or map. For each ordinary field, the last write wins (LWW).
 ///
-/// All such fields are stored together as the value of one cell. The value holds a timestamp per
-/// field, and the record with its counters, sets and maps cleared. crdt_codec.cpp is the main user
-/// of this module.
+/// All ordinary fields are stored together in one cell (an independently merged part of the
+/// record). The cell's value has two parts: a timestamp per field, and a copy of the record in
+/// which the counters, sets and maps are cleared. crdt_codec.cpp is the main user of this module.
 
 #include "runtime/crdt/cells.hpp"
 #include "runtime/crdt/merge_plan.hpp"

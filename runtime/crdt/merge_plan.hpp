@@ -1,7 +1,8 @@
 #pragma once
-/// A merge plan describes how concurrent writes to the records of one type are merged. The plan is
-/// derived from the schema's annotations (understudy/merge.capnp) and from the service's merge
-/// function.
+/// A merge plan describes how concurrent writes to the records of one type are merged. The plan has
+/// two sources. Annotations in the Cap'n Proto schema give fields a merge rule, such as counter or
+/// set (see understudy/merge.capnp). The application can also supply a function that merges whole
+/// records.
 ///
 /// Plans are built once per service. An unsupported annotation, such as a counter on a list, is
 /// rejected with an error that names the field.
@@ -41,8 +42,9 @@ struct merge_plan {
   /// True if the record's fields merge independently (see crdt_codec.hpp). If false, the record is
   /// a single value.
   bool uses_cells = false;
-  /// True if the record consists only of counters and an optional expiry time. Such a record is
-  /// stored as one value plus each writer's increments (see counter_record.hpp).
+  /// True if the record consists only of counters and an optional expiry time, and the schema
+  /// does not ask for merging field by field. Such a record is stored as one value plus each
+  /// writer's increments (see counter_record.hpp).
   bool is_counter_record = false;
   std::optional<capnp::StructSchema::Field> expiry_field = {};
   /// The application's function that merges concurrent versions of a record, or null. Allowed only

@@ -6,11 +6,12 @@
 /// The state depends only on the set of applied entries, not on their order, so replicas with equal
 /// version vectors hold equal records. There are no tombstones: an erase is a write that adds no
 /// version, and the version vector proves which versions the erase has observed. Among concurrent
-/// versions (siblings), reads return the winner: the highest timestamp, then node name, then
-/// origin.
+/// versions (siblings), reads return the winner: the version with the highest timestamp. Ties are
+/// broken by node name and then by origin, the random id of the writing replica.
 ///
-/// A record whose type declares merge rules (merge_plan.hpp) consists of cells. Each cell follows
-/// the same rule (cells.hpp).
+/// A record type can declare merge rules for its fields (merge_plan.hpp). Such a record consists of
+/// independently merged parts, called cells (cells.hpp). Each cell is a multi-value register of its
+/// own.
 ///
 /// A record with one version needs 16 bytes in addition to its key and value. At most 65,520
 /// origins can have surviving versions. The class is not thread-safe. Entries and snapshot chunks

@@ -2,21 +2,23 @@
 /// Retains recent resets of CRDT counters, so that snapshots can be merged with replicas that have
 /// not applied those resets.
 ///
-/// A cell drops an origin's increments once a write has reset them (see cells.hpp). A replica that
-/// lacks the resetting write still holds the increments, and its origin keeps adding to the old
-/// running total. When the two states are merged, only the increments after the reset may count.
-/// The reset log therefore keeps the running total at the reset.
+/// A counter stores a running total of increments for each origin (writing replica). When a write
+/// resets the counter, the counter drops those totals (see cells.hpp). A replica that has not
+/// received the reset still holds its own total, and keeps adding to it. When the states of two
+/// such replicas are merged, only the increments after the reset may count. The reset log therefore
+/// keeps each total as of the reset, so that the merge can subtract it.
 ///
 /// A reset becomes obsolete in either of two cases:
 /// - Every replica has applied the resetting write.
-/// - This replica has applied an entry of the incrementing origin that observed the resetting
-///   write. A replica that lacks the reset can then hold only increments that this replica has
-///   applied, and the local records show whether those increments survive.
+/// - The origin whose increments were reset has seen the resetting write, and this replica has
+///   applied an entry that the origin wrote afterwards. A replica that lacks the reset can then
+///   hold only increments that this replica has applied, and the local records show whether those
+///   increments survive.
 ///
-/// Only the latest reset per cell and origin is kept, because the latest reset subsumes the earlier
-/// resets. An unreachable replica therefore costs one total for each cell that the replica has
-/// incremented, however often the other replicas write. Garbage collection is incremental: each
-/// call examines a bounded number of resets.
+/// Only the latest reset per counter and origin is kept, because the latest reset subsumes the
+/// earlier resets. An unreachable replica therefore costs one total for each counter that the
+/// replica has incremented, however often the other replicas write. Garbage collection is
+/// incremental: each call examines a bounded number of resets.
 
 #include "runtime/crdt/entry.hpp"
 

@@ -8,10 +8,11 @@
 ///   u64][tag u64][length u64][value, padded to a multiple of 8 bytes].
 /// - Independently merged cells: [0][cells_tag][encoded cells].
 ///
-/// A tag is a compact dot. The upper 16 bits are the index of the origin in this store's writer
-/// table, and the lower 48 bits are the entry's number. The writer table is garbage-collected by
-/// mark and sweep: each complete snapshot scan frees the indexes of origins that have no surviving
-/// version.
+/// A tag identifies the log entry that wrote a version. The upper 16 bits identify the entry's
+/// origin (writing replica), as an index into this store's writer table. The lower 48 bits are the
+/// number that the origin gave the entry. The writer table is garbage-collected by mark and sweep.
+/// While a snapshot scans the records, the scan marks each origin that has a surviving version. A
+/// complete scan then frees the indexes of the unmarked origins.
 
 #include "runtime/crdt/cells.hpp"
 #include "runtime/storage/state/state.hpp"

@@ -2,9 +2,9 @@
 /// Version vectors, which describe the set of entries that a replica has applied under multi-writer
 /// replication.
 ///
-/// An origin is a random id for one incarnation of a writing replica. Each origin numbers its
-/// entries 1, 2, 3, and so on. Replicas apply the entries in that order, so one number per origin
-/// describes the applied set exactly.
+/// An origin is the random id under which a replica writes. A replica takes a new origin when it
+/// restarts. Each origin numbers its entries 1, 2, 3, and so on. Replicas apply the entries in that
+/// order, so one number per origin describes the applied set exactly.
 ///
 /// Over the years, a partition accumulates thousands of origins, of which only a few still write.
 /// Version vectors therefore share an immutable base vector, and each version vector stores only

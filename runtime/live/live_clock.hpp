@@ -1,7 +1,8 @@
 #pragma once
-/// Implements the clock port with the system clocks and CAF's timers. CAF's clock thread sends the
-/// task when a timer expires, so each timer costs one thread handoff (about 50 us). A node uses a
-/// few timers per heartbeat interval and no timers per request.
+/// Implements the `clock` interface with the system clocks and CAF's timers. CAF's clock thread
+/// sends the timer's callback to the actor when a timer expires, so each timer costs one thread
+/// handoff (about 50 us). A node uses a few timers per heartbeat interval and no timers per
+/// request.
 
 #include "runtime/ports/clock.hpp"
 

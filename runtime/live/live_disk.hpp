@@ -1,5 +1,5 @@
 #pragma once
-/// Implements the disk port with POSIX files below the node's data directory.
+/// Implements the `disk` interface with POSIX files below the node's data directory.
 ///
 /// The disk holds an exclusive flock() on the file `lock` until release() or destruction, so that
 /// no other node, in this process or another, can use the directory.

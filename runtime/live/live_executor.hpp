@@ -1,11 +1,12 @@
 #pragma once
-/// Implements the executor port with one thread and one FIFO queue per lane. Thread-safe.
+/// Implements the `executor` interface, which runs blocking jobs outside the event loop. Each lane
+/// (class of jobs) has one thread and one FIFO queue. Thread-safe.
 ///
 /// Jobs on lane::idle run under Linux's SCHED_IDLE policy, so any other runnable thread preempts
-/// these jobs. On a saturated CPU, such a job gets only about 1/300 of the time. A starved
-/// run_steps() job therefore continues on a fallback thread with normal priority, because an
-/// unprivileged thread cannot raise its own priority again. A run_steps() job starts on the
-/// fallback thread if the idle lane is busy.
+/// these jobs. On a saturated CPU, such a job gets only about 1/300 of the time. An unprivileged
+/// thread cannot raise its own priority again. A starved run_steps() job therefore moves to a
+/// fallback thread with normal priority. A run_steps() job also starts on the fallback thread if
+/// the idle lane is busy.
 ///
 /// try_run_inline() may run a short job on the calling thread, concurrently with jobs that other
 /// threads submit in the meantime.

@@ -1,6 +1,7 @@
 #pragma once
-/// One cluster node with the production (live) implementations of all ports. Owns the node's
-/// context and shuts down the node's resources in the correct order.
+/// One cluster node with the production (live) implementations of the clock, disk, network and
+/// other I/O interfaces. Owns the node's context and shuts down the node's resources in the correct
+/// order.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>

@@ -1,6 +1,6 @@
 #pragma once
-/// Implements the random port with a generator that is seeded from std::random_device. Thread-safe.
-/// Not cryptographically secure.
+/// Implements the random number interface with a generator that is seeded from std::random_device.
+/// Thread-safe. Not cryptographically secure.
 
 #include "runtime/ports/random.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
-/// Maps actor keys to the actors of one node, so that incoming frames can be delivered.
-/// Thread-safe.
+/// Delivers incoming frames (serialized messages) to the actors of one node. Each frame names its
+/// receiver by an actor key, and the registry maps these keys to actors. Thread-safe.
 
 #include "messages/frame.hpp"
 

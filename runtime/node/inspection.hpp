@@ -1,7 +1,8 @@
 #pragma once
-/// Lets the simulator inspect running replicas. A role actor, such as a leader or follower,
-/// registers itself while the actor owns the replica's store. The simulator checks the replica
-/// after every event that reached the actor. Live nodes have no inspector and register nothing.
+/// Lets the simulator inspect running replicas. One actor at a time runs a replica in its current
+/// role, such as leader or follower. That actor registers itself while it owns the replica's stored
+/// state. The simulator checks the replica after every event that reached the actor. Live nodes
+/// have no inspector and register nothing.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 /// The entry point of a node: a function that starts the node's actors and returns the root actor.
 /// The same program runs in production, in an in-process cluster and in the simulator. Only the
-/// ports in the node's context differ.
+/// implementations of the clock, disk, network and other I/O interfaces differ.
 
 #include "runtime/node/context.hpp"
 

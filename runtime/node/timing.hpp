@@ -1,6 +1,7 @@
 #pragma once
-/// The heartbeat intervals and timeouts of a node. A profile provides the defaults, and the
-/// [timing] section of the configuration file can override each value.
+/// The heartbeat intervals and timeouts of a node. A profile (a named preset, such as "lan")
+/// provides the defaults, and the [timing] section of the configuration file can override each
+/// value.
 
 #include <chrono>
 #include <optional>

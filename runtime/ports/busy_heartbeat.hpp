@@ -1,8 +1,8 @@
 #pragma once
-/// The port that signals liveness to other nodes while this node's event loop is stalled in one
-/// long operation, such as a slow handler or a large value. A stalled loop sends no regular
-/// heartbeats or votes, so without busy heartbeats another node would take over. A stall that
-/// exceeds timing.stall_timeout still counts as a failure.
+/// The interface that tells other nodes that this node is alive while this node's event loop is
+/// stalled in one long operation, such as a slow handler or a large value. A stalled loop sends no
+/// regular heartbeats or votes, so without these extra messages (busy heartbeats) another node
+/// would take over. A stall that exceeds timing.stall_timeout still counts as a failure.
 ///
 /// A live node sends UDP datagrams from a separate thread. The simulator models busy nodes with the
 /// fault "stall". All functions are thread-safe.

@@ -1,5 +1,5 @@
 #pragma once
-/// The port that provides time and timers to one node. A live node uses the system clocks. The
+/// The interface that provides time and timers to one node. A live node uses the system clocks. The
 /// simulator provides virtual time with per-node offsets, drift, jumps and pauses.
 
 #include "runtime/caf/task.hpp"

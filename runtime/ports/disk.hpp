@@ -1,6 +1,6 @@
 #pragma once
-/// The port for the files in one node's data directory. A live node uses POSIX files. The simulator
-/// uses an in-memory disk that loses unsynced writes in a crash and injects torn writes,
+/// The interface to the files in one node's data directory. A live node uses POSIX files. The
+/// simulator uses an in-memory disk that loses unsynced writes in a crash and injects torn writes,
 /// corruption, full disks and stalls.
 ///
 /// Every call blocks. Call the disk during startup or from an executor job, never from an actor's

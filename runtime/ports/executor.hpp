@@ -1,7 +1,7 @@
 #pragma once
-/// The port that runs blocking work, mainly disk I/O, outside the actors' thread. A live node uses
-/// one thread per lane. The simulator runs the jobs in virtual time, in the order of the simulated
-/// disk.
+/// The interface that runs blocking work, mainly disk I/O, outside the actors' thread. A live node
+/// uses one thread per lane (job queue). The simulator runs the jobs in virtual time, in the order
+/// of the simulated disk.
 
 #include "runtime/caf/task.hpp"
 

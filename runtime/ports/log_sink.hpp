@@ -1,6 +1,6 @@
 #pragma once
-/// The port for structured logging. A live node writes text or JSON lines. The simulator appends
-/// the records to the timeline of the simulation run.
+/// The interface for structured logging. A live node writes text or JSON lines. The simulator
+/// appends the records to the timeline of the simulation run.
 ///
 /// A record with severity `event` is one human-readable sentence about the cluster, such as the
 /// announcement of a new leader. Records with other severities consist of a short name and

@@ -1,10 +1,10 @@
 #pragma once
-/// The port that sends frames (serialized messages) to other nodes. A live node uses TCP links, and
-/// nodes in one process deliver frames directly. The simulator delays, drops, duplicates and
-/// reorders frames, and partitions the network.
+/// The interface that sends frames (serialized messages) to other nodes. A live node uses TCP
+/// links, and nodes in one process deliver frames directly. The simulator delays, drops, duplicates
+/// and reorders frames, and partitions the network.
 ///
-/// Delivery is best-effort: the port does not retransmit, and receivers must not rely on the order
-/// of frames. An arriving frame is passed to actor_registry::deliver() on the receiving node.
+/// Delivery is best-effort: lost frames are not retransmitted, and receivers must not rely on the
+/// order of frames. An arriving frame is passed to actor_registry::deliver() on the receiving node.
 
 #include <understudy/error.hpp>
 

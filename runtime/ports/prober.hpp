@@ -1,7 +1,7 @@
 #pragma once
-/// The port for external health checks: a probe connects to a TCP port, requests an HTTP path or
-/// runs a command. The live implementation uses sockets and child processes on a separate thread.
-/// Tests supply scripted results.
+/// The interface for external health checks: a probe connects to a TCP port, requests an HTTP path
+/// or runs a command. The live implementation uses sockets and child processes on a separate
+/// thread. Tests supply scripted results.
 ///
 /// Each probe produces exactly one result, at the latest shortly after the probe's timeout.
 /// Starting a probe never blocks and never throws.

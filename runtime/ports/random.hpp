@@ -1,5 +1,5 @@
 #pragma once
-/// The port that provides random numbers. A live node seeds the generator from the operating
+/// The interface that provides random numbers. A live node seeds the generator from the operating
 /// system. The simulator derives the numbers from the seed of the run, so that runs are
 /// reproducible.
 

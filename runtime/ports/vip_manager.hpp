@@ -1,14 +1,15 @@
 #pragma once
-/// The port that manages a group's virtual IP addresses (VIPs) on one network interface. The node
-/// holds either all of the addresses or none. The live implementation uses netlink and raw packets
-/// on a separate thread. The simulator records which node holds which address in virtual time.
+/// Acquires and releases the virtual IP addresses (VIPs) of an active-passive group on one network
+/// interface. The node holds either all of the addresses or none. The live implementation uses
+/// netlink and raw packets on a separate thread. The simulator records which node holds which
+/// address in virtual time.
 ///
 /// No function blocks. Callbacks run in the context of `receiver`, and are dropped if the receiver
 /// is null or has terminated.
 ///
 /// The addresses are held only until a deadline on this node's clock, which hold_until() extends.
-/// When the deadline passes, the manager releases the addresses and notifies the watcher, even if
-/// the actors are stalled (a dead man's switch).
+/// When the deadline passes, the manager releases the addresses and notifies the actor registered
+/// with watch(), even if the actors are stalled (a dead man's switch).
 ///
 /// Creating a manager removes the addresses that a previous process left on the interface.
 /// Destroying a manager releases the addresses. An address that another program configured on the

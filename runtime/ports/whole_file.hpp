@@ -1,6 +1,6 @@
 #pragma once
-/// Reads and atomically replaces small files. All functions block and return the errors of the disk
-/// port.
+/// Reads and atomically replaces small files. All functions block and return the errors of the
+/// `disk` interface.
 
 #include "runtime/ports/disk.hpp"
 

@@ -5,8 +5,9 @@
 /// The view collects the changes to the records. The caller keeps the changes on success, and must
 /// discard the changes after a rejection.
 ///
-/// If a handler throws, the request is rejected. Only `state_failure` propagates to the caller
-/// instead: it means that the record store is unreadable and the replica must be reopened.
+/// If a handler throws, the request is rejected. One exception type, `state_failure`, propagates to
+/// the caller instead. That type means that the record store is unreadable and the replica must be
+/// reopened.
 
 #include <understudy/service.hpp>
 

@@ -2,8 +2,8 @@
 /// The write set of one request. The changes are buffered here, separately from the records, until
 /// the request has succeeded.
 ///
-/// A record_view consults the write set before the stored records, so a request reads its own
-/// writes. The write set owns its keys and values.
+/// A handler reads through a record_view, which consults the write set before the stored records,
+/// so a request reads its own writes. The write set owns its keys and values.
 
 #include "runtime/storage/state/state.hpp"
 

@@ -1,6 +1,7 @@
 #pragma once
-/// The state of one incarnation of a simulated node, from one start to the next crash or stop. The
-/// node's ports share this object, and the ports do nothing once `alive` is false.
+/// The state of one incarnation of a simulated node. An incarnation is one process, from a start to
+/// the next crash or stop. The process's simulated clock, disk, network and other I/O interfaces
+/// share this object, and do nothing once `alive` is false.
 
 #include "runtime/node/context.hpp"
 #include "runtime/simulation/ports/sim_clock.hpp"

@@ -1,12 +1,12 @@
 #pragma once
 /// A simulated node: a disk and a clock that persist across restarts, and at most one running
-/// incarnation (process).
+/// process.
 ///
-/// The node owns the context and the root actor of the running incarnation. Each start creates a
-/// new context with new ports. The ports of an ended incarnation are inert: timers and disk jobs
-/// never complete, and outgoing frames are dropped.
+/// The node owns the context and the root actor of the running process. Each start creates a new
+/// context with new instances of the I/O interfaces. After a process has ended, its timers and disk
+/// jobs never complete, and its outgoing messages are dropped.
 ///
-/// Invariant: no actor of an incarnation is alive after the incarnation has ended.
+/// Invariant: no actor of a process is alive after the process has ended.
 
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/ports/sim_clock.hpp"

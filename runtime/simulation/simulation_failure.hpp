@@ -1,6 +1,6 @@
 #pragma once
 /// The exception that aborts a simulated run. The message contains the seed and the last entries of
-/// the timeline.
+/// the run's log of node messages and faults.
 
 #include <stdexcept>
 

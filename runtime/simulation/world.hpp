@@ -1,10 +1,11 @@
 #pragma once
-/// The implementation of `simulation`. Owns the actor system, the event queue, the nodes and the
-/// network.
+/// Runs the event loop of a deterministic cluster simulation, behind the public class `simulation`.
+/// Owns the actor system, the event queue, the nodes and the network.
 ///
 /// The event loop pops the next event, advances the virtual time, dispatches the event, runs the
-/// actors until all actors are idle, and then runs the checks. Ports reach the world through their
-/// incarnation, and do nothing after the incarnation has ended. CAF's own clock never advances, so
+/// actors until all actors are idle, and then runs the checks. The simulated clock, disk and
+/// network of a node reach this class through an `incarnation` object, which represents one process
+/// of the node. They do nothing after that process has ended. CAF's own clock never advances, so
 /// CAF's timeouts are not used.
 
 #include "runtime/caf/systems.hpp"

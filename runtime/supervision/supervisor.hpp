@@ -14,10 +14,11 @@
 ///   failure to the parent.
 ///
 /// Invariants: each child has at most one running actor. A child is restarted only after the
-/// previous actor has terminated and thereby returned its leases. Stale and duplicate down messages
-/// are ignored.
+/// previous actor has terminated and thereby released the resources that it held. Stale and
+/// duplicate down messages are ignored.
 ///
-/// The supervisor uses the node's clock port for timers and the random port for backoff jitter.
+/// The supervisor uses the node's `clock` interface for timers and the node's random number
+/// generator for backoff jitter.
 
 #include <understudy/actor.hpp>
 

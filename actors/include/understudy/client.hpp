@@ -10,10 +10,11 @@
 /// A scatter-gather request is executed by all partitions. Its outcome is done if all partitions
 /// executed the request, rejected if all partitions rejected the request, and unknown otherwise.
 ///
-/// With several partitions, outcome::index encodes both a log index and the partition of that
-/// index. As read_policy::min_index of a later read, the value applies to that partition. Other
-/// partitions then use the highest index that this client has received from them. The outcome of a
-/// scatter-gather request has no index.
+/// Each partition has its own log. With several partitions, outcome::index therefore encodes both a
+/// partition and an index in that partition's log. A later read can pass this value as
+/// read_policy::min_index. The encoded partition then uses the encoded index as its minimum. Every
+/// other partition uses the highest index that this client has received from that partition. The
+/// outcome of a scatter-gather request has no index.
 
 #include "actors/client/service_client.hpp"  // IWYU pragma: export
 

@@ -13,12 +13,13 @@
 /// @endcode
 ///
 /// The nodes run the same actors, supervisors and configuration as understudy::main(). Only the
-/// ports (clock, network, disk and randomness) are simulated, and the seed determines the entire
-/// run.
+/// clock, the network, the disk and the random numbers are simulated, and the seed determines the
+/// entire run.
 ///
 /// After every event, the simulator checks the invariants of each store and role, and the
 /// invariants across replicas (see cluster_invariants). A violation throws simulation_failure with
-/// the seed and the end of the timeline. All durations in this header are virtual time.
+/// the seed and the last lines of the simulation's event log (the timeline). All durations in this
+/// header are virtual time.
 
 #include <understudy/app.hpp>
 

@@ -17,9 +17,10 @@
 ///       .singletons = {understudy::make_singleton<tickets_state>("tickets", tickets)}};
 /// @endcode
 ///
-/// An active-passive group without virtual addresses selects the node that runs the instance.
-/// Clients send requests to the proxy on their own node, through a service_client whose `target` is
-/// `singleton_key(name)`.
+/// The nodes elect the node that runs the instance. They use the same election as an active-passive
+/// group, but move no virtual IP address. Each node runs a proxy, an actor that forwards requests
+/// to the instance. A client reaches the proxy on its own node through a service_client whose
+/// `target` is `singleton_key(name)`.
 ///
 /// A crashed instance is restarted on the same node, with backoff. After too many crashes the
 /// singleton fails over to another node, and the first node becomes a standby again after a

@@ -23,7 +23,8 @@
 ///   200).
 ///
 /// The sweep stops at the first failing seed. The report contains the seed, the shortest failing
-/// fault plan that was found, the end of the timeline, and the command that replays the run.
+/// fault plan that was found, the last lines of the simulation's event log, and the command that
+/// replays the run.
 
 #include <understudy/simulated_cluster.hpp>
 

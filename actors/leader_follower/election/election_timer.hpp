@@ -2,12 +2,13 @@
 /// The follower's election timer, which decides when a Raft follower becomes a candidate (Raft
 /// thesis, 3.4). The functions operate on follower_state.
 ///
-/// A follower campaigns when the election timeout passes without a message from the leader, or
-/// earlier if the heartbeat monitor suspects the leader's node. A leader whose node is busy with
-/// one long task still counts as alive (runtime/ports/busy_heartbeat.hpp).
+/// A follower starts an election when the election timeout passes without a message from the
+/// leader. The follower starts earlier if the heartbeat monitor, the failure detector between
+/// nodes, suspects the leader's node. A leader whose node is busy with one long task still counts
+/// as alive (runtime/ports/busy_heartbeat.hpp).
 ///
-/// A quiescent follower (quiescence.hpp) receives no leader heartbeats and relies only on the
-/// heartbeat monitor to detect a leader failure.
+/// The leader of an idle group stops sending heartbeats (quiescence.hpp). Its followers then rely
+/// only on the heartbeat monitor to detect a leader failure.
 
 #include "actors/leader_follower/follower.hpp"
 

@@ -8,16 +8,18 @@
 /// most one while all voters are alive, and the partitions of a failed node spread over the
 /// remaining nodes.
 ///
-/// Election priorities take precedence: the rotation only orders nodes of equal priority, and nodes
-/// with priority 0 never lead. A service with a single partition does not move leadership between
-/// nodes of equal priority.
+/// Configured election priorities take precedence: the rotation only orders nodes of equal
+/// priority, and nodes with priority 0 never lead. A service with a single partition does not move
+/// leadership between nodes of equal priority.
 ///
-/// The leader starts a transfer only after the preferred node has been continuously eligible
-/// (reachable, in sync and with free disk space) for a while, so a flapping node causes no
-/// transfers. Transfers of different partitions are staggered. After a failed transfer, the delay
-/// doubles, because each attempt blocks requests for up to one election timeout. Without this
-/// backoff, a node that cannot take over would make the partition unavailable 10% of the time. A
-/// leader chosen by an operator is never moved.
+/// A node is eligible to lead if it is reachable, is in sync and has free disk space. The leader
+/// starts a transfer only after the preferred node has stayed eligible for a while, so a flapping
+/// node causes no transfers. Transfers of different partitions are staggered. A leader chosen by an
+/// operator is never moved.
+///
+/// Each attempt to transfer blocks requests for up to one election timeout. The delay before the
+/// next attempt therefore doubles after a failure. Without this backoff, a node that cannot take
+/// over would make the partition unavailable 10% of the time.
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/ids.hpp"

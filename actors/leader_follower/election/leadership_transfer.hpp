@@ -4,9 +4,12 @@
 /// leader balancing, or at an operator's request.
 ///
 /// During a transfer, the leader redirects new requests without executing them. Once a follower has
-/// the whole log, the leader sends TimeoutNow, and the follower campaigns immediately. If a
-/// transfer to any follower times out, the leader steps down. If a transfer to a specific node
-/// times out, the leader continues to lead.
+/// the whole log, the leader sends that follower TimeoutNow, and the follower starts an election
+/// immediately.
+///
+/// A transfer either names its successor or accepts any follower. If a transfer with a named
+/// successor times out, the leader continues to lead. If the other kind times out, the leader steps
+/// down.
 ///
 /// Source: Raft thesis (Ongaro 2014), 3.10.
 

@@ -8,8 +8,8 @@
 /// the request was sent, and shortens the grant by the maximum clock drift. Safety therefore
 /// depends only on clock rates, not on synchronized clocks.
 ///
-/// A leadership transfer revokes the lease, because voters ignore lease grants in a transfer
-/// election.
+/// In the election that a leadership transfer starts, voters vote despite their lease grants. The
+/// leader therefore gives up its lease when it tells a successor to start that election.
 ///
 /// Source: Raft thesis (Ongaro 2014), 6.4.1.
 

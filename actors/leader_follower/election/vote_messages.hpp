@@ -1,7 +1,7 @@
 #pragma once
-/// Message handling for Raft elections that several roles share: decoding vote requests, sending
-/// vote replies, and the reaction of a candidate or leader to a rival. The rules for granting a
-/// vote are in voting_rules.hpp.
+/// The handling of Raft election messages that follower, candidate and leader share. This module
+/// decodes vote requests and sends vote replies. It also defines how a candidate or leader reacts
+/// to a competing candidate or leader. The rules for granting a vote are in voting_rules.hpp.
 
 #include "actors/leader_follower/role_actor.hpp"
 

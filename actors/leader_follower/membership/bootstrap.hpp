@@ -4,13 +4,13 @@
 /// nodes. Meanwhile the replica neither votes nor accepts entries, and client requests are
 /// redirected.
 ///
-/// The replica becomes a follower with one of these results:
-/// - All configured nodes have empty directories. The nodes bootstrap a new group as full members.
-///   The first start of a cluster therefore waits until every node is reachable.
-/// - Another node lists this data directory among the initial members. The replica joins as a full
-///   member.
-/// - Otherwise the group already exists, and the replica starts as `recovering`
-///   (recovery_state.hpp).
+/// The replica becomes a follower in one of three ways:
+/// - If all configured nodes have empty directories, the nodes create a new group together. The
+///   first start of a cluster therefore waits until every node is reachable.
+/// - If another node has created the group and lists this data directory among the initial members,
+///   the replica joins as a full member.
+/// - Otherwise the group already exists, and the replica may have lost data. The replica starts as
+///   `recovering`: it does not count toward quorums until it has caught up (recovery_state.hpp).
 ///
 /// Sends: RecoveryStateRequest, repeatedly. Receives: RecoveryStateReply.
 

@@ -1,10 +1,11 @@
 #pragma once
-/// The leader's side of Raft membership changes. This module evaluates change requests, keeps the
-/// leader's list of followers consistent with the current configuration and logs committed changes.
-/// The rules for membership changes are in configuration.hpp.
+/// The leader's side of Raft membership changes. This module evaluates change requests and keeps
+/// the leader's list of followers consistent with the current membership. It also reports committed
+/// changes in the diagnostic log. The rules for membership changes are in configuration.hpp.
 ///
-/// The leader keeps replicating to a removed follower until the follower has been sent the commit
-/// of the removal. The leader then stops tracking the follower.
+/// A removed follower should learn of its removal. The leader therefore keeps replicating to that
+/// follower until it has sent a commit index that covers the removal, or the follower is
+/// unreachable.
 ///
 /// Receives: ConfChangeRequest. Sends: ConfChangeReply.
 /// Source: Raft thesis (Ongaro 2014), 4.1 and 4.2.

@@ -2,10 +2,10 @@
 /// Follower reads: a Raft replica serves read-only batches from the local state when the client's
 /// read_policy accepts bounded or unbounded staleness (Raft thesis, 6.4).
 ///
-/// A batch waits until the local state is known to be recent enough. If necessary, the replica
-/// sends one ReadIndex request to the leader on behalf of all waiting batches. A batch that is
-/// still waiting at the client's timeout is rejected without being executed. When the role ends,
-/// waiting batches pass to the next role.
+/// A batch waits until the local state is known to be recent enough. To find out, the replica may
+/// ask the leader for its commit index, with one ReadIndex request for all waiting batches. A batch
+/// that is still waiting at the client's timeout is rejected without being executed. If the replica
+/// changes its Raft role, the new role takes over the waiting batches.
 ///
 /// Receives: SubmitBatch, ReadIndexReply. Sends: ReadIndex, ReplyBatch.
 

@@ -2,10 +2,10 @@
 /// Detects that a majority of a Raft group's voters have lost their data. Such a group can neither
 /// commit entries nor elect a leader, even with all nodes running, until an operator intervenes.
 ///
-/// A leader learns from append replies which followers are recovering. A candidate that repeatedly
-/// fails to win sends RecoveryStateRequest to the voters and receives RecoveryStateReply. Either
-/// role logs the quorum loss once. The candidate also reports unreachable voters in the service
-/// status.
+/// A leader learns from append replies which followers have lost data. A candidate that repeatedly
+/// fails to win asks the voters directly, with RecoveryStateRequest and RecoveryStateReply. Either
+/// role reports the quorum loss once in the diagnostic log. The candidate also reports unreachable
+/// voters in the service status.
 
 #include "actors/leader_follower/role_actor.hpp"
 

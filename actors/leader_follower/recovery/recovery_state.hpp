@@ -8,16 +8,17 @@
 /// violations of that assumption:
 ///
 /// 1. Lost or corrupted disk. A replica with an empty directory is `fresh` and does not vote. If
-///    all members are fresh, the members bootstrap the group together. Otherwise the replica
-///    becomes `recovering`, as does a replica with corrupted files. A recovering replica receives
-///    the log, but does not count for elections, commits or leadership confirmation. The leader
-///    readmits the replica once the replica has caught up and enough other voters have confirmed
-///    the leadership (docs/leader-follower.md). Each new directory has a random disk id, which
-///    identifies messages sent before the loss.
-/// 2. Power loss with interval syncing. The replica may lose the most recently acknowledged
-///    entries, but never a vote. The file records the machine's boot id. If the boot id has changed
-///    without a clean shutdown, the replica becomes recovering. The replica still votes, but flags
-///    each vote as uncertain (rules::vote_tally).
+///    all members are fresh, the members create the group together. Otherwise the replica becomes
+///    `recovering`, as does a replica with corrupted files. A recovering replica receives the log,
+///    but does not count toward any quorum. The leader lets the replica count again once the
+///    replica has caught up and enough other voters have confirmed the leadership
+///    (docs/leader-follower.md). Each new directory has a random disk id, so that messages sent
+///    before the loss can be recognized.
+/// 2. Power loss while the log is synced only at intervals. The replica may lose the entries that
+///    it most recently acknowledged to the leader, but never a vote. The file records the machine's
+///    boot id. If the boot id has changed without a clean shutdown, the replica becomes recovering.
+///    The replica still votes, but flags each vote as uncertain, because its log may be incomplete
+///    (rules::vote_tally).
 /// 3. Disk rollback, from a restored backup or files copied from another replica. The files look
 ///    intact, but entries and votes may be missing. Once the rollback is detected, the replica
 ///    becomes recovering. The replica casts uncertain votes, so that a cluster restored entirely

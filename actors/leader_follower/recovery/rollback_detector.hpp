@@ -3,15 +3,16 @@
 /// rolled-back disk looks intact, so the other replicas remember how far each replica's log was
 /// durable.
 ///
-/// A replica picks a new random incarnation id on every start. For each new incarnation, the leader
-/// appends two "durable marks" to the log. The first mark announces the incarnation. The second
-/// mark records that the replica has durably stored the first mark, which proves that the disk
-/// reached that position after the start.
+/// On every start, a replica picks a new random id, called its incarnation. When the leader sees a
+/// new incarnation, it appends a "durable mark" to the log: a note of how far that replica has
+/// stored the log. Once the replica has durably stored this first mark, the leader appends a second
+/// mark that says so. The second mark proves that the disk reached that log position after the
+/// start.
 ///
-/// Leaders include the known durable positions in heartbeats, and candidates include the positions
-/// in vote requests. A replica whose log lacks its own reported position becomes `recovering`
-/// (recovery_state.hpp). A rollback to a point after the newest known position is not detected.
-/// Snapshots do not contain marks.
+/// Heartbeats and vote requests tell each replica how far its log is known to have been durable. If
+/// the replica's log lacks that position, the disk was rolled back. The replica then stops counting
+/// toward quorums until it has caught up (recovery_state.hpp). A rollback to a point after the
+/// newest known position is not detected. Snapshots do not contain marks.
 ///
 /// Invariant: a mark remains true even if the mark's entry is truncated, so marks are never
 /// retracted.

@@ -1,11 +1,12 @@
 #pragma once
-/// Records a follower's log entries in the loss journal before Raft truncates the entries, so that
-/// an operator can see which writes were lost. The journal write is durable before the truncation.
+/// Lets an operator see which writes were lost when Raft truncates a follower's log. The follower
+/// first copies the affected entries to the loss journal, an on-disk record of discarded writes.
+/// The truncation happens only after the copy is durable.
 ///
-/// Requests with acknowledgement `async` may have been acknowledged before a majority stored the
-/// entry. Each such request is journaled individually, with the request body, as an acknowledged
-/// loss. The remaining changes of the entry form one unacknowledged loss, because those clients
-/// received at most the outcome "unknown".
+/// With acknowledgement `async`, the leader may have reported success to the client before a
+/// majority stored the entry. Each such request gets its own journal record, an "acknowledged
+/// loss", which includes the request body. All other changes of the entry share one record, an
+/// "unacknowledged loss", because their clients were never told of success.
 ///
 /// Journaling is idempotent, so a replica can repeat the step after a crash. A truncated entry is
 /// not necessarily lost: another replica that has the entry may become leader and commit the entry.

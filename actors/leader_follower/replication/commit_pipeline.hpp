@@ -1,18 +1,19 @@
 #pragma once
-/// The Raft leader's write path after request execution: appends batches to the log, releases
-/// entries for replication, advances the commit index and sends the client replies.
+/// The Raft leader's write path after request execution. This module appends batches of executed
+/// requests to the log and decides when the entries go to the followers. It then advances the
+/// commit index and sends the replies to the clients.
 ///
 /// The pipeline uses group commit (Raft thesis, 10.2). A batch contains all requests executed until
 /// the actor has no more messages to handle. A batch becomes one log entry, or several entries if
-/// the batch is large. Each entry has a fixed cost on every node, so the leader keeps a batch open
-/// and growing:
+/// the batch is large. Each entry has a fixed cost on every node, so the leader delays the append
+/// and keeps adding requests to the batch:
 /// - while two entries are waiting for the local disk;
 /// - for up to 2 ms while clients are waiting for earlier entries to commit.
 ///
-/// Entries that no client waits to see replicated (acknowledgement `async`) linger: the leader
-/// sends such entries every 2 ms, and the last entries of a burst after 4 ms. The measured gain is
-/// 8 to 16% more writes with 11 to 19% less CPU time; see the table "What made writes faster" in
-/// docs/internals/measurements.md.
+/// With acknowledgement `async`, no client waits for replication, so the leader holds entries back
+/// and sends them to the followers together. The leader sends such entries every 2 ms, and the last
+/// entries of a burst after 4 ms. The measured gain is 8 to 16% more writes with 11 to 19% less CPU
+/// time; see the table "What made writes faster" in docs/internals/measurements.md.
 
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/requests/request_batch.hpp"

@@ -1,9 +1,10 @@
 #pragma once
-/// The in-sync replica set: the followers that the leader waits for with `acknowledge = "all"`.
+/// The in-sync replica set: the followers that keep up with the leader. With `acknowledge = "all"`,
+/// the leader replies to a client only after all of these followers have stored the write.
 ///
-/// A new leader starts with every follower in the set. A follower that lags beyond the configured
-/// bound is removed from the set, which is logged and releases the replies that waited for the
-/// follower. A follower rejoins the set after catching up.
+/// A new leader starts with every follower in the set. The leader removes a follower that lags
+/// beyond the configured bound, and reports the removal in the diagnostic log. Replies that waited
+/// only for that follower are then sent. A follower rejoins the set after catching up.
 ///
 /// A follower's lag is the age of the oldest entry that the follower lacks, estimated by sampling
 /// the end of the leader's log. A follower that stays slightly behind a steady stream of writes

@@ -1,7 +1,7 @@
 #pragma once
-/// Quiescence of idle Raft groups, as in CockroachDB: the leader of an idle group stops sending
-/// heartbeats, and the followers rely on the node-level heartbeat monitor to detect a leader
-/// failure.
+/// Quiescence saves the heartbeats of idle Raft groups, as in CockroachDB. The leader of an idle
+/// group stops sending heartbeats. To detect a leader failure, the followers then rely on the
+/// heartbeat monitor, the failure detector that all groups on a node share.
 ///
 /// Without quiescence, 1,000 idle partitions would send 100,000 heartbeats per second
 /// (leader_heartbeat_ms = 20). A group quiesces only if the service has several partitions and the
@@ -11,13 +11,15 @@
 /// follower agrees if the follower has committed the whole log and the monitor reports the leader's
 /// node as alive. The leader stops heartbeats once all followers have agreed.
 ///
-/// The leader unquiesces on any request except a status request, when a periodic task changes
-/// records, and when the monitor reports a status change of a member's node. Heartbeats and check
-/// quorum then resume as usual, so reads still need a newly confirmed heartbeat round.
+/// The leader resumes heartbeats in three cases: a request other than a status request arrives, a
+/// periodic task changes records, or the monitor reports a status change of a member's node. The
+/// leader then checks its contact to a majority as usual. A read still waits until a majority has
+/// acknowledged a new heartbeat.
 ///
-/// A follower unquiesces on a heartbeat without the `quiesce` flag and when the status of the
-/// leader's node changes. A follower also unquiesces after forwarding a client request, which is
-/// the only way to detect a leader actor that has exited on a live node.
+/// A follower expects heartbeats again when it receives one without the `quiesce` flag, or when the
+/// status of the leader's node changes. The follower does the same after forwarding a client
+/// request to the leader. This last case is the only way to detect a leader actor that has exited
+/// on a live node.
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"

@@ -1,7 +1,10 @@
 #pragma once
 /// The leader's side of Raft log replication (Raft thesis, 3.5). This module sends entries and
-/// heartbeats, processes AppendReply, computes the commit index, the confirmed heartbeat round and
-/// the lease, and readmits recovered followers. The functions operate on leader_state.
+/// heartbeats, and processes the followers' AppendReply messages. From the replies, it computes the
+/// commit index, the newest heartbeat that a majority has acknowledged, and the read lease.
+///
+/// A follower that has lost data does not count toward quorums. This module lets such a follower
+/// count again after it has caught up. The functions operate on leader_state.
 
 #include "actors/leader_follower/leader.hpp"
 

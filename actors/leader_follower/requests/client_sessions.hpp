@@ -6,10 +6,10 @@
 /// Beyond `sessions_max` sessions, the least recently used session (by log index) is evicted.
 /// Further requests of that session are rejected as expired and are never executed twice.
 ///
-/// A request with an idempotency key is also stored in a pseudo-session derived from the key. A
-/// retry with the same key is therefore deduplicated even from another session or node. The table
-/// keeps the newest idempotency_keys_max keys, or fewer if the replies exceed
-/// idempotency_bytes_max.
+/// A client may attach an idempotency key, its own identifier for a request. The table then also
+/// stores the reply in an artificial session derived from the key. A retry with the same key is
+/// therefore deduplicated even from another session or node. The table keeps the newest
+/// idempotency_keys_max keys, or fewer if the replies exceed idempotency_bytes_max.
 ///
 /// Source: Raft thesis (Ongaro 2014), 6.3.
 

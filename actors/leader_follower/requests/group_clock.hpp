@@ -4,14 +4,17 @@
 ///
 /// Wall clocks jump and disagree. With the leader's wall clock, keys could expire early or reappear
 /// after a leader change. The group clock instead advances with the leader's monotonic clock and
-/// never goes backward. The leader includes the group time in append requests, and followers
-/// extrapolate from that value. A new leader starts from the latest time reported by its voters. A
-/// key that a read reported as expired thus stays expired: before the reply, a majority had either
-/// received that time or granted a lease (lease.hpp) that outlasts that time.
+/// never goes backward. The leader sends the clock's time in append requests, and followers
+/// extrapolate from that value.
 ///
-/// The leader slews the group clock toward the median of the nodes' wall clocks by less than 1% of
-/// the elapsed time, which is the drift that lock clients tolerate. After a restart of all
-/// replicas, the median wall clock determines how much time has passed.
+/// A key that a read reported as expired stays expired after a leader change. Before the reply to
+/// the read, a majority had either received the time of the read or granted a lease (lease.hpp)
+/// that outlasts that time. A new leader starts from the latest time reported by its voters.
+///
+/// The leader gradually corrects the group clock toward the median of the nodes' wall clocks. The
+/// correction is less than 1% of the elapsed time, because clients that hold locks tolerate only
+/// that much drift. After a restart of all replicas, the median wall clock determines how much time
+/// has passed.
 
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/clock.hpp"
@@ -26,8 +29,8 @@ class group_clock {
  public:
   /// Raises the clock to at least `ms`, the creation time of a log entry of unknown age.
   void observe_entry(std::int64_t ms) { ms_ = std::max(ms_, ms); }
-  /// Sets this copy of the Raft group's replicated clock to the time `ms` that the leader sent.
-  /// Ignores a value that is not positive.
+  /// Moves this copy of the Raft group's replicated clock to the time `ms` that the leader sent. A
+  /// backward move is limited to take_slew_budget(). Ignores a value that is not positive.
   void sync_to_leader(std::int64_t ms, time_point now);
   /// Raises this copy of the Raft group's replicated clock to at least `ms`, the time reported by
   /// another replica. Ignores 0, which means unknown.
@@ -46,14 +49,15 @@ class group_clock {
 
  private:
   void tick(time_point now);
-  /// Returns by how many milliseconds the clock may now be adjusted toward the nodes' wall clocks.
-  /// This allowance grows with elapsed time, and each call uses it up.
+  /// Returns by how many milliseconds the clock may now be corrected. A leader corrects toward the
+  /// nodes' wall clocks, and a follower toward the leader's time. The allowance grows with elapsed
+  /// time, and each call uses it up.
   std::int64_t take_slew_budget();
 
   std::int64_t ms_ = 0;
   /// The monotonic time that corresponds to `ms_`, or nullopt before first use.
   std::optional<time_point> updated_at_;
-  /// Milliseconds elapsed since the clock was last adjusted toward the nodes' wall clocks.
+  /// Elapsed milliseconds that take_slew_budget() has not yet turned into an allowed correction.
   std::int64_t ms_since_slew_ = 0;
   bool synced_ = false;
   bool is_leader_ = false;

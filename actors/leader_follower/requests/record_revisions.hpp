@@ -7,9 +7,9 @@
 /// assigns a new revision. Writes therefore cost almost nothing until a request asks for a
 /// revision.
 ///
-/// Memory is bounded. A revision survives at least `generation_size` further assignments, and an
-/// evicted revision looks like a modification. Revisions include the epoch, so different leaders
-/// assign different revisions.
+/// To bound memory, old revisions are evicted. A revision survives at least `generation_size`
+/// further assignments. After the eviction, the record appears to have been modified. Revisions
+/// include the epoch (Raft term), so different leaders assign different revisions.
 
 #include "messages/ids.hpp"
 

@@ -1,10 +1,11 @@
 #pragma once
-/// The requests that this replica rejected as leader. A rejection guarantees that the request was
-/// not executed, so a duplicated or delayed copy of the request must be rejected too.
+/// A table of the requests that this replica rejected as leader. A rejection promises the client
+/// that the request was not executed. A duplicated or delayed copy of the request must therefore be
+/// rejected too.
 ///
 /// The table is kept only in memory, because a rejection must not need a log write. A restart loses
-/// the table, which is safe because links deliver no frames from before the restart. The table
-/// holds the newest `capacity` rejections.
+/// the table. This is safe, because connections between nodes deliver no messages from before the
+/// restart. The table holds the newest `capacity` rejections.
 
 #include "messages/ids.hpp"
 #include "runtime/service/execute.hpp"

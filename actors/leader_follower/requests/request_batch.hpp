@@ -1,7 +1,8 @@
 #pragma once
-/// The Raft leader's open batch of requests. The batch executes requests against the uncommitted
-/// state, collects the changes into one log entry (or several, if large) and produces the replies
-/// to send after the commit. This module has no actor and does no I/O.
+/// Executes client requests on the Raft leader and collects their record changes for the next log
+/// entry. A large batch of requests fills several entries. Each request sees all earlier writes,
+/// even uncommitted ones. The batch also produces the replies that the leader sends after the
+/// commit. This module has no actor and does no I/O.
 
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/replication/commit_rules.hpp"

@@ -3,9 +3,10 @@
 /// The leader executes each request against the overlay, so a request sees earlier writes without
 /// waiting for the commit.
 ///
-/// Entries leave the overlay when applied, and the whole overlay is discarded when the leader steps
-/// down. The overlay owns the contents of the unapplied entries and of the open entry. Keys and
-/// values returned from the overlay are views into those contents.
+/// The writes of a log entry leave the overlay when the entry is applied to the committed state.
+/// The whole overlay is discarded when the leader steps down. The overlay owns the contents of the
+/// unapplied entries and of the entry being built. Keys and values returned from the overlay are
+/// views into those contents.
 
 #include <understudy/record.hpp>
 

@@ -1,6 +1,7 @@
 #pragma once
-/// Loads a snapshot file that a Raft follower has received from the leader. The installer processes
-/// one block per step and blocks on disk I/O, so the steps must run in an executor job.
+/// Loads a snapshot file that a Raft follower has received from the leader. Each step processes one
+/// block of the file. A step waits for disk I/O, so it must run as a background job on the
+/// executor.
 ///
 /// The installer verifies the whole file, builds a new state next to the live state and then gives
 /// the snapshot its final file name.

@@ -2,11 +2,13 @@
 /// Selects the snapshot from which a Raft replica starts, and builds the replica's state from that
 /// snapshot. The loader blocks on disk I/O and runs while the store is being opened.
 ///
-/// The loader first tries the snapshots that reference a disk-based engine's files, which are
-/// opened in place. The loader then tries the snapshots with embedded records. Each category is
-/// tried from newest to oldest. A snapshot that fails verification twice is quarantined. A snapshot
-/// is skipped if the referenced engine files are missing, corrupted or from a different engine.
-/// Unused files are deleted only after the replica has opened successfully (clean_up()).
+/// There are two kinds of snapshots. The first kind only refers to the files of a disk-based
+/// storage engine, which are opened in place. The second kind contains the records. The loader
+/// tries the first kind before the second, each from newest to oldest.
+///
+/// A snapshot that fails verification twice is set aside (quarantined). A snapshot is skipped if
+/// the engine files that it refers to are missing, corrupted or from a different engine. Unused
+/// files are deleted only after the replica has opened successfully (clean_up()).
 ///
 /// Errors: corrupted, invalid_config or newer_format if no usable snapshot covers the compacted
 /// part of the log, and disk errors.

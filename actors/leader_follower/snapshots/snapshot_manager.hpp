@@ -4,11 +4,11 @@
 /// snapshots cover. The manager belongs to the store and is used by one role at a time.
 ///
 /// An in-memory state is saved as a fuzzy snapshot: the manager scans the records in chunks while
-/// entries continue to be applied (snapshot_format.hpp explains why this is correct). Each chunk is
-/// written and synced on the executor's bulk lane before the next chunk is built, at up to
-/// `snapshot_rate` bytes per second. This pacing bounds the delay for the event loop and for log
-/// syncs, and keeps only one chunk in memory. The file gets its final name once the log is synced
-/// up to the snapshot's consistent index.
+/// entries continue to be applied (snapshot_format.hpp explains why this is correct). A background
+/// job writes and syncs each chunk before the next chunk is built, at up to `snapshot_rate` bytes
+/// per second. This pacing bounds the delay for the event loop and for log syncs, and keeps only
+/// one chunk in memory. Loading such a snapshot requires the log entries applied during the scan.
+/// The file therefore gets its final name only once those entries are synced.
 ///
 /// For a disk-based state (persistent_state.hpp), the manager flushes the engine and writes only a
 /// small file that references the engine's files. A full snapshot is written only to be sent to a

@@ -6,10 +6,10 @@
 /// follower's reply names the next offset. Chunks are read on the executor, so transfers do not
 /// delay heartbeats or replication to other followers.
 ///
-/// At most `snapshot_transfers_max` transfers run concurrently, and further followers wait. A
-/// witness receives a small snapshot without records, which is built on demand and is exempt from
-/// that limit. The snapshot and the subsequent log entries stay pinned until the follower has
-/// caught up. A transfer to an unreachable follower is aborted.
+/// At most `snapshot_transfers_max` transfers run concurrently, and further followers wait. That
+/// limit does not apply to a witness (a voter that stores no records), which receives a small
+/// snapshot built on demand. The leader keeps the snapshot and the subsequent log entries until the
+/// follower has caught up. A transfer to an unreachable follower is aborted.
 ///
 /// Receives: SnapshotReply. Sends: SnapshotChunk.
 

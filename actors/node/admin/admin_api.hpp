@@ -2,9 +2,9 @@
 /// The request handlers of a node's HTTP API. docs/operations.md lists the paths.
 ///
 /// The handlers never block. A handler sends a message to an actor and responds when the actor
-/// replies. All paths run on the server's worker thread except /healthz, so that a busy worker
-/// cannot delay the liveness check of the event loop. Errors are JSON objects of the form {"error":
-/// "..."}.
+/// replies. All handlers except /healthz run on the HTTP server's worker thread. /healthz checks
+/// that the node's event loop is alive, and a busy worker must not delay that check. Errors are
+/// JSON objects of the form {"error": "..."}.
 
 #include <understudy/config.hpp>
 #include <understudy/options.hpp>

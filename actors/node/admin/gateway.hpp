@@ -2,10 +2,11 @@
 /// The actor that submits requests to one service on behalf of the HTTP threads, which are not
 /// actors.
 ///
-/// Each node runs one gateway per service, registered under gateway_key(). The gateway owns a
-/// partitioned_client and receives execute_request from any thread. The request's callback runs in
-/// the gateway's context. If the gateway exits first, the callback is destroyed without being
-/// called, and the outcome is unknown.
+/// Each node runs one gateway per service, registered under gateway_key(). Any thread may send
+/// execute_request to the gateway. The gateway submits the request through a partitioned_client,
+/// which finds the responsible partition. The request's callback runs in the gateway's context. If
+/// the gateway exits first, the callback is destroyed without being called, and the outcome is
+/// unknown.
 
 #include <understudy/client.hpp>
 #include <understudy/service.hpp>

@@ -2,8 +2,9 @@
 /// The actor that runs periodic health checks and reports state changes.
 ///
 /// The checker owns the check history of each target. The checker probes every target at startup
-/// and then once per interval, through the `prober` interface. The second probes are staggered
-/// across the first interval, so that the targets are not all probed at the same time.
+/// and then once per interval, through the `prober` interface. Each target's second probe has a
+/// different delay within the first interval, so that the targets are not all probed at the same
+/// time from then on.
 ///
 /// The checker sends check_changed to the `watcher` actor whenever a target's state changes,
 /// including the first result, and sends nothing while the state is unknown. The checker stops with

@@ -1,16 +1,20 @@
 #pragma once
-/// The failure detector of a node: phi accrual combined with a fixed timeout.
+/// The actor that detects failures of other nodes from missing heartbeats. The actor combines the
+/// phi accrual failure detector with a fixed timeout.
 ///
 /// Each node runs one heartbeat monitor, registered under monitor_key(). The monitor sends
 /// message::Heartbeat to the monitor of every other node once per timing.heartbeat. The monitor
 /// receives Heartbeat and Leave frames, and the local messages watch_nodes, link_up, link_down and
 /// node_discovered. State changes are logged and sent to the watchers as node_status_changed.
 ///
-/// A late tick means that the local process was paused and may have missed heartbeats. After such a
-/// pause, the monitor suspects no node until timing.heartbeat_timeout has passed. The monitor also
-/// does not suspect a node whose busy heartbeat shows that the node is running one long task (see
-/// runtime/ports/busy_heartbeat.hpp). A Leave frame or a refused connection always takes effect,
-/// because that evidence does not depend on local timing.
+/// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
+/// After such a pause, the monitor suspects no node until timing.heartbeat_timeout has passed.
+///
+/// A node whose event loop is stuck in one long task sends "busy heartbeats" from another thread
+/// (see runtime/ports/busy_heartbeat.hpp). The monitor does not suspect such a node.
+///
+/// A Leave message or a refused connection always takes effect, because that evidence does not
+/// depend on local timing.
 ///
 /// On user_shutdown, the monitor sends Leave to all nodes and exits. All times use the node's
 /// monotonic clock.

@@ -2,8 +2,8 @@
 /// Collects the status of all nodes over HTTP, and provides queries on the result for the CLI
 /// commands. Collection blocks.
 ///
-/// Only the nodes in the configuration file are queried. A group's membership records the cluster
-/// address of each member, but not the admin address.
+/// Only the nodes in the configuration file are queried. Nodes that joined later cannot be queried,
+/// because a replication group's member list does not contain the HTTP addresses of the members.
 
 #include <understudy/config.hpp>
 

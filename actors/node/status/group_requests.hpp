@@ -1,6 +1,6 @@
 #pragma once
-/// Applies a membership change or a leadership transfer to several groups of a service in parallel,
-/// and combines the outcomes into one HTTP response.
+/// Applies a membership change or a leadership transfer to several Raft groups of a service (one
+/// group per partition) in parallel, and combines the outcomes into one HTTP response.
 ///
 /// The combined outcome is `done` if all groups succeeded, and `rejected` if all groups rejected
 /// the request. Otherwise the outcome is `unknown`, and the response names one unsuccessful group

@@ -1,5 +1,6 @@
 #pragma once
-/// Derives the HTTP status and readiness responses of a node from a node_view.
+/// Derives the HTTP status and readiness responses of a node from a node_view, the collected status
+/// of the node's replicas.
 
 #include "actors/node/admin/admin_actor.hpp"
 #include "runtime/node/context.hpp"

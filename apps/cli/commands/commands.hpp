@@ -54,7 +54,8 @@ struct call_options {
   std::string service;  ///< May be empty if the program has only one service.
   std::string type;
   std::string json;
-  /// When a write is acknowledged. Empty selects the service's configured policy.
+  /// The policy for when a write is acknowledged to the client. Empty selects the service's
+  /// configured policy.
   std::string acknowledge;
   /// The consistency of a read, as text for parse_read_policy(). Empty selects the service's
   /// configured policy.

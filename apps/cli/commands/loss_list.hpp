@@ -1,7 +1,7 @@
 #pragma once
 /// Reads the loss journals of several data directories into one list. A loss journal records writes
-/// that replication discarded. The list has one element per lost write and journal, with the latest
-/// replay state.
+/// that replication discarded. A write that appears in two journals appears twice in the list. Each
+/// element also says whether the write has been replayed (submitted again).
 
 #include <understudy/app.hpp>
 

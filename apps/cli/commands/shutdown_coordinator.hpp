@@ -1,10 +1,10 @@
 #pragma once
 /// Coordinates the shutdown of the nodes of a process from the main thread.
 ///
-/// A shutdown signal, or the permanent failure of one node, starts a graceful shutdown of all
-/// nodes. Actors that are still running after 10 s are killed, and after another 10 s the process
-/// exits immediately. A second signal also exits immediately, unless the signal arrives within
-/// second_signal_delay of the first.
+/// A shutdown signal (such as SIGINT or SIGTERM), or the permanent failure of one node, starts a
+/// graceful shutdown of all nodes. Actors that are still running after 10 s are killed, and after
+/// another 10 s the process exits immediately. A second shutdown signal also ends the process
+/// immediately, unless the signal arrives within second_signal_delay of the first.
 
 #include "apps/cli/launcher/descriptors.hpp"
 #include "runtime/node/context.hpp"

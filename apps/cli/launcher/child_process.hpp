@@ -1,5 +1,6 @@
 #pragma once
-/// A child process of the launcher, which runs either the current executable or another program.
+/// A child process of the launcher, the CLI component that runs a local cluster. The child runs
+/// either the current executable or another program.
 ///
 /// The child has its own process group, so Ctrl-C reaches only the launcher, which then stops the
 /// children in order. The child's stdin is /dev/null, and stdout and stderr share one pipe. The

@@ -4,11 +4,11 @@
 /// The launcher is a single-threaded poll() loop that prints each child's output, prefixed with the
 /// node name. Restarts use exponential backoff from 200 ms to 5 s. The backoff resets after a child
 /// has been up for 10 s. If a child exits before ever becoming ready, the launcher stops the whole
-/// cluster, because a restart cannot fix causes such as a port in use.
+/// cluster, because a restart cannot fix causes such as a TCP port in use.
 ///
-/// On SIGINT or SIGTERM, the launcher stops the children one at a time in reverse order, with
-/// SIGTERM and after 12 s with SIGKILL. A second signal kills all children, unless the signal
-/// arrives within second_signal_delay of the first.
+/// On SIGINT or SIGTERM, the launcher stops the children one at a time in reverse order. Each child
+/// gets SIGTERM, and SIGKILL if the child is still running after 12 s. A second shutdown signal
+/// kills all children, unless the signal arrives within second_signal_delay of the first.
 
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/launcher/child_process.hpp"

@@ -2,8 +2,8 @@
 /// Backpressure for Redis clients: decides when the frontend stops reading from a client.
 ///
 /// A client is throttled while the node loads its data, while too many requests are in flight, or
-/// while too much of the client's input is waiting. The class owns the list of throttled clients,
-/// which it polls every 2 ms, and the total of all buffered input.
+/// while too much of the client's input is waiting. Every 2 ms, the class checks whether the
+/// throttled clients may continue. The class also tracks the total buffered input of all clients.
 
 #include "apps/kv/frontend/client_table.hpp"
 #include "apps/kv/frontend/redis_options.hpp"
@@ -15,8 +15,9 @@ namespace kv {
 
 class backpressure {
  public:
-  /// Creates the flow control for `clients`. The object keeps the flag `server.loading` true while
-  /// the node loads its data.
+  /// Creates the flow control for `clients`. The object sets the flag `server.loading` while the
+  /// node is still loading its data more than one second after the frontend's start. During that
+  /// first second, commands wait instead.
   backpressure(broker_context& context, client_table& clients, const request_batcher& batcher,
                server_info& server, const redis_options& options, std::uint32_t partitions);
 

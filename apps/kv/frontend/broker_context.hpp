@@ -1,6 +1,7 @@
 #pragma once
-/// The base class of the Redis broker. The class provides timers, deferred calls and CAF's socket
-/// functions to the broker's components, without exposing the broker's own state.
+/// The base class of the Redis broker, the CAF actor that owns the sockets of the Redis clients.
+/// The class provides timers, deferred calls and CAF's socket functions to the broker's components,
+/// without exposing the broker's own state.
 
 #include <understudy/frontend.hpp>
 

@@ -2,10 +2,11 @@
 /// The life cycle of Redis clients: accepts connections, moves bytes between socket and protocol,
 /// and closes connections.
 ///
-/// Each client gets at most one write per message of the broker. A client that shuts down its side
-/// of the connection still gets the replies to all its commands. A client that is closed after an
-/// error can read that error, even while the client is still sending. A client that does not read
-/// its replies is evicted (see redis_options).
+/// The frontend's actor writes to each client at most once for each actor message that it handles.
+/// A client that shuts down its side of the connection still gets the replies to all its commands.
+/// When the frontend closes a connection after an error, the client can still read the error reply,
+/// even if the client is still sending. A client that does not read its replies is disconnected
+/// (see redis_options).
 
 #include "apps/kv/frontend/backpressure.hpp"
 #include "apps/kv/frontend/client_table.hpp"

@@ -77,8 +77,9 @@ class client_socket {
   bool active() const { return active_; }
   /// Clears the flag that active() reports and returns its previous value.
   bool clear_activity() { return std::exchange(active_, false); }
-  /// Counts one more second without progress on this socket, and returns the count. Call once per
-  /// second. What counts as no progress depends on the socket's state:
+  /// Returns the number of consecutive seconds without progress on this socket. Call once per
+  /// second, because each call without progress adds one second. What counts as no progress depends
+  /// on the socket's state:
   /// - `open`: the socket has accepted none of the buffered replies.
   /// - `detached` (shut down by the client): the socket has accepted no bytes.
   /// - `lingering` (shut down by the server): every second counts.

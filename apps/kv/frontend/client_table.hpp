@@ -1,9 +1,11 @@
 #pragma once
-/// Owns the clients of the Redis frontend, and the two work lists that drive them.
+/// Owns the clients of the Redis frontend, and two lists of clients that need work: the ready
+/// clients and the dirty clients.
 ///
-/// A *ready* client has input for the next iteration of the broker. A *dirty* client has output to
-/// write or must be closed, which happens at the end of the current message. Timers and requests
-/// refer to a client by `client_id`, because the client may disconnect at any time.
+/// A *ready* client has input, which the frontend's actor processes in its next pass over the
+/// clients. A *dirty* client has output to write or must be closed. The actor serves the dirty
+/// clients when it finishes handling its current message. Timers and requests refer to a client by
+/// `client_id`, because the client may disconnect at any time.
 
 #include "apps/kv/frontend/client_socket.hpp"
 #include "apps/kv/frontend/protocol/connection.hpp"
@@ -110,8 +112,8 @@ class client_table {
   }
 
  private:
-  /// Calls `f` with the current client ids of `list` and empties `list`, so that `f` may append new
-  /// ids. Reuses the memory of `list` if `f` appends nothing.
+  /// Empties `list` and then calls `f` with the removed client ids, so that `f` may append new ids
+  /// to `list`. Reuses the memory of `list` if `f` appends nothing.
   template <class F>
   static void consume(std::vector<client_id>& list, F f) {
     auto ids = std::exchange(list, {});

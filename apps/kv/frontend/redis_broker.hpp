@@ -7,11 +7,13 @@
 ///   socket <- client_io <- connection <- outcome
 ///
 /// `client_table` holds the clients, `backpressure` decides which clients may proceed, and
-/// `scan_scheduler` executes the commands that scan all keys. One iteration submits the commands
-/// of all ready clients as one batch, or as a few batches if the commands are large.
+/// `scan_scheduler` executes the commands that scan all keys. In each pass, the broker submits the
+/// commands of all clients that have input as one batch, or as a few batches if the commands are
+/// large.
 ///
-/// Receives: CAF's socket messages, frames for the service client, and tasks. On user_shutdown the
-/// broker drains: it completes the commands in flight, rejects new commands, and then quits.
+/// The broker receives CAF's socket messages, network messages for its client of the kv service,
+/// and tasks to run. On user_shutdown, the broker completes the commands in flight, rejects new
+/// commands, and then quits.
 
 #include "apps/kv/frontend/backpressure.hpp"
 #include "apps/kv/frontend/broker_context.hpp"

@@ -84,7 +84,8 @@ class request_batcher {
     std::size_t words = 0;  ///< An estimate of the batch's encoded size, in Cap'n Proto words.
     bool has_reads = false;
     /// The number of commands from the start of the batch up to and including the last write that
-    /// comes after a read. 0 if no write comes after a read.
+    /// comes after a read. A write counts only if an earlier command of the same client is in the
+    /// client's reply queue. 0 if there is no such write.
     std::size_t read_write_prefix = 0;
     understudy::submit_options options;
 

@@ -2,9 +2,9 @@
 /// Executes the commands that scan all keys (KEYS, RANDOMKEY) as a series of SCAN requests.
 ///
 /// The scheduler serves the scanning clients round-robin and bounds the SCAN requests in flight,
-/// because a leader serves no other request while it executes one. Each request has a batch of its
-/// own, so that the replies to other clients do not wait for the scan. The final reply is written
-/// in chunks, at the pace at which the client reads.
+/// because a partition's leader serves no other request while executing a SCAN. Each request has a
+/// batch of its own, so that the replies to other clients do not wait for the scan. The final reply
+/// is written in chunks, at the pace at which the client reads.
 
 #include "apps/kv/frontend/client_table.hpp"
 #include "apps/kv/frontend/redis_options.hpp"

@@ -1,7 +1,7 @@
 #pragma once
-/// Implements KEYS and RANDOMKEY on the client's node as a series of SCAN requests, so that a large
-/// keyspace never blocks a leader for longer than one SCAN. The class does no I/O: the caller sends
-/// the requests.
+/// Implements KEYS and RANDOMKEY as a series of SCAN requests, sent by the node to which the client
+/// is connected. A large keyspace therefore never blocks a partition's leader for longer than one
+/// SCAN. The class does no I/O: the caller sends the requests.
 ///
 /// KEYS lists each key that exists during the whole scan exactly once, and scans a few partitions
 /// in parallel. The class accumulates the reply and writes the reply in chunks.

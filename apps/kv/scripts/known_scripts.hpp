@@ -3,9 +3,9 @@
 ///
 /// Client libraries release and extend locks with a few scripts that compare a key's value before
 /// deleting or renewing the key. kv has no Lua interpreter, so each of these scripts is a C++
-/// function that runs as one command. A script is identified by a canonical digest: the SHA-1 of
-/// the text in lower case, with double quotes and without comments or redundant whitespace. The
-/// formatting of a script therefore does not matter.
+/// function that runs as one command. A script is identified by the SHA-1 of its normalized text.
+/// Normalizing converts the text to lower case, turns quotes into double quotes, and removes
+/// comments and redundant whitespace. The formatting of a script therefore does not matter.
 
 #include <cstddef>
 #include <functional>

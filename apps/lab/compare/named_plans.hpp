@@ -1,6 +1,6 @@
 #pragma once
-/// Named fault plans for `lab compare`: the built-in plans in faults/, which assume the nodes a, b
-/// and c, and plans from a user's files.
+/// Named fault plans (schedules of injected faults) for `lab compare`. A plan is either built in or
+/// read from a user's file. The built-in plans are in faults/ and assume the nodes a, b and c.
 
 #include <understudy/error.hpp>
 

@@ -1,6 +1,6 @@
 #pragma once
 /// Server-side observations of a comparison run: the role of each node over time, the injected
-/// faults, and the writes that the nodes' loss journals recorded.
+/// faults, and the writes that the nodes reported as discarded in their loss journal files.
 
 #include "apps/lab/compare/clients/load_generator.hpp"
 #include "runtime/ports/disk.hpp"

@@ -1,5 +1,6 @@
 #pragma once
-/// The object_states implementation for one key of a key-value store with get, put and append.
+/// Encodes the states of one key of a key-value store (get, put and append) for the linearizability
+/// search. Implements object_states.
 ///
 /// A stored value matters only if the value is a prefix of a result that some get returned. A state
 /// is therefore represented as a prefix length and the range of the sorted get results that share

@@ -1,13 +1,14 @@
 #pragma once
-/// The interface through which the frontier search (frontier_search.hpp) accesses the operations
-/// and states of one key. Besides state transitions, the interface provides the lookahead queries
-/// that the search uses for pruning.
+/// The interface through which the linearizability search in frontier_search.hpp accesses the
+/// operations and states of one key. Besides state transitions, the interface provides the
+/// lookahead queries that the search uses for pruning.
 ///
 /// All register and key-value operations are encoded as one of five kinds. States are small
 /// integers. The special state `dead` represents all states that no remaining operation expects or
 /// can distinguish.
 ///
-/// Positions refer to the history. An open operation completes at operation::never.
+/// A position is an index into the history's sequence of invocations and completions. An operation
+/// with an unknown outcome (an open operation) completes at the position operation::never.
 
 #include "runtime/checkers/history/history.hpp"
 #include "runtime/checkers/models/object_model.hpp"

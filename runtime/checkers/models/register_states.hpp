@@ -1,5 +1,6 @@
 #pragma once
-/// The object_states implementation for a register. Each distinct value is one state.
+/// Encodes the states of a register for the linearizability search. Implements object_states. Each
+/// distinct value is one state.
 
 #include "runtime/checkers/models/object_states.hpp"
 

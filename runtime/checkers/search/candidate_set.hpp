@@ -1,12 +1,13 @@
 #pragma once
-/// The set of candidates of the frontier search (frontier_search.hpp), pruned by subsumption.
+/// Holds the candidates that the linearizability search in frontier_search.hpp still considers, and
+/// drops the redundant ones.
 ///
 /// A candidate is one possible configuration at the current position of the history. A candidate
 /// consists of the object's state and two bits for each pending operation (see slot_table.hpp):
 ///
 /// - usable: the operation is a mutation that the search may still linearize.
-/// - settled: the operation may complete, because the operation is already linearized, is open, or
-///   can be linearized without a visible effect.
+/// - settled: the operation may complete, because the operation is already linearized, has an
+///   unknown outcome, or can be linearized without a visible effect.
 ///
 /// Each set bit permits more continuations. A candidate therefore subsumes another candidate that
 /// has the same state and a subset of the bits. A candidate is stored as a row of 64-bit words: the

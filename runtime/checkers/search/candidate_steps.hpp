@@ -1,7 +1,8 @@
 #pragma once
-/// The transition and pruning rules of the frontier search (frontier_search.hpp), applied to one
-/// candidate at one position of the history. See candidate_set.hpp for the terms "usable" and
-/// "settled".
+/// The rules by which the linearizability search in frontier_search.hpp advances or discards one
+/// candidate. A candidate is a possible state of the object at one position of the history, plus
+/// two bits for each pending operation. The bit "usable" says that the search may still linearize
+/// the operation. The bit "settled" says that the operation may complete (see candidate_set.hpp).
 ///
 /// The class owns only scratch memory. No rule discards the last path to a valid linearization.
 /// candidate_steps.cpp gives the argument for each rule.

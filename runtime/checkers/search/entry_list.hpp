@@ -3,8 +3,8 @@
 /// order. The Wing-Gong search removes ("lifts") an operation when linearizing the operation, and
 /// reinserts operations in LIFO order when backtracking.
 ///
-/// Entries are integer indexes, and entry 0 is a sentinel before the first event. An open operation
-/// has no completion entry.
+/// Entries are integer indexes, and entry 0 is a sentinel before the first event. An operation with
+/// an unknown outcome has no completion entry.
 ///
 /// Source: Wing and Gong 1993; Lowe 2017, section 3.
 

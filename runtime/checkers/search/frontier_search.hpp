@@ -18,9 +18,11 @@
 /// - The search never leaves a state that a remaining operation requires and that no mutation can
 ///   restore.
 ///
-/// The search is a beam search with iterative widening. A narrow beam finds most linearizations,
-/// and any linearization is a proof. An empty frontier proves non-linearizability only if the pass
-/// dropped no candidate.
+/// The search is a beam search: each pass over the history keeps only a limited number of
+/// candidates. A pass that finds a linearization proves that the history is linearizable, and a low
+/// limit usually suffices. A pass that ends with an empty frontier proves the opposite only if the
+/// limit dropped no candidate. After an inconclusive pass, the search starts again with a higher
+/// limit.
 
 #include "runtime/checkers/models/object_states.hpp"
 #include "runtime/checkers/search/search_result.hpp"

@@ -1,11 +1,11 @@
 #pragma once
-/// Assigns a slot, which is a bit position in each candidate, to each pending operation of the
-/// frontier search.
+/// Assigns a bit position (a slot) to each pending operation of the linearizability search in
+/// frontier_search.hpp. The search uses the slots to store sets of pending operations as bit masks.
 ///
-/// An operation holds a slot from invocation to completion. An open operation holds a slot until
-/// expired_slots() reports the slot. For each pending mutation, the table also keeps a mask of the
-/// pending operations that the mutation can enable. Operations are identified by their index in
-/// object_states::operations().
+/// An operation holds a slot from invocation to completion. An operation with an unknown outcome
+/// never completes, and holds its slot until expired_slots() reports the slot. For each pending
+/// mutation, the table also keeps a mask of the pending operations whose required object state the
+/// mutation can produce. Operations are identified by their index in object_states::operations().
 
 #include "runtime/checkers/models/object_states.hpp"
 #include "runtime/checkers/search/candidate_set.hpp"

@@ -1,6 +1,7 @@
 #pragma once
-/// The memoization cache of the Wing-Gong search. Stores each pair of linearized operation set and
-/// object state that the search has reached.
+/// Keeps the Wing-Gong linearizability search from exploring a configuration twice. A configuration
+/// is a pair: the set of operations linearized so far, and the resulting object state. The class
+/// stores each pair that the search has reached.
 ///
 /// The class also holds the current operation set as a bitset, with a Zobrist hash that is updated
 /// in constant time. The stored pairs are packed into blocks and indexed by an open-addressing hash

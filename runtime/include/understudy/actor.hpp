@@ -2,9 +2,9 @@
 /// The base class of Understudy's actors: a CAF actor that belongs to one cluster node.
 ///
 /// A node actor runs on the node's event loop, reads time from the node's clock, and exchanges
-/// frames (Cap'n Proto messages with an address envelope) with actors on any node. All time and I/O
-/// go through the node's ports (replaceable interfaces to the clock, network and disk), so the same
-/// actor runs in production and in the simulator.
+/// frames (Cap'n Proto messages with an address envelope) with actors on any node. The actor uses
+/// the clock, the network and the disk only through replaceable interfaces (the node's `ports`), so
+/// the same actor runs in production and in the simulator.
 
 #include "messages/frame.hpp"     // IWYU pragma: export
 #include "messages/handlers.hpp"  // IWYU pragma: export

@@ -1,7 +1,7 @@
 #pragma once
-/// Implements the virtual IP (VIP) manager port on a real network interface. A vip_worker thread
-/// adds and removes the addresses through netlink, and sends announcements and probes as raw
-/// packets. Thread-safe.
+/// Implements `vip_manager`, which acquires and releases virtual IP addresses (VIPs), on a real
+/// network interface. A vip_worker thread adds and removes the addresses through netlink, and sends
+/// raw packets that announce the addresses or probe for duplicates. Thread-safe.
 
 #include "runtime/live/addresses/vip_worker.hpp"
 #include "runtime/ports/vip_manager.hpp"

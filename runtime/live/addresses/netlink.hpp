@@ -7,7 +7,7 @@
 /// remove all secondary addresses, including the machine's own address. The prefix is instead added
 /// as a lowest-priority route, for interfaces that have no other address in the subnet.
 ///
-/// An address is also marked as deprecated. The machine then does not use the floating address as
+/// Each added address is also marked as deprecated. The machine then does not use the address as
 /// the source of outgoing connections, and a later process can recognize the addresses that this
 /// module added.
 ///

@@ -1,11 +1,12 @@
 #pragma once
-/// The thread that implements live_vip_manager. The worker executes commands to acquire and release
-/// virtual IP addresses, and releases the addresses on its own when the hold deadline passes.
+/// The worker thread that manages virtual IP addresses for live_vip_manager. The worker executes
+/// commands to acquire and release virtual IP addresses, and releases the addresses on its own when
+/// the hold deadline (the time until which this node may hold them) passes.
 ///
 /// The worker owns the netlink and packet sockets. One poll loop handles commands, kernel
-/// notifications, address claims from other hosts, and three kinds of deadlines: the hold deadline,
-/// address renewal and the end of a probe. After a process pause (SIGSTOP), the loop checks the
-/// hold deadline before any other work.
+/// notifications, ARP and neighbour packets from other hosts, and three kinds of deadlines: the
+/// hold deadline, address renewal and the end of a probe. After a process pause (SIGSTOP), the loop
+/// checks the hold deadline before any other work.
 ///
 /// The interface is identified by name. The interface may be deleted and recreated, renamed, or
 /// given another MAC address, and each change produces a vip_event. The worker also polls the

@@ -1,7 +1,8 @@
 #pragma once
-/// Implements the log port. Log records go to stderr, either as text lines or as one JSON object
-/// per line. Events (human-readable sentences) go to stdout, and in JSON mode also to stderr. The
-/// sink is thread-safe and never blocks on a slow reader (see line_output).
+/// Implements the `log_sink` interface for production. Log records go to stderr, either as text
+/// lines or as one JSON object per line. Events (human-readable sentences) go to stdout, and in
+/// JSON mode also to stderr. The sink is thread-safe and never blocks on a slow reader (see
+/// line_output).
 
 #include "runtime/ports/log_sink.hpp"
 

@@ -1,5 +1,6 @@
 #pragma once
-/// Implements the prober port with real sockets and child processes, all polled by one thread.
+/// Implements the `prober` interface, which runs health checks, with real sockets and child
+/// processes, all polled by one thread.
 ///
 /// Every probe ends by its timeout. A command that is still running at the timeout is killed
 /// together with its process group and then reaped. No results are delivered after the prober is

@@ -1,15 +1,16 @@
 #pragma once
-/// Implements the network port over UDP, for small, periodic, latency-sensitive messages such as
-/// heartbeats. Thread-safe.
+/// Implements the `network` interface over UDP, for small, periodic, latency-sensitive messages
+/// such as heartbeats. Thread-safe.
 ///
-/// Each frame is sent on every configured path, so that communication survives the failure of one
-/// cable or switch. Receivers must therefore tolerate duplicates. The network owns one socket per
-/// path, and a thread that delivers received frames through the node's actor registry.
+/// Each frame (serialized message) is sent on every configured path (physical network), so that
+/// communication survives the failure of one cable or switch. Receivers must therefore tolerate
+/// duplicates. The network owns one socket per path, and a thread that delivers received frames
+/// through the node's actor registry.
 ///
 /// A datagram is accepted only if the datagram comes from the configured address of the claimed
-/// sender, has a valid checksum and contains exactly one frame. Once per second, a Hello precedes
-/// the frames to each peer. Frames from a peer whose Hello has another cluster name or id are
-/// dropped.
+/// sender, has a valid checksum and contains exactly one frame. Once per second, a Hello message
+/// with the sender's cluster name and id precedes the frames to each peer. Frames from a peer whose
+/// Hello has another cluster name or id are dropped.
 ///
 /// ICMP "port unreachable" errors are reported to a callback, because they show that the peer's
 /// machine is up but the peer's process is not running.

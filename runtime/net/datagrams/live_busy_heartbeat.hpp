@@ -1,5 +1,6 @@
 #pragma once
-/// Implements the busy heartbeat port with UDP datagrams on the node's own address.
+/// Tells the other nodes that this node is alive while its regular heartbeats are delayed.
+/// Implements the `busy_heartbeat` interface with UDP datagrams on the node's own address.
 ///
 /// While the event loop is stalled in one long operation, a separate thread sends BusyHeartbeat to
 /// all peers every timing.heartbeat, but at least every 50 ms. The thread also sends BusyHeartbeat
@@ -8,8 +9,8 @@
 /// are delayed as well.
 ///
 /// The class owns the socket and the thread, which never waits for the event loop or the TCP links.
-/// In each pair of nodes, the dialing node takes the peer's address from the TCP link, and the
-/// other node uses the source address of received datagrams. An idle node therefore also sends
+/// In each pair of nodes, the node that opened the TCP link takes the peer's address from that
+/// link. The other node learns the address from received datagrams, so an idle node also sends
 /// occasional keepalive datagrams.
 ///
 /// An event loop that is blocked on the disk does not count as busy, so another node takes over as

@@ -1,5 +1,6 @@
 #pragma once
-/// One HTTP request and its answer, as a command makes it. Blocks.
+/// A blocking HTTP client for command-line programs. Each call sends one request and returns the
+/// response.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
@@ -10,8 +11,9 @@
 
 namespace understudy {
 
-/// `timeout`: for all of it; a connection must stand within a second.
-/// unreachable: there was certainly no request. io_failed: there may have been one, but no answer.
+/// Sends `request` to `address` and waits for the response. `timeout` limits the whole call, and
+/// connecting may take at most one second. Fails with `unreachable` if the request was certainly
+/// not sent, and with `io_failed` if the request may have been sent but no response arrived.
 result<http_response> http_call(const endpoint& address, const http_request& request,
                                 std::chrono::milliseconds timeout);
 

@@ -1,6 +1,6 @@
 #pragma once
-/// Lets other threads answer requests, although only the server's thread touches the connections.
-/// Used only inside http_server.
+/// Passes HTTP responses from any thread to the server's socket thread, the only thread that
+/// accesses the connections. Used only inside http_server.
 
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/net/http/request_reader.hpp"
@@ -21,30 +21,31 @@ namespace understudy {
 
 http_response http_error(int code, const std::string& text);
 
-/// A client, from its connection to the end of its answer.
+/// The state of one client connection, from the accept to the end of the response.
 struct http_connection {
-  /// closing: the answer is sent. What the client still sends is read and dropped: to close before
-  /// would reset the connection, and the reset overtakes the answer.
+  /// The progress of a connection. In `closing`, the response has been sent, and further input is
+  /// read and discarded. Closing earlier would cause a TCP reset, which could make the client lose
+  /// the response.
   enum class phase { reading, waiting, responding, closing, closed };
-  /// For what the client must do next: send or take some bytes.
+  /// How long the server waits for the client to send or receive more bytes.
   static constexpr std::chrono::milliseconds progress_timeout{5000};
 
   owned_socket socket;
   std::chrono::steady_clock::time_point deadline;
   phase state = phase::reading;
   request_reader reader;
-  std::size_t body_size = 0;  ///< waiting: of the request
+  std::size_t body_size = 0;  ///< The size of the request body, in the phase `waiting`.
   http_response fallback = http_error(500, "internal error");
   std::string out;
   std::size_t sent = 0;
 
   std::size_t buffered_bytes() const { return reader.body_size() + body_size + out.size(); }
-  /// Only the first counts.
+  /// Sets the response for this connection. Later calls have no effect.
   void respond(const http_response& response);
 };
 
-/// Two queues: answers for the thread that has the connections, and jobs that this thread leaves to
-/// the working thread. Once closed, it takes nothing more.
+/// Holds two queues: responses for the socket thread, and long jobs for the worker thread. After
+/// close(), the queues accept nothing.
 struct http_mailbox : std::enable_shared_from_this<http_mailbox> {
   using change = std::function<void(http_connection&)>;
 
@@ -52,12 +53,12 @@ struct http_mailbox : std::enable_shared_from_this<http_mailbox> {
 
   void post(std::uint64_t connection, change update);
   std::vector<std::pair<std::uint64_t, change>> take_changes();
-  /// Readable when there is something to take.
+  /// Returns a descriptor that becomes readable when take_changes() has something to return.
   int wakeup_descriptor() const { return bell_.get(); }
   void wake() const;
 
   void add_job(std::function<void()> job);
-  /// Runs jobs until it is closed.
+  /// Runs the queued jobs on the calling thread until close() is called.
   void run_jobs();
   void close();
 

@@ -1,20 +1,22 @@
 #pragma once
-/// Answers HTTP/1.1: a server for the admin interface, of any number of clients of any speed.
+/// The HTTP/1.1 server for the admin interface. Slow clients do not delay other clients.
 ///
-/// One thread has all the sockets and never waits for one of them, for a handler or for an answer;
-/// a second one does what takes long (http_reply::work). A request that waits for the cluster is an
-/// entry in a table, and holds no thread.
+/// One thread serves all sockets and never blocks. A second thread runs long jobs (see
+/// http_reply::run_on_worker()). A request that waits for the cluster occupies no thread.
 ///
-/// Bounds: what request_reader takes; 1,024 connections and 128 MiB in all, beyond which the oldest
-/// that does not wait for its answer is closed; 512 requests that wait, beyond which POST is
-/// refused with 503; 10 s for a head, 5 s without progress for bodies and answers. One request per
-/// connection.
+/// Limits, in addition to the size limits in request_reader.hpp:
+/// - Each connection carries one request.
+/// - Beyond 1,024 connections or 128 MiB of buffers in total, the server closes the oldest
+///   connection that is not waiting for a response.
+/// - While 512 requests are waiting for a response, further POST requests get status 503.
+/// - The request line and headers must arrive within 10 s. A request body or a response may make no
+///   progress for at most 5 s.
 ///
-/// Refused with 403: what a page of another site may have sent from an operator's browser. That is
-/// a request whose Origin is not the Host, or whose Host is none of this server's names: a name
-/// that leads here may belong to anybody (DNS rebinding). IP addresses and names without a dot are
-/// always its own. Balancers and monitors, which use names of their own, may ask for /healthz,
-/// /readyz and /metrics under any name.
+/// To block requests that another web site sends through an operator's browser, the server responds
+/// with status 403 in two cases. In the first, the Origin header differs from the Host header. In
+/// the second, the Host header is not one of this server's names (DNS rebinding). IP addresses and
+/// names without a dot always count as this server's names. /healthz, /readyz and /metrics are
+/// served under any name, because load balancers and monitors use their own names.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
@@ -32,16 +34,16 @@ namespace understudy {
 
 struct http_mailbox;
 
-/// The answer to one request, to be given from any thread, now or later. Copies share it; the first
-/// that is given counts.
+/// A handle for responding to one HTTP request, from any thread and at any time. Copies refer to
+/// the same request, and only the first response is sent.
 class http_reply {
  public:
   void send(http_response response) const;
   /// Sets the response that is sent if send() is not called within `timeout`, or if the last copy
   /// of this reply is destroyed. The latest fallback applies. The default is status 500.
   void set_fallback(std::chrono::milliseconds timeout, http_response fallback) const;
-  /// Has the server's working thread run `job`, after those that came before. What it throws
-  /// becomes status 500.
+  /// Queues `job` for the server's worker thread, which runs jobs in order. If `job` throws, the
+  /// response has status 500.
   void run_on_worker(std::function<void()> job) const;
 
  private:
@@ -54,11 +56,13 @@ class http_reply {
 
 class http_server {
  public:
-  /// Called on the thread that has the sockets: it must not wait, and computes little.
+  /// The callback for each HTTP request. Runs on the socket thread, so it must return quickly and
+  /// must not block.
   using handler = std::function<void(http_request, const http_reply&)>;
 
-  /// Takes the port; connections wait until serve(). `names`: what clients may call this server,
-  /// beside `where` and this machine's own name. Errors are as listen_on() has them.
+  /// Listens on `address`. Connections wait until serve() is called. `names` lists the accepted
+  /// host names in addition to the host of `address` and this machine's name. Returns the errors of
+  /// listen_on().
   static result<std::unique_ptr<http_server>> bind(const endpoint& address,
                                                    std::vector<std::string> names = {});
   ~http_server();

@@ -1,6 +1,6 @@
 #pragma once
 /// Recognizes requests that a page of another web site may have sent from an operator's browser.
-/// Rules, no sockets.
+/// The module performs no I/O.
 
 #include "runtime/net/http/message.hpp"
 
@@ -9,10 +9,10 @@
 
 namespace understudy {
 
-/// Why it is refused; empty: it is not. A browser names the page's site in Origin and, of any
-/// request, the name under which it found this server in Host. That name may belong to the page's
-/// author, who lets it lead here (DNS rebinding). IP addresses, names without a dot and `names` may
-/// not.
+/// Returns the reason for rejecting a request with `headers`, or an empty string to accept the
+/// request. A browser sends the requesting page's site in Origin, and the name that it used for
+/// this server in Host. An attacker can point their own name at this server (DNS rebinding). Host
+/// must therefore be an IP address, a name without a dot, or one of `names`.
 std::string check_origin(const http_headers& headers, const std::vector<std::string>& names);
 
 }  // namespace understudy

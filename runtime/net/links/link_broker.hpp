@@ -1,12 +1,14 @@
 #pragma once
-/// The links of one node: a full mesh with one TCP connection per pair of nodes.
+/// The link broker, the actor that connects this node to all other nodes. Each pair of nodes has
+/// one TCP connection, called a link.
 ///
 /// The broker owns the sockets and runs the handshake. `peer_admission` decides which nodes may
 /// link, `link_peer` holds the state per node, and `link_writer` sends the queued frames.
 ///
-/// In each pair, the node with the smaller name dials. While the link is down, the other node sends
-/// reconnect requests: that node connects, sends Hello and is disconnected, and the first node then
-/// dials immediately. A restarted node therefore does not wait for the backoff of its peers, and
+/// In each pair, the node with the smaller name opens the link. While the link is down, the node
+/// with the larger name sends reconnect requests. For such a request, it connects, sends the
+/// handshake message (Hello) and is disconnected. The node with the smaller name then opens the
+/// link immediately. A restarted node therefore does not wait for the backoff of its peers, and
 /// both nodes notice when no process listens at the other's address.
 ///
 /// Receives: frames from peers (delivered through the node's actor registry), link_flush,

@@ -2,8 +2,9 @@
 /// The handshake of the links between nodes: builds, parses and validates the first frame of a
 /// connection. The module performs no I/O.
 ///
-/// The dialing node sends Hello and waits. The accepting node either replies with Hello, or sends
-/// HelloRejected and closes the connection. No other frame is accepted before a valid Hello.
+/// The connecting node sends a Hello message and waits. The accepting node either replies with
+/// Hello, or sends HelloRejected and closes the connection. No other frame is accepted before a
+/// valid Hello.
 
 #include <understudy/config.hpp>
 

@@ -1,6 +1,7 @@
 #pragma once
-/// Implements the network port over the TCP links. send() queues a frame in the peer's outbox, and
-/// wakes the link broker once per batch of frames. Thread-safe.
+/// Implements the `network` interface over the TCP connections between nodes. send() adds a frame
+/// (serialized message) to the peer's send queue. Once per batch of frames, send() also wakes the
+/// link broker, the actor that writes to the sockets. Thread-safe.
 
 #include <understudy/config.hpp>
 

@@ -1,6 +1,7 @@
 #pragma once
-/// One other node of the cluster, as the link broker sees it: the established connection to the
-/// node, the writer for that connection, and the state of reconnecting.
+/// The state of the TCP connection to one other node: the established connection, the writer for
+/// that connection, and the attempts to reconnect. The link broker, the actor that owns the
+/// sockets, keeps one such object per node.
 
 #include "messages/wire.hpp"
 #include "runtime/net/links/link_writer.hpp"

@@ -3,7 +3,7 @@
 ///
 /// The writer calls send() on the socket directly. Only the bytes that the socket does not accept
 /// go through CAF's write buffer, which costs two more system calls. While CAF's buffer holds
-/// bytes, the writer is blocked and frames stay in the bounded outbox (backpressure).
+/// bytes, the writer is blocked and frames stay in the bounded send queue (backpressure).
 
 #include "runtime/net/links/frame_stager.hpp"
 #include "runtime/net/links/outbox.hpp"

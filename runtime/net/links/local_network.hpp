@@ -1,7 +1,7 @@
 #pragma once
-/// Implements the network port for nodes that run in the same process. A frame is passed directly
-/// to the receiving node's actor registry, without copying. All nodes of the process share one
-/// instance. Thread-safe.
+/// Implements the `network` interface for nodes that run in the same process. A frame is passed
+/// directly to the receiving node's actor registry, without copying. All nodes of the process share
+/// one instance. Thread-safe.
 
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"

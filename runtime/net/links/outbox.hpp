@@ -3,8 +3,9 @@
 /// queue. A frame counts against the byte limit until the kernel has accepted the frame, so a peer
 /// that stops reading cannot consume more memory.
 ///
-/// Heartbeat and Leave frames overtake all other frames and are exempt from the byte limit, because
-/// a full queue must not make this node appear dead. At most 16 such frames are queued.
+/// Heartbeat frames and Leave frames (shutdown announcements) overtake all other frames and are
+/// exempt from the byte limit, because a full queue must not make this node appear dead. At most 16
+/// such frames are queued.
 
 #include <understudy/error.hpp>
 

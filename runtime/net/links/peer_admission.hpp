@@ -1,6 +1,6 @@
 #pragma once
-/// Admission control for links: decides whether a Hello may establish a link, and reports
-/// rejections.
+/// Decides whether to accept a TCP connection with another node, based on that node's handshake
+/// message (Hello). Also reports rejections.
 ///
 /// The stateless rules are in link_hello.hpp and runtime/cluster/cluster_identity.hpp. This class
 /// adds the rules that depend on earlier handshakes: detection of a cloned node, and tolerance of

@@ -1,6 +1,7 @@
 #pragma once
 /// The catalog of the faults that the simulator can inject. One table gives each kind's name in
-/// plan files, number of target nodes, range of `amount`, and weight in generated plans.
+/// plan files, number of target nodes, valid strengths (`amount`), and relative frequency in
+/// randomly generated fault plans.
 
 #include <cstdint>
 #include <span>

@@ -1,5 +1,6 @@
 #pragma once
-/// Executes fault plans in a simulation. Implements simulation::play() and simulation::heal_all().
+/// Injects the faults of a fault plan (a timed list of faults) into a simulation, and undoes them.
+/// Implements simulation::play() and simulation::heal_all().
 
 #include "runtime/simulation/faults/fault_plan.hpp"
 

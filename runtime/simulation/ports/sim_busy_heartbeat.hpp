@@ -1,7 +1,8 @@
 #pragma once
-/// The simulated busy_heartbeat port of one incarnation. The port reports a peer as busy while the
-/// peer is stalled (node::stall()), unless the link from the peer is cut. The port reads the peer's
-/// state directly and schedules no events.
+/// Simulates busy heartbeats, with which a node tells its peers that it is alive although its event
+/// loop is blocked. A peer is reported as busy while the peer is stalled (node::stall()), unless
+/// the link from the peer is cut. The implementation reads the peer's state directly and schedules
+/// no events.
 
 #include "runtime/ports/busy_heartbeat.hpp"
 

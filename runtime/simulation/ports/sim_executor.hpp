@@ -1,9 +1,9 @@
 #pragma once
-/// The simulated executor port, which runs a node's disk jobs.
+/// The simulated implementation of the `executor` interface, which runs a node's disk jobs.
 ///
-/// The jobs of one lane run sequentially, and each job takes a random amount of virtual time. A
-/// job's code executes at the job's completion time. If the node crashes earlier, only a random
-/// prefix of the job's disk operations takes effect (see disk_access::fail_after()).
+/// The jobs of one lane (job queue) run sequentially, and each job takes a random amount of virtual
+/// time. A job's code executes at the job's completion time. If the node crashes earlier, only a
+/// random prefix of the job's disk operations takes effect (see disk_access::fail_after()).
 
 #include "runtime/ports/executor.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"

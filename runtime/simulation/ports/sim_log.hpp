@@ -1,6 +1,7 @@
 #pragma once
-/// The simulated log port. Log messages go to the run's timeline and trace hash. A log message
-/// about an actor that failed an ensure() check fails the run.
+/// The simulated implementation of the `log_sink` interface. Log messages go to the run's
+/// chronological log (the timeline), and into the hash that tests use to verify determinism. A log
+/// message about an actor that failed an ensure() check fails the run.
 
 #include "runtime/ports/log_sink.hpp"
 

@@ -6,12 +6,13 @@
 ///
 /// Frames arrive in FIFO order, with two exceptions: injected reordering, and small frames that
 /// overtake a large frame (runtime/net/links/frame_stager.hpp). A frame in flight is delivered to
-/// the receiver's current incarnation, even if the sender has crashed. A cut link silently drops
+/// the receiver's current process, even if the sender has crashed. A cut link silently drops
 /// frames, including frames in flight. send() returns errc::unreachable if the receiver is down,
 /// and errc::overloaded if more than 64 MiB would be in flight on the link.
 ///
-/// Link rules stay active until the rules are changed or healed. A burst is a temporary
-/// network-wide fault that applies in addition to the rules.
+/// The settings of a link, such as delay and loss, stay active until they are changed. heal()
+/// resets the settings that inject faults. A burst is a temporary fault on all links that applies
+/// in addition to these settings.
 
 #include "messages/frame.hpp"
 #include "runtime/node/context.hpp"
@@ -131,9 +132,10 @@ class sim_network {
   void heal_link(std::string_view from, std::string_view to);
   /// Holds the frames from `from` to `to` for `length`, and then delivers all held frames at once.
   void clog(std::string_view from, std::string_view to, duration length);
-  /// Ends the injected network faults: cut links, held frames (clog()) and temporary network-wide
+  /// Ends the injected network faults: cut links, clogged links (clog()) and temporary network-wide
   /// faults (start_burst()). Also disables loss, duplication, reordering and corruption. The
-  /// configured delays and bandwidth limits stay in effect.
+  /// configured delays and bandwidth limits stay in effect. Frames that clog() has already delayed
+  /// keep their arrival times.
   void heal();
 
   // -- temporary faults, which apply in addition to the link rules and end after `length`

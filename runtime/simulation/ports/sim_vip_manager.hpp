@@ -1,10 +1,11 @@
 #pragma once
 /// Simulates virtual IP addresses (VIPs). vip_tracker records which node holds a group's addresses
-/// at each virtual time, and creates the vip_manager port of each simulated node.
+/// at each virtual time, and creates each simulated node's implementation of the `vip_manager`
+/// interface.
 ///
 /// The test owns the tracker, which must outlive the simulated nodes. A node holds the addresses
-/// until the node releases the addresses or the lifetime expires on the node's clock. As with
-/// address lifetimes in the Linux kernel, expiry also applies to a paused, partitioned or dead
+/// until the node releases the addresses or the addresses' lifetime expires on the node's clock. As
+/// with address lifetimes in the Linux kernel, expiry also applies to a paused, partitioned or dead
 /// node. A dead node therefore counts as a holder until the lifetime expires. Releases and
 /// callbacks take a short random time.
 

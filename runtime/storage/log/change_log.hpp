@@ -3,8 +3,8 @@
 /// Raft vote.
 ///
 /// One actor at a time owns the log, and only that actor may call the log. Blocking I/O runs on the
-/// executor. Entries are opaque to the log, and are stored in the same encoding as on the wire
-/// (message::LogEntry).
+/// executor (the node's background threads). Entries are opaque to the log, and are stored in the
+/// same encoding as on the wire (message::LogEntry).
 ///
 /// By default, "durable" means synced to disk. With log_options::sync_interval, "durable" only
 /// means written. Such an entry survives a process crash immediately, and survives a power loss
@@ -14,10 +14,10 @@
 /// on_durable callback reports progress in index order.
 ///
 /// A failed write or sync is fatal and is reported through on_failure. The owner must then stop,
-/// and the replica must be reopened from disk. A full disk is not fatal. is_full() becomes true
-/// while preallocated space still has room for entries and votes. Records that no longer fit wait
-/// in memory, and the log retries automatically. The owner should stop appending while is_full() is
-/// true.
+/// and the replica must be reopened from disk. A full disk is not fatal. is_full() gives early
+/// warning: it becomes true while the preallocated space can still hold some entries and votes.
+/// Records that no longer fit wait in memory, and the log retries automatically. The owner should
+/// stop appending while is_full() is true.
 ///
 /// See Ongaro's Raft thesis, 3.5 and 3.8. The segment files follow LogCabin and Kafka.
 

@@ -1,6 +1,6 @@
 #pragma once
-/// An in-memory cache of the most recent entries of a change log. The cache holds a contiguous
-/// suffix of the log.
+/// An in-memory cache of the most recent entries of a replica's write-ahead log. The cache holds a
+/// contiguous suffix of the log.
 ///
 /// The cache is bounded in bytes. Entries that are not yet durable are never evicted, even above
 /// the bound, because those entries cannot be read from disk.

@@ -1,9 +1,10 @@
 #pragma once
-/// The in-memory index of a change log: the epoch and the file location of each entry.
+/// The in-memory index of a replica's write-ahead log. For each entry, the index holds the epoch
+/// (Raft term) and the file location: a segment file and an offset in that file.
 ///
 /// The index takes four bytes per entry for the offset. Epochs and segment numbers are run-length
 /// encoded. An entry's epoch is indexed when the entry is appended. The location is indexed later,
-/// when the entry is assigned to a group commit.
+/// when the entry is assigned to a group commit (a batch of records that are written together).
 ///
 /// Invariants: log indexes are contiguous, epochs never decrease, and offsets increase within a
 /// segment.

@@ -1,9 +1,11 @@
 #pragma once
-/// The state that all background I/O jobs of one change log share: the disk, the directory, and the
-/// gates that fence the jobs when the log is reopened.
+/// The state that all background I/O jobs of one write-ahead log share: the disk, the directory and
+/// the gates. A gate is a mutex that can be closed permanently. A job holds a gate while the job
+/// modifies files.
 ///
-/// Closing a gate waits for the running job and makes all queued jobs fail. A new log instance
-/// closes the gates of the previous instance, and so gains exclusive access to the directory.
+/// The gates keep old jobs from modifying the files after the log is reopened. The new log instance
+/// first closes the gates of the previous instance. Closing a gate waits for the running job and
+/// makes all queued jobs fail. The new instance then has exclusive access to the directory.
 
 #include <understudy/error.hpp>
 

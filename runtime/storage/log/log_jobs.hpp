@@ -1,11 +1,13 @@
 #pragma once
-/// The blocking I/O jobs of the change log, which run on the executor: writing a group of records,
-/// syncing, reading, and preallocating and deleting segments.
+/// The blocking I/O jobs of the write-ahead log, which run on the executor (the node's background
+/// threads). The jobs write a batch of records, sync, read, and preallocate or delete segment
+/// files.
 ///
 /// A job shares ownership of all objects that the job uses, so the job may outlive the log and the
-/// log's owner. Jobs that modify files run behind a gate (see log_files.hpp). Reopening the
-/// directory closes the gates, which waits for running jobs and makes queued jobs fail. Jobs never
-/// throw. The log reads a job's outcome after the executor has reported completion.
+/// actor that uses the log. A job that modifies files holds a gate, which is a mutex that can be
+/// closed permanently (see log_files.hpp). Reopening the directory closes the gates, which waits
+/// for running jobs and makes queued jobs fail. Jobs never throw. The log reads a job's outcome
+/// after the executor has reported completion.
 
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/log/log_files.hpp"

@@ -17,9 +17,10 @@
 ///   40  u64  commit    highest commit index known when the record was written
 ///   48       payload   padded with zeros to a multiple of 8 bytes
 ///
-/// Numbers are little endian. A group is the set of records in one group commit. Without a sync
-/// interval, a group is written only after the previous group was synced. An invalid record is
-/// therefore corruption if a record of a later group follows, and a torn write otherwise.
+/// Numbers are little endian. A group is a batch of records that are written together (a group
+/// commit). Unless the log is configured to sync only periodically, a group is written only after
+/// the previous group was synced. A crash can therefore tear only the last group. An invalid record
+/// that is followed by a later group is corruption. Any other invalid record is a torn write.
 ///
 /// Invariant: a record passes its checksum only at the location that the record was written for.
 /// The checksum seed derives from the segment's unique file name. Neither stale data in reused disk

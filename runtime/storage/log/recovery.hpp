@@ -3,17 +3,19 @@
 /// writes. All functions block.
 ///
 /// scan_log() only reads. repair_log() then makes the disk match the result of the scan:
-/// - The newest group commit is rewritten and synced. A process that was killed before a sync, or
-///   whose sync failed, leaves data that is readable from the page cache but may never reach the
-///   disk.
+/// - The newest group commit (the last batch of records written together) is rewritten and synced.
+///   A process that was killed before a sync, or whose sync failed, leaves data that is readable
+///   from the page cache but may never reach the disk.
 /// - The remains of a torn write are overwritten with zeros.
 /// - Segments without records are deleted.
 ///
-/// An invalid record is treated as a torn tail only if no later group follows. Corruption within
-/// the newest group is therefore indistinguishable from a torn write. After a power loss with a
-/// sync interval, any unsynced group may be the last complete group. A transient read error
-/// destroys no data, because a tail is read twice before truncation (see open_log.cpp) and records
-/// are verified before they are rewritten.
+/// An invalid record that is followed by a later group commit is corruption. Any other invalid
+/// record is treated as a torn write, and the log is truncated there. Corruption within the newest
+/// group commit therefore looks like a torn write. The rule is weaker after a power loss in a log
+/// that syncs only periodically: the log may then end after any unsynced group commit.
+///
+/// A transient read error destroys no data. The end of the log is read twice before truncation (see
+/// open_log.cpp), and records are verified before they are rewritten.
 ///
 /// The functions fail with `corrupted` (naming the file and offset of the first invalid byte),
 /// `newer_format` or a disk error.

@@ -1,19 +1,24 @@
 #pragma once
-/// A write-ahead log in segment files with group commit. Implements change_log on the disk and
-/// executor ports.
+/// A write-ahead log in segment files with group commit. This class implements change_log. Files
+/// are accessed through the disk interface, and blocking I/O runs on the executor (background
+/// threads with one queue per `lane`).
 ///
 /// The log owns the index of its entries, a cache of the newest entries, and the files. At most one
 /// write runs at a time (lane::log). Records that are appended during that write form the next
-/// group. The next segment is preallocated (lane::bulk) as soon as a segment is started, so a full
-/// disk is detected one segment ahead: is_full() becomes true while the current segment still has
-/// space for votes and accepted entries. Preallocation on a full disk is retried every 500 ms.
+/// group.
+///
+/// A full disk is detected one segment ahead. As soon as a segment is started, the log preallocates
+/// the next segment (lane::bulk). If the disk is full, is_full() becomes true. The current segment
+/// then still has space for votes and for entries that were already accepted. Preallocation on a
+/// full disk is retried every 500 ms.
 ///
 /// Callbacks go to the actor that called attach() last. The executor reports a job's completion to
-/// the actor that started the job, so attach() requests the outstanding completions again.
+/// the actor that started the job, which may be a previous owner. attach() therefore asks the
+/// executor to report the unfinished jobs to the new owner.
 ///
-/// With a sync interval, a group of entries is written without a sync. A timer starts the sync
-/// (lane::sync), and later groups are written concurrently. The synced records always form a prefix
-/// of the log, because a segment is synced before the next segment is written.
+/// If log_options::sync_interval is set, a group of entries is written without a sync. A timer
+/// starts the sync (lane::sync), and later groups are written concurrently. The synced records
+/// always form a prefix of the log, because a segment is synced before the next segment is written.
 ///
 /// Invariants: synced_ <= durable_ <= last_index(). A record counts as synced only after a sync
 /// that began after the record's write returned. After any failed write or sync, the log writes

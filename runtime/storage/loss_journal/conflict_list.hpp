@@ -1,10 +1,11 @@
 #pragma once
-/// Tracks the keys with the most write conflicts under multi-writer replication. An operator who
-/// investigates lost writes needs these hot keys more than the individual requests.
+/// Tracks the keys that replicas most often write concurrently under multi-writer replication. Such
+/// a conflict can discard one of the writes. The list of these keys shows an operator where writes
+/// are being lost.
 ///
 /// Each replica counts conflicts per key and periodically writes the list to a file next to the
-/// loss journal, where the `losses` command reads the list. Memory is bounded: when too many keys
-/// are tracked, the keys with few conflicts are evicted.
+/// loss journal (the on-disk record of discarded writes). The `losses` command reads that file.
+/// Memory is bounded: when too many keys are tracked, the keys with few conflicts are evicted.
 
 #include <understudy/error.hpp>
 

@@ -1,11 +1,13 @@
 #pragma once
-/// The records of the loss journal. A loss is a write that a replica executed and later discarded:
-/// either one request or the remainder of a log entry. The record describes the request, when and
-/// where the request was executed, and why the write was discarded.
+/// The records of the loss journal, in which a replica keeps the writes that it executed and later
+/// discarded. Such a write is called a loss. A loss usually describes one request. One further loss
+/// can stand for all changes of a log entry that are not listed as individual requests. A record
+/// holds the request, when and where the request was executed, and why the write was discarded.
 ///
-/// A loss is identified by the discarded log entry and the request's position in that entry, so the
+/// A loss is identified by the discarded log entry and the request's position in that entry. This
 /// key is the same on every node and in every attempt to journal the loss. A later loss_update
-/// changes the state of a loss. Times are wall clock times in milliseconds.
+/// changes the state of a loss, for example when the write turns out to have survived. Times are
+/// wall clock times in milliseconds.
 
 #include <understudy/error.hpp>
 

@@ -2,9 +2,10 @@
 /// The file format and file I/O of the loss journal, which records discarded writes. All functions
 /// block, so call them only from executor jobs, during startup or from CLI commands.
 ///
-/// The replica writes files named "<number>.losses". The process that replays lost writes writes
-/// files named "<number>.replays". Each writer instance starts a new file, so records are never
-/// appended after a torn write. All numbers are little endian. A file starts with a 48-byte header:
+/// The replica writes files named "<number>.losses". A separate process that replays (re-executes)
+/// lost writes creates files named "<number>.replays". Each writer instance starts a new file, so
+/// records are never appended after a torn write. All numbers are little endian. A file starts with
+/// a 48-byte header:
 ///
 ///   u64  magic
 ///   u32  format version
@@ -17,10 +18,10 @@
 /// Each record then has a length (u32), a zero (u32), a checksum (u64, the XXH3 of the payload
 /// seeded by file number and offset) and the payload, which is a message::LossEntry.
 ///
-/// Invariants: records survive a crash once append() has succeeded. All readable records in older
-/// files are durable, and so are the records in the newest file after loss_writer::open(). The
-/// files exceed `bytes_max` by at most one append. Beyond that size, the oldest files are deleted
-/// and their losses are counted as dropped.
+/// Invariants: records survive a crash once append() has succeeded. All readable records in the
+/// files before the newest file are durable. loss_writer::open() makes the records in the newest
+/// file durable too. The files exceed `bytes_max` by at most one append. Beyond that size, the
+/// oldest files are deleted and their losses are counted as dropped.
 ///
 /// The functions fail with `newer_format` or a disk error. Bytes that fail their checksum are
 /// counted and skipped.

@@ -1,21 +1,24 @@
 #pragma once
-/// The loss journal of a replica. The replica records writes here before discarding them, and the
-/// journal tracks whether each write is really lost.
+/// The loss journal keeps the writes that a replica executed and must discard, so that an operator
+/// can inspect or re-execute them. The replica first records each write here (as a "loss") and then
+/// discards the write. The journal also tracks whether each write is really lost.
 ///
-/// The journal is part of the replica's store and is used by one actor at a time. Disk writes run
-/// on the executor's log lane. Adding a loss is idempotent (see loss_key), so a replica that was
-/// interrupted between journaling and discarding an entry simply journals the entry again. A loss
-/// is tracked and counted as soon as the disk write starts, because the entry may be committed
-/// before that write completes.
+/// The journal is part of the replica's on-disk data and is used by one actor at a time. Disk
+/// writes run in the background, on the executor's queue for log writes. Adding a loss is
+/// idempotent (see loss_key), so a replica that was interrupted between journaling and discarding
+/// an entry simply journals the entry again. A loss is tracked and counted as soon as the disk
+/// write starts, because the replicas may commit the log entry after all before that disk write
+/// completes.
 ///
 /// A write turns out not to be lost if another replica kept the entry or the client's retry was
 /// executed. The journal then appends a loss_update. Updates are written asynchronously, and are
 /// derived from the log again after a crash. A failed write of updates is retried with the next
 /// update, or after a bounded exponential backoff.
 ///
-/// A separate process replays lost writes. While any write is lost, the journal polls that
-/// process's updates every few seconds. The size of the files is bounded (see loss_files.hpp). If
-/// add() reports a disk error, the losses do not count as journaled.
+/// A separate process replays (re-executes) lost writes and stores the outcomes in files of its
+/// own. While any write is lost, the journal reads those files every few seconds. The size of the
+/// files is bounded (see loss_files.hpp). If add() reports a disk error, the losses do not count as
+/// journaled.
 
 #include "runtime/node/context.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"

@@ -1,10 +1,13 @@
 #pragma once
-/// Wraps one RocksDB database, which a rocks_state shares with the cursors that read the database.
+/// Wraps one RocksDB database, which holds the records of one replica. A rocks_state owns the
+/// database and shares it with cursors, which read records from other threads.
 ///
 /// The rocks_state closes the database on destruction, even if cursors still exist. The files are
-/// then free for the next owner, and the cursors fail with `wrong_owner`. The RocksDB key of a
-/// record is the hash slot (2 bytes, big endian) followed by the record's key, so each slot is a
-/// contiguous key range. The state's metadata is stored under one key that sorts after all records.
+/// then free for the next owner, and the cursors fail with `wrong_owner`.
+///
+/// Keys are hashed to a fixed number of buckets, called slots. The RocksDB key of a record is the
+/// slot number (2 bytes, big endian) followed by the record's key, so each slot is a contiguous key
+/// range. The state's metadata is stored under one key that sorts after all records.
 
 #include <understudy/error.hpp>
 

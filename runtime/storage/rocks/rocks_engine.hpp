@@ -1,10 +1,11 @@
 #pragma once
-/// The state engine that stores a replica's records in RocksDB. The engine supports states larger
-/// than memory, and restarts without loading the records.
+/// The storage engine that keeps a replica's records in RocksDB. The records may be larger than
+/// memory, and a restart does not need to load them.
 ///
-/// The replica's change log is the source of truth, so RocksDB's own write-ahead log is disabled.
-/// The data on disk always equals the state after some log entry, and is flushed only after the
-/// change log has synced that entry. A restart replays the later entries.
+/// The replica's change log (its log of replicated entries) is the source of truth, so RocksDB's
+/// own write-ahead log is disabled. The data on disk always equals the state after some log entry,
+/// and is flushed only after the change log has synced that entry. A restart replays the later
+/// entries.
 ///
 /// create() and open() fail with `not_found`, `newer_format`, `disk_full`, `io_failed` or
 /// `corrupted`. The last error means that RocksDB detected corruption on opening, or that earlier

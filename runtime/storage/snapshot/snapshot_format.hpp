@@ -8,10 +8,12 @@
 /// payload. The checksum is the XXH3 of the payload, seeded by salt, offset, length and kind. Only
 /// the last block has the kind `end`. Numbers are little endian.
 ///
-/// Snapshots are fuzzy, as in ZooKeeper (Hunt et al. 2010, section 4.3). The sessions, epochs and
-/// members are exact as of `index`. Each record has its value as of some entry in [index,
-/// consistent_index]. Log entries hold whole records, so replaying the entries after `index` yields
-/// an exact state once `consistent_index` is reached.
+/// Writes continue while a snapshot is taken, so the snapshot is fuzzy, as in ZooKeeper (Hunt et
+/// al. 2010, section 4.3). The client sessions, the history of epochs (Raft terms) and the group
+/// members are exact as of the log entry `index`. Each record has its value as of some entry from
+/// `index` to `consistent_index`, the last entry applied when the snapshot ended. To get an exact
+/// state, a replica loads the snapshot and then replays the log from `index` to `consistent_index`.
+/// Replaying an entry twice is harmless, because log entries hold whole records.
 ///
 /// If the state engine persists the records itself (see persistent_state.hpp), a snapshot for local
 /// use contains no records. Instead, a `store` block names the database, which holds the state as

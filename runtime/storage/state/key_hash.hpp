@@ -1,6 +1,6 @@
 #pragma once
-/// The hash function that assigns record keys to slots. A scan visits the records slot by slot, and
-/// a key never changes its slot.
+/// The hash function that assigns each record key to a slot, one of a fixed number of buckets in a
+/// partition. A scan visits the records slot by slot, and a key never changes its slot.
 
 #include <cstdint>
 #include <string_view>

@@ -2,8 +2,9 @@
 /// The in-memory implementation of a replica's key-value state. At startup, the state is rebuilt
 /// from a snapshot and the change log.
 ///
-/// The state owns copies of all keys and values. Each record is one allocation, and each hash slot
-/// has its own small hash table. Keys and values may each be up to 4 GiB.
+/// The state owns copies of all keys and values. Each record is one allocation. Keys are hashed to
+/// a fixed number of buckets (slots), and each slot has its own small hash table. Keys and values
+/// may each be up to 4 GiB.
 
 #include "runtime/storage/state/state.hpp"
 

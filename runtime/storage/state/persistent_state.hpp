@@ -1,7 +1,7 @@
 #pragma once
-/// The additional interface of a replica state that is stored on disk. Such a state can be flushed,
-/// so that snapshots need not contain the records, and can be read from other threads through a
-/// cursor.
+/// The extra operations of a replica's key-value state that is stored on disk. The state can be
+/// flushed to disk, so that snapshots need not contain the records. Other threads can read the
+/// state through a cursor.
 ///
 /// Invariant: the data on disk equals the state after some log entry, and the change log has synced
 /// that entry (see state::prepare_apply()).

@@ -1,7 +1,7 @@
 #pragma once
-/// Computes an etag for a list of records, so that a client can detect whether the records have
-/// changed. The same keys and values in the same order yield the same digest. The digest is never
-/// 0.
+/// Computes a digest (a hash that serves as an etag) of a list of records, so that a client can
+/// detect whether the records have changed. The same keys and values in the same order yield the
+/// same digest. The digest is never 0.
 
 #include "runtime/storage/state/record_bytes.hpp"
 

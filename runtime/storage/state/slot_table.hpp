@@ -1,6 +1,6 @@
 #pragma once
-/// A small hash table that holds the records of one hash slot, with one allocation (block) per
-/// record.
+/// A small hash table that holds the records of one slot. A slot is one of the fixed buckets to
+/// which a partition's keys are hashed. Each record is stored in one allocation, called a block.
 ///
 /// A block has the layout [key length u32][value length u32][value][key]. The value starts at
 /// offset 8, which provides the 8-byte alignment that Cap'n Proto requires. The table uses open

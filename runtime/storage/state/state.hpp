@@ -1,16 +1,17 @@
 #pragma once
 /// The key-value state machine of one replica of a partition. The state holds only committed
-/// changes. A leader executes requests on an overlay of uncommitted changes.
+/// changes. A leader keeps its uncommitted changes in a separate layer on top of the state, and
+/// executes requests against that layer.
 ///
 /// Each change log entry is applied atomically, so after a crash an on-disk state (see
 /// persistent_state.hpp) equals the state after some entry. Keys are hashed to a fixed number of
-/// slots. A key never changes its slot, so an incremental scan by slot visits every record that
-/// exists throughout the scan, despite concurrent writes.
+/// buckets, called slots. A key never changes its slot, so an incremental scan by slot visits every
+/// record that exists throughout the scan, despite concurrent writes.
 ///
-/// A state belongs to one replica's store and is not thread-safe. Methods throw state_failure if
-/// the disk fails or holds corrupted records, and the replica must then be reopened. The exception
-/// is `disk_full` from apply(): the state is unchanged, and the same entry may be applied again
-/// once prepare_apply() returns true.
+/// A state belongs to one replica and is not thread-safe. Methods throw state_failure if the disk
+/// fails or holds corrupted records, and the replica must then be reopened. The exception is
+/// `disk_full` from apply(): the state is unchanged, and the same entry may be applied again once
+/// prepare_apply() returns true.
 
 #include <understudy/error.hpp>
 

@@ -3,10 +3,10 @@
 /// (runtime/storage/rocks).
 ///
 /// Each on-disk state has its own subdirectory in the replica's `records` directory, named after
-/// the state's number. A state becomes valid only when a snapshot references the state (see
-/// store_name). A state that was still being filled during a crash is therefore never mistaken for
-/// complete, and is deleted at the next startup. The I/O functions block, so call them only from
-/// executor jobs or during startup.
+/// the state's number. A new state is first filled with records. The state becomes valid when a
+/// snapshot file names that state (see store_name). If a crash interrupts the filling, no snapshot
+/// names the incomplete state, and the next startup deletes that state. The I/O functions block, so
+/// call them only from executor jobs or during startup.
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/storage/state/persistent_state.hpp"

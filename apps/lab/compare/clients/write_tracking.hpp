@@ -3,8 +3,8 @@
 ///
 /// with_write_tracking() wraps a service so that the write ID is stored in the same atomic change
 /// as the write's effect. The ID is therefore present, lost or duplicated exactly when the effect
-/// is. Each client assigns consecutive IDs to the client's writes to one key, so the IDs compress
-/// into a few ranges.
+/// is. A client numbers its writes to each key consecutively, so the stored IDs compress into a few
+/// ranges.
 
 #include <understudy/service.hpp>
 

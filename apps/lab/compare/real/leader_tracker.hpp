@@ -18,8 +18,8 @@ class leader_tracker {
   /// paused.
   void mark_unreachable(std::size_t node) { reports_[node] = {}; }
 
-  /// Returns the index of the leader with the highest epoch (Raft term) among the status reports of
-  /// all nodes. Returns 0 if no node has reported a leader.
+  /// Returns the index of the leader with the highest epoch (such as a Raft term) among the status
+  /// reports of all nodes. Returns 0 if no node has reported a leader.
   std::size_t latest_leader() const {
     const role_report* found = nullptr;
     for (const auto& each : reports_)

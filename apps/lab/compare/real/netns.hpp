@@ -1,6 +1,6 @@
 #pragma once
-/// Emulates a network of racks on one machine with Linux network namespaces, so that real runs can
-/// inject network partitions. Requires root.
+/// Emulates a network of racks on one machine with Linux network namespaces, so that `lab compare
+/// --real` can inject network partitions. Requires root.
 ///
 /// Each rack has one host for a node and one host for clients, connected by a bridge. The uplink
 /// from the bridge to the other racks can be disconnected. Each host is an anonymous namespace,

@@ -1,7 +1,7 @@
 #pragma once
-/// Polls each node of a real run for the node's role and the current leader, every 50 ms. The
-/// results feed the report's timeline, route the clients that send only to the leader, and select
-/// the target of faults aimed at the leader.
+/// Polls each node of a `lab compare --real` run for the node's role and the current leader, every
+/// 50 ms. The results feed the report's timeline, route the clients that send only to the leader,
+/// and select the target of faults aimed at the leader.
 
 #include "apps/lab/compare/observations.hpp"
 #include "apps/lab/compare/real/socket_transport.hpp"

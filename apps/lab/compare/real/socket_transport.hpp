@@ -1,9 +1,11 @@
 #pragma once
-/// The client_transport for real runs. Opens a new TCP connection for each request.
+/// Carries the client requests of `lab compare --real` to the node processes. Opens a new TCP
+/// connection for each request.
 ///
-/// With network namespaces, clients are assigned to the nodes' racks round-robin, so a partition
-/// isolates a node together with the node's clients. With active-passive failover, a client sends
-/// to the leader that the node in the client's rack reports.
+/// If the network is emulated with namespaces (see netns.hpp), each node has its own rack. The
+/// clients are assigned to the racks round-robin, so a network partition isolates a node together
+/// with the clients in its rack. With active-passive failover, the node in a client's rack reports
+/// the current leader, and the client sends to that leader.
 
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/real/leader_tracker.hpp"

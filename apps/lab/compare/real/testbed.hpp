@@ -1,6 +1,6 @@
 #pragma once
-/// The environment of one real comparison run: the node processes of a system under test, the
-/// clients, and fault injection.
+/// The environment of one run of `lab compare --real`: the node processes of a system under test,
+/// the clients, and fault injection.
 
 #include "apps/lab/compare/clients/load_generator.hpp"
 #include "apps/lab/compare/real/node_processes.hpp"

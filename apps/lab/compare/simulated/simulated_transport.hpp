@@ -1,8 +1,8 @@
 #pragma once
-/// The client_transport for simulated runs.
+/// Carries the client requests of `lab compare` to the nodes of a simulated cluster.
 ///
-/// Clients are assigned to home nodes round-robin, and share the connectivity of the home node. A
-/// network partition therefore has clients on both sides. A request and a reply each take 0.1 ms
+/// Each client is placed next to one node, round-robin, and can reach the same nodes as that node.
+/// A network partition therefore has clients on both sides. A request and a reply each take 0.1 ms
 /// between client and node.
 ///
 /// If a node's process is dead, connections are refused immediately. A paused process queues

@@ -15,8 +15,8 @@
 /// @endcode
 ///
 /// To build a command-line program instead, call understudy::compare::main(). The service needs no
-/// instrumentation. The lab detects lost writes through markers that are stored together with the
-/// changes of each request (see write_tracking.hpp).
+/// instrumentation. The lab detects lost writes through a unique ID that is stored together with
+/// the changes of each write (see write_tracking.hpp).
 
 #include <understudy/error.hpp>
 #include <understudy/service.hpp>

@@ -1,7 +1,8 @@
 #pragma once
-/// The candidate role of an active-passive group, which completes the preconditions for taking the
-/// virtual IPs. In lease mode, the candidate needs grants from a majority. If fencing is
-/// configured, the candidate must also fence (forcibly shut out) the previously active node.
+/// The candidate role of an active-passive group, in which a node prepares to take the virtual IPs.
+/// The preparation has up to two steps, depending on the configuration. If lease mode is
+/// configured, the candidate needs lease grants from a majority of the nodes. If fencing is
+/// configured, the candidate must fence (forcibly shut out) the previously active node.
 ///
 /// The role sends FailoverHeartbeat to all nodes once per heartbeat interval. In lease mode, the
 /// role also sends LeaseRequest at that interval, and LeaseRelease when giving up. The role

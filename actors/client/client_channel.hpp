@@ -26,7 +26,7 @@ class client_channel {
   actor_key destination() const { return destination_; }
 
   /// Returns the envelope (sender and destination) for a frame from the client. See
-  /// `envelope::overtakes` for the parameter.
+  /// `envelope::may_overtake` for the parameter.
   envelope make_envelope(bool overtakes = false) const {
     return {0, {node_->id, client_}, destination_, {}, overtakes};
   }

@@ -3,9 +3,12 @@
 /// requests to this actor as if it were a replica. Each node runs one router actor per service,
 /// registered under router_key().
 ///
-/// Receives OpenSession, SubmitBatch and WatchLeader, and names the local node as the leader. A
-/// service_client therefore works through the router actor without changes. Sends SessionOpened,
-/// ReplyBatch and LeaderChanged.
+/// A service_client always sends requests to a leader, but a stateless service has no leader. The
+/// router actor therefore reports its own node as the leader, so that an unmodified service_client
+/// sends its requests to the router actor.
+///
+/// Receives: OpenSession, SubmitBatch, WatchLeader.
+/// Sends: SessionOpened, ReplyBatch, LeaderChanged.
 ///
 /// Each request id is routed at most once, and a duplicate request gets the same reply. After a
 /// restart, the actor rejects requests in sessions that were opened before the restart. The limits

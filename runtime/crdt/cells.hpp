@@ -155,11 +155,13 @@ class cell_map {
   /// Returns a delta that resets all cells of the record. For each counter, the delta includes the
   /// current sum of every writer's increments.
   cell_delta make_reset_delta(const tag_resolver& dot_of) const;
-  /// Returns the increment with which the writer `origin` takes counter cell `id` from `old_value`,
-  /// which the request handler read, to `new_value`.
-  /// @returns nullopt if the arithmetic would overflow 64 bits, or if `old_value` may have been
-  ///   clamped to the range of int64_t (see cell::counter_value()). The caller must then overwrite
-  ///   the counter with `new_value`.
+  /// Computes the increment that changes the counter in cell `id` from `old_value` to `new_value`.
+  /// `old_value` is the value that the request handler read. `origin` identifies the writing
+  /// replica, whose running total of increments is also part of the result.
+  /// @returns nullopt if the arithmetic would overflow 64 bits, or if a counter at the minimum or
+  ///   maximum of int64_t must change. Counter reads saturate at these limits, so the true sum may
+  ///   differ from `old_value`. After nullopt, the caller must overwrite the counter with
+  ///   `new_value`.
   std::optional<cell_change::counter_increment> make_increment(origin_id origin,
                                                                std::string_view id,
                                                                std::int64_t old_value,

@@ -1,6 +1,6 @@
 #pragma once
-/// Helpers for TCP and UDP sockets. All sockets are close-on-exec. TCP sockets are also
-/// non-blocking, so that they never stall the event loop.
+/// Helpers for TCP and UDP sockets. All sockets are close-on-exec. Only the TCP sockets are
+/// non-blocking, so that they never stall the event loop. The UDP sockets are blocking.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>

@@ -1,7 +1,8 @@
 #pragma once
-/// Understudy as the system under test of a real comparison run. Clients send requests over HTTP.
-/// Each node is a child process that runs the current executable, and run_as_node() recognizes a
-/// node process by the first command-line argument.
+/// The adapter with which `lab compare` tests this framework (Understudy) on real processes instead
+/// of in the simulator. Clients send requests over HTTP. Each node is a child process that runs the
+/// current executable. In the child process, run_as_node() sees from the first command-line
+/// argument that the process must act as a node.
 
 #include <understudy/service.hpp>
 

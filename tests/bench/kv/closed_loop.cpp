@@ -40,7 +40,7 @@ std::string encode(std::initializer_list<std::string> parts) {
   return text;
 }
 
-int connect_to(std::uint16_t port) {
+int open_load_connection(std::uint16_t port) {
   const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in at{};
   at.sin_family = AF_INET;
@@ -73,7 +73,7 @@ class load {
           std::chrono::duration<double>(static_cast<double>(options.connections) / options.rate));
     epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
     for (std::size_t i = 0; i < connections_.size(); ++i) {
-      connections_[i].fd = connect_to(options.ports[i % options.ports.size()]);
+      connections_[i].fd = open_load_connection(options.ports[i % options.ports.size()]);
       epoll_event event{};
       event.events = EPOLLIN;
       event.data.u64 = i;

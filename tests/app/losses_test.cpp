@@ -223,7 +223,10 @@ TEST_F(Losses, AreListedExportedAndReplayed) {
   std::vector<std::string> others;
   for (const std::string node : {"a", "b", "c"})
     if (node != old) others.push_back(node);
-  ASSERT_EQ(add(1, old).code, 0);
+  // The first write must survive, so a follower has to store the write before it is killed.
+  const auto first =
+      run("call", {"--node", old, "--acknowledge", "quorum", "Add", R"({"name":"x","amount":1})"});
+  ASSERT_EQ(first.code, 0) << first.output;
   for (const auto& node : others) kill(node);
   const auto acknowledged = add(10, old);
   ASSERT_EQ(acknowledged.code, 0) << acknowledged.output;

@@ -27,13 +27,11 @@ struct SyncStatus {
   # True if the receiver lacks entries that the sender's log has compacted. The receiver may then
   # request a snapshot.
   round @9 :UInt64;
-  # The latest read quorum round of the sender's incarnation. The receiver acknowledges a new round
-  # immediately.
-  ackedRound @10 :UInt64;
-  # The latest read quorum round that the sender has received from ackedIncarnation.
+  # The sender's latest round of status queries. The receiver answers a new round immediately.
+  ackedRound @10 :UInt64;  # The latest round that the sender has received from ackedIncarnation.
   unsyncedVector @11 :Data;
-  # Leaderless only. Version vector of the entries beyond durableVector that the sender has applied
-  # but not yet synced.
+  # Version vector of the entries beyond durableVector that the sender has applied but not yet
+  # synced.
   needsEntries @12 :Bool;
   # True if the sender is waiting for entries that the receiver has. The receiver should send the
   # entries now, regardless of their origin.
@@ -50,25 +48,13 @@ struct SyncStatus {
   placementHash @17 :UInt64;
   # Under leaderless replication, the same as ReplicaAvailability.placementHash. 0 under
   # leader-leader replication.
-  tailSettled @18 :Bool;
-  # Leaderless only. True if the sender will no longer retract any of its own entries.
+  awaitsDurability @18 :Bool;
+  # True if a client of the sender is waiting for the sender's entries to become durable elsewhere.
+  # The receiver should request the entries that it lacks, and report them once they are durable.
   quiescent @19 :Bool;
   # True if no replica has new entries. The sender then sends heartbeats less often.
   reserveExhausted @20 :Bool;
-  # Leaderless only. True if the sender's disk has no room even for entries that free space.
-
-  # The remaining fields implement quorum leases (actors/multi_writer/quorum_leases.hpp) and are
-  # used only by leaderless replication.
-  sequence @21 :UInt64;
-  # Number of this message within the incarnation. The lease fields of a message with a lower number
-  # are obsolete.
-  wantsLease @22 :Bool;  # True if the sender requests a lease with the acknowledgement of `round`.
-  leaseMicros @23 :UInt32;
-  # Duration of the lease that the sender grants with ackedRound. The receiver counts the duration
-  # from the start of that round.
-  uncounted @24 :Bool;
-  # True if a third replica holds a lease from the sender and lacks some of the sender's entries.
-  # The new entries in durableVector then do not count toward a write quorum yet.
+  # True if the sender's disk has no room even for entries that free space.
 }
 
 struct EntryBatches {        # Carries entries that the receiver lacks.
@@ -79,9 +65,7 @@ struct EntryBatches {        # Carries entries that the receiver lacks.
   freesSpace @2 :Bool;
   # True if the last batch only deletes records. A replica with a full disk keeps reserve space for
   # such a batch.
-  incarnation @3 :UInt64;
-  # The sender's SyncStatus.incarnation. Entries that arrive late from an earlier incarnation may
-  # have been retracted since.
+  incarnation @3 :UInt64;    # The sender's SyncStatus.incarnation.
 }
 
 struct RecordsSnapshotRequest {

@@ -40,25 +40,32 @@ struct SubmitBatch {
   minVector @10 :Data;
   # Multi-writer patterns only. A version vector from ReplyBatch.seenVector. The replica applies all
   # entries that the vector covers before executing the batch.
-  executor @11 :UInt64;
-  # Leaderless only. The node that executes the batch, when the client sends the batch to all
-  # replicas and counts their acknowledgements. The other replicas keep the batch on standby (see
-  # ExecuteStandby). If 0, the receiver executes or forwards the batch.
-  lastSequence @12 :UInt64;
-  # If the batch is resent without the requests that already have a reply: the last sequence number
-  # of the original batch. Otherwise 0.
+  executor @11 :ReplicaId;
+  # Leaderless only, and required unless readOnly is set. Names the only replica that may execute
+  # the batch. Retries name the same replica, so a write is executed at most once.
+  explicitReads @12 :Bool;
+  # Leaderless only. If true, ReadMode.leader requests a read quorum. If false, that mode selects
+  # the service's configured level.
+  clientCoordinates @13 :Bool;
+  # Leaderless only. True if the client has sent the batch to all replicas and counts their
+  # WriteAck messages.
 }
 
-struct ExecuteStandby {
-  # Asks a replica to execute a SubmitBatch that the replica keeps on standby, because the batch's
-  # executor has become unreachable.
-  session @0 :UInt64;
-  firstSequence @1 :UInt64;          # Sequence number of the first request in the batch.
+struct ReplicaId {
+  # Identifies one incarnation of a leaderless replica. A restart creates a new incarnation.
+  node @0 :UInt64;
+  incarnation @1 :UInt64;
+}
+
+struct WriteAck {
+  # Tells a coordinating client which entries have become durable on the sending replica.
+  incarnation @0 :UInt64;    # The sender's ReplicaId.incarnation.
+  durableVector @1 :Data;    # A version vector with the origins that have advanced.
 }
 
 enum ReadMode {
   # Selects which replicas may serve a batch. In all modes except `leader`, the batch is read-only
-  # and needs no session.
+  # and needs no session. Under leaderless replication, the mode selects R, also for writes.
   leader @0;                 # The leader serves the batch. Reads are linearizable.
   bounded @1;                # Any replica whose staleness is known to be within stalenessMicros.
   local @2;                  # The replica on the client's node, however stale.
@@ -128,8 +135,10 @@ struct ReplyBatch {
   # Multi-writer patterns only. Version vector of the entries that these replies read or wrote and
   # that other replicas may still lack.
   acksRequired @6 :UInt16;
-  # For a client that counts acknowledgements: a reply with an entryId is final once this many
-  # replicas have sent the reply with the same entryId. If 0, every reply is final.
+  # For a coordinating client: the replies are final once this many replicas have acknowledged the
+  # entry (entryOrigin, entryNumber) with WriteAck. If 0, the replies are final now.
+  entryOrigin @7 :UInt64;
+  entryNumber @8 :UInt64;
 }
 
 struct Reply {
@@ -142,9 +151,9 @@ struct Reply {
   etag @6 :UInt64;
   # If the outcome is `done` and the request had ifMatch: the new digest of the changed records. 0
   # if unknown.
-  entryId @7 :UInt64;
-  # Used with ReplyBatch.acksRequired. Identifies the entry that the request created, which is
-  # durable on the sender. 0 if the request created no entry.
+  isFinal @7 :Bool;
+  # If the outcome is `rejected`: true if the replica has recorded the rejection, and so will not
+  # execute any other attempt of the request.
 }
 
 struct LeaderChanged {
@@ -153,12 +162,19 @@ struct LeaderChanged {
   graceful @1 :Bool;
   # True if the previous leader did not crash. The requests that were in flight are then not
   # suspected of having caused a crash.
-  replicas @2 :List(UInt64);
-  # Leaderless only. The replicas to which the client sends each batch (see SubmitBatch.executor).
-  # If empty, the client sends batches to its own node.
+  routing @2 :Routing;       # Set only under leaderless replication.
   reason @3 :Text;
   # If no replica can execute requests: a human-readable description of the condition that the
   # service is waiting for.
+
+  struct Routing {
+    executor @0 :ReplicaId;  # The replica for new requests. The node is 0 if there is none.
+    replicas @1 :List(ReplicaId);
+    # The replicas that are presumed to be running. No reply is expected from any other replica.
+    clientCoordinates @2 :Bool;  # True if the service has `coordinator = "client"`.
+    unavailable @3 :Bool;
+    # True if no replica is reachable, so that the client should reject requests without waiting.
+  }
 }
 
 struct WatchLeader {

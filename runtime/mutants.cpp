@@ -44,14 +44,13 @@ constexpr std::string_view mutant_names =
     "quiescent_grants_pre_vote quiescent_rejects_former_leader foreign_nodes_linked sync_skipped "
     "sync_error_ignored write_error_ignored durable_index_not_truncated truncation_not_written "
     "payload_unchecked unsynced_tail_trusted previous_segment_not_synced read_quorum_skipped "
-    "unsynced_advertised replied_before_write_quorum remote_execution_ignored "
-    "evicted_request_executed divergent_tail_kept lost_disk_trusted stale_round_reply_counted "
-    "quorum_reply_before_entries entries_of_restarted_ignored quorum_lease_outlives_grant "
-    "quorum_lease_ignored no_op_write_not_logged overtaken_request_executed "
-    "pipelined_read_not_logged stops_before_replicated starting_replica_skipped "
-    "executes_for_leaving_node executes_right_after_snapshot first_ack_is_enough "
-    "acks_of_two_entries_added causal_order_ignored echo_applied tie_by_arrival "
-    "timestamp_from_wall_clock origin_kept chunk_covers_all_slots counter_reset_ignored ";
+    "unsynced_advertised replied_before_write_quorum lost_disk_trusted stale_round_reply_counted "
+    "quorum_reply_before_entries read_not_on_majority missing_entries_not_requested "
+    "periodic_task_without_quorum first_ack_is_enough write_rerouted other_incarnation_executed "
+    "rejection_not_recorded evicted_request_executed remote_execution_ignored "
+    "no_op_write_not_logged pipelined_read_not_logged expired_by_one_clock causal_order_ignored "
+    "echo_applied tie_by_arrival timestamp_from_wall_clock origin_kept chunk_covers_all_slots "
+    "counter_reset_ignored ";
 static_assert(std::ranges::count(mutant_names, ' ') == static_cast<std::ptrdiff_t>(bug::count));
 
 namespace {

@@ -2,7 +2,6 @@
 
 #include "messages/text.hpp"
 
-#include <algorithm>
 #include <vector>
 
 namespace understudy {
@@ -22,7 +21,8 @@ message::Acknowledge encode_acknowledge(std::optional<acknowledgement> level) {
 void encode_read_policy(message::SubmitBatch::Builder out, const read_policy& policy) {
   using std::chrono::microseconds;
   switch (policy.mode) {
-    case read_policy::kind::linearizable: return;
+    case read_policy::kind::configured: return;
+    case read_policy::kind::linearizable: return out.setExplicitReads(true);
     case read_policy::kind::local: out.setReads(message::ReadMode::LOCAL); break;
     case read_policy::kind::all: out.setReads(message::ReadMode::ALL); break;
     case read_policy::kind::bounded:
@@ -32,6 +32,11 @@ void encode_read_policy(message::SubmitBatch::Builder out, const read_policy& po
       break;
   }
   out.setMinIndex(policy.min_index.value);
+}
+
+void encode_route(message::SubmitBatch::Builder out, const write_route& route) {
+  if (!route.executor.is_none()) write_replica_id(out.initExecutor(), route.executor);
+  out.setClientCoordinates(route.to_all_replicas);
 }
 
 }  // namespace
@@ -50,7 +55,7 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
     out.setReadOnly(options.read_only);
     if (!options.reads.min_vector.empty()) out.setMinVector(data_of(options.reads.min_vector));
     out.setFirstSentAt(header.timestamp);
-    out.setExecutor(batch.frame_executor.value);
+    encode_route(out, batch.route);
     const auto count = static_cast<unsigned>(batch.pending_count());
     auto requests = out.initRequests(count);
     for (unsigned i = 0; i < count; ++i) {
@@ -69,22 +74,22 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
   opened_frame opened{batch.encoded};
   auto previous = opened.body<message::SubmitBatch>();
   std::vector<message::Request::Reader> pending;
-  auto last = previous.getLastSequence();
-  for (auto request : previous.getRequests()) {
-    last = std::max(last, request.getSequence());
+  for (auto request : previous.getRequests())
     if (batch.is_pending({request.getSequence()})) pending.push_back(request);
-  }
   const auto build = [&](message::SubmitBatch::Builder out) {
     out.setSession(batch.session.value);
     out.setFirstPending(first_open.value);
     out.setTimeoutMillis(previous.getTimeoutMillis());
     out.setAcknowledge(previous.getAcknowledge());
+    out.setReads(previous.getReads());
+    out.setExplicitReads(previous.getExplicitReads());
+    out.setStalenessMicros(previous.getStalenessMicros());
+    out.setMinIndex(previous.getMinIndex());
     out.setReadOnly(previous.getReadOnly());
     if (previous.hasMinVector()) out.setMinVector(previous.getMinVector());
     out.setFirstSentAt(batch.session.value == previous.getSession() ? previous.getFirstSentAt()
                                                                     : timestamp);
-    out.setExecutor(batch.frame_executor.value);
-    out.setLastSequence(last);
+    encode_route(out, batch.route);
     auto requests = out.initRequests(static_cast<unsigned>(pending.size()));
     for (unsigned i = 0; i < requests.size(); ++i) requests.setWithCaveats(i, pending[i]);
   };

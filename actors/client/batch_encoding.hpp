@@ -34,10 +34,9 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
                    std::size_t words_hint);
 
 /// Builds the SubmitBatch frame for a retry of `batch`. Copies the requests from `batch.encoded`,
-/// and sets the batch's current session and executing replica. Omits the requests that have an
+/// and sets the batch's current session and route. Omits the requests that have an
 /// outcome: another leader could execute a request that the client has already reported as
 /// rejected. Uses `timestamp` only if the session has changed.
-/// Requires `batch.needs_session`, because the new frame has no read policy.
 frame reencode_batch(const pending_batch& batch, request_sequence first_open,
                      std::uint64_t timestamp);
 

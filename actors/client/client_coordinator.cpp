@@ -1,6 +1,10 @@
 #include "actors/client/client_coordinator.hpp"
 
-#include <vector>
+#include "actors/replica/replies.hpp"
+#include "messages/text.hpp"
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
 
 namespace understudy {
 
@@ -11,48 +15,72 @@ constexpr std::size_t fanout_bytes_max = 64u << 10;
 
 }  // namespace
 
-void client_coordinator::update_replicas(message::LeaderChanged::Reader notice) {
-  std::vector<node_id> replicas;
-  for (const auto id : notice.getReplicas()) replicas.push_back({id});
-  acks_.set_replicas(replicas, channel_.now());
+void client_coordinator::update(message::LeaderChanged::Routing::Reader notice) {
+  routing_ = {.executor = read_replica_id(notice.getExecutor()),
+              .client_coordinates = notice.getClientCoordinates(),
+              .unavailable = notice.getUnavailable()};
+  for (const auto each : notice.getReplicas()) routing_->replicas.push_back(read_replica_id(each));
+  std::erase_if(acks_, [this](const auto& each) {
+    return !is_running({each.first, each.second.incarnation});
+  });
 }
 
-node_id client_coordinator::choose_executor(node_id leader, std::size_t bytes) const {
-  return bytes <= fanout_bytes_max && !acks_.replicas().empty() ? leader : node_id{};
+bool client_coordinator::is_running(const replica_id& replica) const {
+  return routing_ && std::ranges::find(routing_->replicas, replica) != routing_->replicas.end();
 }
 
-bool client_coordinator::has_standby_copy(const fanout& state, node_id replica,
-                                          node_id frame_executor) const {
-  return !state.executor.is_none() && replica != state.executor && replica != frame_executor &&
-         acks_.was_serving_at(replica, state.sent_at);
+write_route client_coordinator::choose_route(std::size_t bytes) const {
+  if (!routing_ || routing_->executor.is_none()) return {};
+  return {routing_->executor, routing_->client_coordinates && bytes <= fanout_bytes_max};
 }
 
-errc client_coordinator::send_to_replicas(fanout& state, node_id executor, const frame& batch) {
-  state = {executor, channel_.now()};
-  auto executor_result = errc::unreachable;
-  for (const auto& replica : acks_.replicas()) {
-    const auto result = channel_.node().send(replica.node, batch);
-    if (replica.node == executor) executor_result = result;
-  }
-  return executor_result;
+/// The local coordinator gets every batch, because it probes the replicas while requests flow.
+errc client_coordinator::send(const write_route& route, const frame& batch) const {
+  const auto& node = channel_.node();
+  auto result = node.send(node.id, batch);
+  if (!route.to_all_replicas) return result;
+  if (route.executor.node != node.id) result = node.send(route.executor.node, batch);
+  for (const auto& each : routing_->replicas)
+    if (each.node != node.id && each.node != route.executor.node) (void)node.send(each.node, batch);
+  return result;
 }
 
-errc client_coordinator::execute_standby_copy(fanout& state, node_id executor, session_id session,
-                                              request_sequence first) {
-  state.executor = executor;
-  const auto fill = [&](message::ExecuteStandby::Builder request) {
-    request.setSession(session.value);
-    request.setFirstSequence(first.value);
-  };
-  return channel_.node().send(executor, make_frame<message::ExecuteStandby>(
-                                            channel_.make_envelope(/*overtakes=*/true), fill, 4));
+void client_coordinator::hold(const frame& replies, message::ReplyBatch::Reader header) {
+  if (header.getReplies().size() == 0) return;
+  held_.push_back({replies,
+                   {header.getReplies()[0].getSequence()},
+                   {{header.getEntryOrigin()}, header.getEntryNumber()},
+                   mutant(bug::first_ack_is_enough) ? std::size_t{1} : header.getAcksRequired()});
 }
 
-bool client_coordinator::acknowledge(message::ReplyBatch::Reader replies,
-                                     message::Reply::Reader reply, node_id replica) {
-  return replies.getAcksRequired() <= 1 || reply.getEntryId() == 0 ||
-         acks_.record_ack({reply.getSequence()}, reply.getEntryId(), replica,
-                          replies.getAcksRequired());
+void client_coordinator::record_ack(message::WriteAck::Reader ack, node_id from) {
+  auto bytes = text_of(ack.getDurableVector());
+  const auto durable = crdt::version_vector::decode(bytes);
+  if (!durable || !is_running({from, ack.getIncarnation()})) return;
+  acks_[from].incarnation = ack.getIncarnation();
+  acks_[from].durable.merge(*durable);
+}
+
+std::size_t client_coordinator::count_acks(const crdt::dot& entry) const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      acks_, [&](const auto& each) { return each.second.durable.covers(entry); }));
+}
+
+std::vector<frame> client_coordinator::take_acknowledged(
+    const std::function<bool(request_sequence)>& is_pending) {
+  std::vector<frame> ready;
+  std::erase_if(held_, [&](const held_reply& each) {
+    if (count_acks(each.entry) < each.acks_required) return !is_pending(each.first);
+    ready.push_back(each.replies);
+    return true;
+  });
+  return ready;
+}
+
+std::string client_coordinator::describe_quorum(request_sequence request) const {
+  const auto held = std::ranges::find(held_, request, &held_reply::first);
+  if (held == held_.end()) return {};
+  return replica_acks_text(count_acks(held->entry), held->acks_required);
 }
 
 }  // namespace understudy

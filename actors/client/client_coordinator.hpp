@@ -1,78 +1,81 @@
 #pragma once
-/// Client-side coordination of leaderless replicas (`coordinator = "client"`).
+/// The client's part of leaderless replication: chooses the replica that a write names and, with
+/// `coordinator = "client"`, counts the write quorum. Inactive until a LeaderChanged message
+/// carries a routing, which only leaderless services send.
 ///
-/// The client sends each write batch to all replicas and names one replica as the executor. The
-/// other replicas keep the batch as a standby copy. If the executor fails, the client asks the next
-/// executor to execute its copy. Each replica replies once the write is on its disk, and the client
-/// counts these replies until they form the write quorum.
+/// A write names one incarnation of one replica, and keeps that name while an attempt is in doubt.
+/// The write is therefore executed at most once.
 ///
-/// The client coordinates a service only while the service's LeaderChanged message lists the
-/// replicas. Without such a list, `choose_executor` returns none and every batch goes to the
-/// replica on the client's node.
-///
-/// Sends SubmitBatch and ExecuteStandby to the replicas.
+/// A coordinating client sends the first attempt of a write to all replicas. The named replica
+/// executes the write and replies with the id of the new entry. Each replica sends WriteAck once
+/// the entry is durable, and the client holds the reply until W replicas have done so. A retry goes
+/// only to the named replica, whose node then counts.
 
 #include "actors/client/client_channel.hpp"
-#include "actors/client/write_quorum.hpp"
+#include "actors/replica/replica_id.hpp"
+#include "runtime/crdt/version_vector.hpp"
 
 #include <cstddef>
+#include <functional>
+#include <map>
+#include <optional>
 #include <string>
 #include <utility>
-
-#include "messages/request.capnp.h"
+#include <vector>
 
 namespace understudy {
 
+/// How one attempt of a write is sent. The default is the route of all other batches.
+struct write_route {
+  replica_id executor = {};
+  bool to_all_replicas = false;
+
+  friend bool operator==(const write_route&, const write_route&) = default;
+};
+
 class client_coordinator {
  public:
-  /// Records how one write batch was sent to all leaderless replicas. The caller stores this record
-  /// with the batch, and resets the record when the replicas' copies of the batch become useless.
-  struct fanout {
-    /// The replica last asked to execute the batch. None if no replica has a copy of the batch.
-    node_id executor;
-    time_point sent_at;  ///< When the batch was last sent to all replicas.
-  };
-
   explicit client_coordinator(client_channel channel) : channel_(std::move(channel)) {}
 
-  /// Adopts the list of the replicas that currently accept requests.
-  void update_replicas(message::LeaderChanged::Reader notice);
+  /// Adopts the routing in `notice`, and drops the acknowledgements of replicas that have stopped.
+  void update(message::LeaderChanged::Routing::Reader notice);
+  /// Returns the routing, or nullopt if the service is not known to be leaderless.
+  const std::optional<replica_routing>& routing() const { return routing_; }
+  /// Returns true if `replica` is presumed to be running, and so may still reply.
+  bool is_running(const replica_id& replica) const;
 
-  /// Returns the replica that should execute a write batch of size `bytes`. Returns none if the
-  /// client should send the batch only to the replica on its own node. `leader` is the replica that
-  /// currently executes the service's requests.
-  node_id choose_executor(node_id leader, std::size_t bytes) const;
+  /// Returns the route for the first attempt of a write batch of size `bytes`.
+  write_route choose_route(std::size_t bytes) const;
+  /// Sends a SubmitBatch frame. Returns errc::none if the executing replica may receive the frame.
+  [[nodiscard]] errc send(const write_route& route, const frame& batch) const;
 
-  /// Returns true if `replica` has stored a copy of the batch for failover, and has not been asked
-  /// to execute that copy yet. `frame_executor` is the replica that the batch's frame names to
-  /// execute the batch. That replica keeps no copy.
-  bool has_standby_copy(const fanout& state, node_id replica, node_id frame_executor) const;
-
-  /// Sends `batch` to all replicas. Returns the result of the send to `executor`.
-  [[nodiscard]] errc send_to_replicas(fanout& state, node_id executor, const frame& batch);
-
-  /// Asks the replica `executor` to execute a batch that it has so far only stored for failover.
-  /// `session` and `first`, the sequence number of the batch's first request, identify the batch.
-  [[nodiscard]] errc execute_standby_copy(fanout& state, node_id executor, session_id session,
-                                          request_sequence first);
-
-  /// Counts the successful `reply`, which is part of `replies`, as an acknowledgement by `replica`.
-  /// @returns true if the request has reached its write quorum or needs no quorum.
-  bool acknowledge(message::ReplyBatch::Reader replies, message::Reply::Reader reply,
-                   node_id replica);
-
+  /// Holds a ReplyBatch frame whose field `acksRequired` is not 0.
+  void hold(const frame& replies, message::ReplyBatch::Reader header);
+  void record_ack(message::WriteAck::Reader ack, node_id from);
+  /// Removes and returns the held frames that have reached their write quorum. Drops the frames
+  /// whose first request has an outcome, according to `is_pending`.
+  std::vector<frame> take_acknowledged(const std::function<bool(request_sequence)>& is_pending);
   /// Describes the incomplete quorum of `request` for an error message. Returns an empty string if
-  /// no replica has acknowledged the request.
-  std::string describe_quorum(request_sequence request) const {
-    return acks_.describe_progress(request);
-  }
-
-  /// Drops the acknowledgements of a completed request.
-  void forget(request_sequence request) { acks_.erase(request); }
+  /// no reply to the request is held.
+  std::string describe_quorum(request_sequence request) const;
 
  private:
+  struct held_reply {
+    frame replies;
+    request_sequence first;
+    crdt::dot entry;
+    std::size_t acks_required = 0;
+  };
+  struct replica_acks {
+    std::uint64_t incarnation = 0;
+    crdt::version_vector durable;
+  };
+  std::size_t count_acks(const crdt::dot& entry) const;
+
   client_channel channel_;
-  write_quorum acks_;
+  std::optional<replica_routing> routing_;
+  std::map<node_id, replica_acks> acks_;
+  std::vector<held_reply> held_;
 };
 
 }  // namespace understudy

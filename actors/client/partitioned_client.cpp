@@ -106,9 +106,9 @@ std::vector<typed_handler> partitioned_client::handlers() {
   auto forward = [self = shared_from_this()](const frame& f, const sender& from) {
     self->dispatch(f, from);
   };
-  std::vector<typed_handler> all{on_frame<message::SessionOpened>(forward),
-                                 on_frame<message::ReplyBatch>(forward),
-                                 on_frame<message::LeaderChanged>(forward)};
+  std::vector<typed_handler> all{
+      on_frame<message::SessionOpened>(forward), on_frame<message::ReplyBatch>(forward),
+      on_frame<message::WriteAck>(forward), on_frame<message::LeaderChanged>(forward)};
   for (auto& each : all) each.is_shared = true;
   return all;
 }

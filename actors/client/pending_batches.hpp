@@ -45,13 +45,14 @@ class pending_batch {
   session_id session;
   bool needs_session = true;  ///< False for reads that are not linearizable.
   bool read_only = false;     ///< Executing the batch twice, or never, changes nothing.
-  frame encoded;              ///< The SubmitBatch frame, kept for retries.
+  /// True if the batch is read-only only because of its read level. A leaderless service allows
+  /// writes at every level.
+  bool read_only_by_level = false;
+  frame encoded;  ///< The SubmitBatch frame, kept for retries.
   std::size_t requests_in_frame;
-  /// The leaderless replica that the frame `encoded` names to execute the batch.
-  node_id frame_executor;
+  write_route route;  ///< The route that the frame `encoded` states.
   time_point deadline;
   attempt_history attempts;
-  client_coordinator::fanout fanout;
 
  private:
   request_sequence first_;

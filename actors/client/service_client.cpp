@@ -1,12 +1,14 @@
 #include "actors/client/service_client.hpp"
 
 #include "actors/client/batch_encoding.hpp"
+#include "actors/replica/replies.hpp"
 #include "actors/replica/transfer_time.hpp"
 #include "messages/text.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace understudy {
 
@@ -73,8 +75,13 @@ std::vector<typed_handler> service_client::handlers() {
       on<message::SessionOpened>([self, replica](auto reply, const sender& from) {
         if (from.actor == replica) self->on_session_opened(reply);
       }),
-      on<message::ReplyBatch>([self, replica](auto replies, const sender& from) {
-        if (from.actor == replica) self->on_replies(replies, from);
+      on_frame<message::ReplyBatch>([self, replica](const frame& replies, const sender& from) {
+        if (from.actor == replica) self->on_reply_frame(replies, from);
+      }),
+      on<message::WriteAck>([self, replica](auto ack, const sender& from) {
+        if (from.actor != replica) return;
+        self->coordinator_.record_ack(ack, from.node);
+        self->release_acknowledged();
       }),
       on<message::LeaderChanged>([self, replica](auto notice, const sender& from) {
         if (from.actor == replica) self->on_leader_changed(notice);
@@ -98,10 +105,12 @@ request_sequence service_client::submit(
     return first;
   }
   pending_batch batch{first, count};
-  batch.needs_session = batch_options.reads.mode == read_policy::kind::linearizable;
+  batch.needs_session =
+      batch_options.reads.allows_writes() || (coordinator_.routing() && !batch_options.read_only);
   batch.read_only = batch_options.read_only || !batch.needs_session;
+  batch.read_only_by_level = batch.read_only && !batch_options.read_only;
   batch.session = batch.needs_session ? session_.id() : session_.sessionless_id();
-  batch.frame_executor = choose_executor(batch, words_hint * sizeof(capnp::word));
+  batch.route = choose_route(batch, words_hint * sizeof(capnp::word));
   const batch_header header{.first_open = batches_.empty() ? first : batches_[0].first(),
                             .timestamp = session_.timestamp_now(),
                             .timeout = options_.timeout,
@@ -126,26 +135,20 @@ void service_client::send(pending_batch& batch) {
   batch.attempts.record_send(now, transmit(batch) == errc::none);
 }
 
-/// Sends the batch to the local replica, or through the coordinator if the batch has an executor.
 errc service_client::transmit(pending_batch& batch) {
-  const auto executor = choose_executor(batch, batch.encoded.size());
-  if (!batch.frame_is_stale() &&
-      coordinator_.has_standby_copy(batch.fanout, executor, batch.frame_executor))
-    return coordinator_.execute_standby_copy(batch.fanout, executor, batch.session,
-                                             batch.first_pending());
-  if (batch.needs_session && (batch.frame_is_stale() || batch.frame_executor != executor)) {
-    batch.frame_executor = executor;
+  const auto route = choose_route(batch, batch.encoded.size());
+  if (coordinator_.routing() && !batch.read_only && route.executor.is_none())
+    return errc::unreachable;
+  if (std::exchange(batch.route, route) != route || (batch.needs_session && batch.frame_is_stale()))
     rebuild_frame(batch);
-  }
-  if (!executor.is_none())
-    return coordinator_.send_to_replicas(batch.fanout, executor, batch.encoded);
-  batch.fanout = {};
-  return channel_.node().send(channel_.node().id, batch.encoded);
+  return coordinator_.send(route, batch.encoded);
 }
 
-/// Returns none for a read-only batch, which needs no write quorum and hence no coordination.
-node_id service_client::choose_executor(const pending_batch& batch, std::size_t bytes) const {
-  return batch.read_only ? node_id{} : coordinator_.choose_executor(leader_, bytes);
+/// A leaderless write keeps its replica while an attempt is in doubt. A read names no replica.
+write_route service_client::choose_route(const pending_batch& batch, std::size_t bytes) const {
+  if (batch.read_only) return {};
+  if (batch.attempts.any_in_doubt() && !mutant(bug::write_rerouted)) return {batch.route.executor};
+  return coordinator_.choose_route(bytes);
 }
 
 void service_client::rebuild_frame(pending_batch& batch) {
@@ -164,18 +167,46 @@ void service_client::watch_leader() {
 
 void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
   no_leader_reason_ = notice.getReason().cStr();
-  coordinator_.update_replicas(notice);
-  const node_id leader{notice.getLeader()};
+  replica_id leader{{notice.getLeader()}};
+  if (notice.hasRouting()) {
+    coordinator_.update(notice.getRouting());
+    leader = coordinator_.routing()->executor;
+    on_routing_changed();
+  }
   const bool changed = leader != leader_;
   if (changed && !leader_.is_none() && !notice.getGraceful())
-    for (auto& batch : batches_) batch.attempts.record_leader_crash();
+    for (auto& batch : batches_)
+      if (batch.route.executor.is_none()) batch.attempts.record_leader_crash();
   leader_ = leader;
   if (leader.is_none()) return;
   session_.open();
   // Every WatchLeader triggers a notice, even without a change. A batch that is on its way to the
   // same leader is not sent again, because a second attempt would make a rejection inconclusive.
   for (auto& batch : batches_)
-    if (changed || !batch.attempts.was_sent()) send(batch);
+    if ((changed && batch.route.executor.is_none()) || !batch.attempts.was_sent()) send(batch);
+}
+
+/// Updates the writes of a leaderless service. The loop uses an index, because an outcome callback
+/// may add batches.
+void service_client::on_routing_changed() {
+  for (std::size_t i = 0; i < batches_.size(); ++i) {
+    auto& batch = batches_[i];
+    if (std::exchange(batch.read_only_by_level, false)) {
+      // The batch was submitted before the client knew the replication pattern.
+      batch.read_only = false;
+      batch.needs_session = true;
+      batch.session = {};
+      restart_in_current_session(batch);
+    }
+    if (batch.read_only) continue;
+    if (batch.route.executor.is_none())
+      batch.attempts.restart();  // No replica executes a write that names no replica.
+    else if (batch.attempts.any_in_doubt() && !coordinator_.is_running(batch.route.executor) &&
+             !mutant(bug::write_rerouted))
+      complete_remaining(batch, failure_outcome(outcome_kind::unknown, message::Reason::UNREACHABLE,
+                                                replica_lost_text));
+  }
+  batches_.drop_completed();
 }
 
 void service_client::on_session_opened(message::SessionOpened::Reader reply) {
@@ -186,12 +217,13 @@ void service_client::on_session_opened(message::SessionOpened::Reader reply) {
 
 /// Moves the rejected batch to a new session, unless another attempt may have been executed before
 /// the session expired. All other batches stay in the old session and wait for their own replies.
-void service_client::on_session_expired(pending_batch& batch) {
+void service_client::on_session_expired(pending_batch& batch, bool conclusive) {
   session_.on_expired(batch.session);
   if (mutant(bug::expired_session_resent))
     for (auto& other : batches_) other.session = {};
-  if (rejection_is_conclusive(batch)) {
+  if (conclusive) {
     batch.session = {};
+    batch.attempts.restart();
     restart_in_current_session(batch);
   } else {
     complete_remaining(batch,
@@ -205,7 +237,6 @@ void service_client::on_session_expired(pending_batch& batch) {
 void service_client::restart_in_current_session(pending_batch& batch) {
   if (!session_.is_open() || batch.is_complete()) return;
   batch.session = session_.id();
-  batch.fanout = {};
   batch.attempts.restart();
   rebuild_frame(batch);
   send(batch);
@@ -213,10 +244,29 @@ void service_client::restart_in_current_session(pending_batch& batch) {
 
 // -- Replies and outcomes
 
-void service_client::on_replies(message::ReplyBatch::Reader replies, const sender& from) {
+void service_client::on_reply_frame(const frame& replies, const sender& from) {
+  opened_frame opened{replies};
+  const auto header = opened.body<message::ReplyBatch>();
+  if (header.getAcksRequired() == 0) return on_replies(header, from.node);
+  coordinator_.hold(replies, header);
+  release_acknowledged();
+}
+
+/// Delivers the replies whose write quorum this client has counted.
+void service_client::release_acknowledged() {
+  for (const auto& each : coordinator_.take_acknowledged([this](request_sequence request) {
+         return batches_.find_pending(request) != nullptr;
+       })) {
+    opened_frame opened{each};
+    on_replies(opened.body<message::ReplyBatch>(), each.head().from.node);
+  }
+}
+
+void service_client::on_replies(message::ReplyBatch::Reader replies, node_id from) {
   // A redirect or an expired session concerns a whole batch, so each is handled once, at the end.
   pending_batch* redirected = nullptr;
   pending_batch* expired = nullptr;
+  std::size_t final_expiries = 0;
   for (auto reply : replies.getReplies()) {
     const request_sequence request{reply.getSequence()};
     auto* batch = batches_.find_pending(request);
@@ -228,31 +278,34 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
         if (reply.getReason() == message::Reason::STOPPING) batch->attempts.forget_leader_crashes();
         break;
       case message::Outcome::REJECTED:
-        if (reply.getReason() == message::Reason::SESSION_EXPIRED && batch->needs_session)
+        if (reply.getReason() == message::Reason::SESSION_EXPIRED && batch->needs_session) {
           expired = batch;
-        else if (options_.final_rejections || rejection_is_conclusive(*batch))
+          final_expiries += reply.getIsFinal() ? 1 : 0;
+        } else if (options_.final_rejections || reply.getIsFinal() ||
+                   rejection_is_conclusive(*batch)) {
           complete(*batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
+        }
         break;
       case message::Outcome::UNKNOWN:
         complete(*batch, request, reply_outcome(outcome_kind::unknown, replies, reply));
         break;
       case message::Outcome::DONE:
-        if (coordinator_.acknowledge(replies, reply, from.node))
-          complete(*batch, request, reply_outcome(outcome_kind::done, replies, reply));
+        complete(*batch, request, reply_outcome(outcome_kind::done, replies, reply));
         break;
     }
   }
   // Only a redirect by the local replica certainly refers to the newest attempt and arrives once.
-  const bool trusted = from.node == channel_.node().id || mutant(bug::redirect_trusted);
+  const bool trusted = from == channel_.node().id || mutant(bug::redirect_trusted);
   if (redirected != nullptr && trusted) redirected->attempts.record_redirect();
-  if (expired != nullptr) on_session_expired(*expired);
+  // A final expiry moves a batch only once the batch's executed requests have their replies.
+  if (expired != nullptr && (final_expiries == 0 || final_expiries == expired->pending_count()))
+    on_session_expired(*expired, final_expiries > 0 || rejection_is_conclusive(*expired));
   batches_.drop_completed();
 }
 
 void service_client::complete(pending_batch& batch, request_sequence request,
                               const outcome& result) {
   batches_.complete(batch, request);
-  coordinator_.forget(request);
   on_outcome_(request, result);
 }
 
@@ -274,7 +327,8 @@ void service_client::schedule_tick() {
 
 void service_client::tick() {
   const auto now = channel_.now();
-  if (++tick_count_ % 8 == 0) watch_leader();
+  const auto& routing = coordinator_.routing();
+  if (++tick_count_ % 8 == 0 || (routing && leader_.is_none())) watch_leader();
   session_.open();
   const duration retry_interval = 2 * channel_.node().timing.election_timeout_min;
   // The loop uses an index, because an outcome callback may add batches.
@@ -282,6 +336,9 @@ void service_client::tick() {
     auto& batch = batches_[i];
     if (now >= batch.deadline)
       time_out(batch);
+    else if (routing && routing->unavailable && (batch.read_only || !batch.attempts.any_in_doubt()))
+      complete_remaining(batch, failure_outcome(outcome_kind::rejected,
+                                                message::Reason::UNREACHABLE, no_leader_reason_));
     else if (now >= batch.attempts.retry_at(retry_interval) + transfer_time(batch.encoded.size()))
       send(batch);
   }
@@ -300,7 +357,8 @@ void service_client::time_out(pending_batch& batch) {
   if (not_executed)
     complete_remaining(
         batch, failure_outcome(outcome_kind::rejected, message::Reason::NO_LEADER,
-                               "no leader accepted the request within " + details +
+                               (coordinator_.routing() ? "no replica" : "no leader") +
+                                   (" accepted the request within " + details) +
                                    (no_leader_reason_.empty() ? "" : ": " + no_leader_reason_)));
   else if (batch.read_only)
     complete_remaining(batch, failure_outcome(outcome_kind::rejected, message::Reason::TIMED_OUT,

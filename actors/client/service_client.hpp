@@ -15,9 +15,12 @@
 /// This class decides when to retry and which outcome a reply means. The other jobs are delegated:
 /// - `client_session` opens the session.
 /// - `pending_batches` holds the batches, each with its deadline and its `attempt_history`.
-/// - `client_coordinator` sends writes to all leaderless replicas (`coordinator = "client"`).
+/// - `client_coordinator` routes the writes of a leaderless service. Such a write is never retried
+/// at
+///   another replica, so its outcome is unknown if its replica fails.
 ///
-/// Sends WatchLeader and SubmitBatch. Receives SessionOpened, LeaderChanged and ReplyBatch.
+/// Sends WatchLeader and SubmitBatch. Receives SessionOpened, LeaderChanged, ReplyBatch
+/// and WriteAck.
 
 #include <understudy/options.hpp>
 
@@ -98,7 +101,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
     /// Set this only if the receiving actor, once it has rejected a request, also rejects all other
     /// attempts of that request. Rejections for an expired session are exempt.
     bool final_rejections = false;
-    /// The acknowledgement level (leader-follower only). nullopt selects the service's level.
+    /// The default acknowledgement level of this client. nullopt selects the service's level.
     std::optional<acknowledgement> acknowledge = {};
   };
   /// Receives the sequence number and the outcome of a request. Runs once per request, in any
@@ -137,18 +140,21 @@ class service_client : public std::enable_shared_from_this<service_client> {
   // Sending
   void send(pending_batch& batch);
   errc transmit(pending_batch& batch);
-  node_id choose_executor(const pending_batch& batch, std::size_t bytes) const;
+  write_route choose_route(const pending_batch& batch, std::size_t bytes) const;
   void rebuild_frame(pending_batch& batch);
 
   // Leader and session changes
   void watch_leader();
   void on_leader_changed(message::LeaderChanged::Reader notice);
+  void on_routing_changed();
   void on_session_opened(message::SessionOpened::Reader reply);
-  void on_session_expired(pending_batch& batch);
+  void on_session_expired(pending_batch& batch, bool conclusive);
   void restart_in_current_session(pending_batch& batch);
 
   // Replies and outcomes
-  void on_replies(message::ReplyBatch::Reader replies, const sender& from);
+  void on_reply_frame(const frame& replies, const sender& from);
+  void release_acknowledged();
+  void on_replies(message::ReplyBatch::Reader replies, node_id from);
   void complete(pending_batch& batch, request_sequence request, const outcome& result);
   void complete_remaining(pending_batch& batch, const outcome& result);
 
@@ -165,8 +171,8 @@ class service_client : public std::enable_shared_from_this<service_client> {
   client_session session_;
   pending_batches batches_;
   client_coordinator coordinator_;
-  /// The node that leads the service. None while the local replica knows no leader.
-  node_id leader_;
+  /// The leader, or the leaderless replica for new requests. None while there is no such replica.
+  replica_id leader_;
   /// Why the local replica knows no leader. Used in error messages.
   std::string no_leader_reason_;
   std::uint64_t tick_count_ = 0;

@@ -1,79 +1,189 @@
 #include "actors/leader_leader/leader.hpp"
 
+#include "actors/leader_leader/session_barrier.hpp"
+#include "actors/multi_writer/reporting.hpp"
+#include "actors/multi_writer/write_quorum.hpp"
+#include "actors/replica/client_messages.hpp"
+#include "actors/replica/periodic_tasks.hpp"
+
 #include <caf/actor_system.hpp>
 
 #include <utility>
 
 namespace understudy::leader_leader {
 
+namespace {
+
+using multi_writer::replica_phase;
+
+constexpr duration catch_up_timeout = std::chrono::seconds{1};
+
+class leader final : public node_actor {
+ public:
+  leader(caf::actor_config& config, node_ptr context, multi_writer::group replica_group)
+      : node_actor(config, std::move(context)), group_(std::move(replica_group)) {
+    set_stop_handler([this] {
+      core_->stop();
+      watchers_.notify(make_notice());
+    });
+  }
+
+  const char* name() const override { return "leader-leader replica"; }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    if (core_ && core_->is_open()) stop_inspection(core_->inspection());
+    barrier_.reset();
+    core_.reset();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    register_as(replica_key(group_.service.name(), group_.partition));
+    core_.emplace(
+        *this, group_,
+        multi_writer::replica_core::events{[this] { on_opened(); }, [this] { advance(); }});
+    barrier_.emplace(*this, *core_, group_.limits.pending_request_bytes,
+                     std::bind_front(&leader::execute, this));
+    // Requests are dropped until the leader serves. The clients retry them.
+    dispatch_table table{
+        {on_frame<message::SubmitBatch>([this](const frame& batch, const understudy::sender& from) {
+           if (!core_->is_serving()) return;
+           barrier_->submit(batch, from);
+           core_->record_activity();
+         }),
+         on<message::OpenSession>([this](auto request, const understudy::sender& from) {
+           if (core_->is_serving()) core_->open_session(request, from);
+         }),
+         on<message::WatchLeader>(
+             [this](auto, const understudy::sender& from) { watchers_.add(from, make_notice()); }),
+         on<message::StatusRequest>(
+             [this](auto, const understudy::sender& from) { send_status(from); })}};
+    for (auto& each : core_->peer_handlers()) table.add(std::move(each));
+    for (auto& each : multi_writer::unsupported_command_handlers(*this, group_))
+      table.add(std::move(each));
+    return serve(std::move(table));
+  }
+
+ private:
+  void on_opened() {
+    // The previous incarnation may have executed a request and lost the entry, so a retry of any
+    // request that was first sent before now must be rejected.
+    auto& data = core_->local_store();
+    data.requests().mark_evicted_until(data.clock().next(node().cluster_time_ms()));
+    start_inspection(core_->inspection());
+    start_periodic_tasks(*this, group_.service, group_.name(),
+                         std::bind_front(&leader::run_periodic_task, this));
+  }
+
+  /// Re-evaluates everything that waits for replication or for a timeout.
+  void advance() {
+    check_for_foreign_nodes();
+    if (core_->phase() == replica_phase::catching_up) try_start_serving();
+    barrier_->release_ready();
+    if (!write_quorum_.empty()) write_quorum_.release(core_->replication().progress(), now());
+    if (core_->is_drained()) quit();
+  }
+
+  void execute(const frame& request, const understudy::sender& from,
+               std::optional<rejection> reason) {
+    if (!core_->is_serving()) return;
+    opened_frame opened{request};
+    const auto batch = opened.body<message::SubmitBatch>();
+    const auto level = acknowledgement_of(batch, group_.acknowledge);
+    const bool weak_read = batch.getReads() != message::ReadMode::LEADER;
+    // "all" does not wait for unreachable leaders, but never accepts less than a majority.
+    multi_writer::execute_options options{
+        .required = {.copies = level == acknowledgement::async ? 1 : group_.majority(),
+                     .all_reachable = level == acknowledgement::all,
+                     .deadline = multi_writer::reply_deadline(node(), batch, request.size())},
+        .read_only = weak_read || batch.getReadOnly(),
+        .reject_all = std::move(reason),
+        .released_reply_bytes = write_quorum_.released_bytes()};
+    if (weak_read)
+      if (const auto synchronized_at = core_->replication().peers().synchronized_at())
+        options.staleness = now() - *synchronized_at;
+    write_quorum_.add(core_->execute(request, from, options));
+  }
+
+  /// Runs a task on the first reachable leader only, because all leaders would do the same work.
+  /// Like a request, the task needs enough reachable leaders for the service's `acknowledge`.
+  std::optional<periodic_task_result> run_periodic_task(const service::periodic_task& task) {
+    if (core_->phase() == replica_phase::stopping) return std::nullopt;
+    const auto& peers = core_->replication().peers();
+    const bool has_quorum = group_.acknowledge == acknowledgement::async ||
+                            peers.summarize().reachable + 1 >= group_.majority();
+    return periodic_task_result{core_->is_serving() && has_quorum && peers.is_first_reachable() &&
+                                core_->run_periodic_task(task)};
+  }
+
+  void try_start_serving() {
+    const auto peers = core_->replication().peers().summarize();
+    const bool ready = core_->time_in_phase() >= catch_up_timeout ||
+                       (peers.caught_up && peers.uncontacted.empty());
+    if (ready && foreign_cluster_reason_.empty() && core_->try_start_serving(peers))
+      return watchers_.notify(make_notice());
+    core_->log_waiting_reason(waiting_reason());
+  }
+
+  /// Until the leader has contacted a node of its own cluster, one foreign node keeps the leader
+  /// from starting. A serving leader stops only for a majority, because one node may be wrong.
+  void check_for_foreign_nodes() {
+    const auto peers = core_->replication().peers().all();
+    if (std::ranges::any_of(peers, [](const auto& each) { return each.incarnation != 0; }))
+      return foreign_cluster_reason_.clear();
+    std::size_t foreign_nodes = 0;
+    std::string reason;
+    for (const auto& each : peers)
+      if (auto text = node().identity->foreign_reason(each.id, now()); !text.empty()) {
+        ++foreign_nodes;
+        reason = std::move(text);
+      }
+    if (foreign_nodes == 0) return foreign_cluster_reason_.clear();
+    if (!foreign_cluster_reason_.empty()) return;
+    if (core_->is_serving() && foreign_nodes < group_.majority()) return;
+    foreign_cluster_reason_ = std::move(reason);
+    if (!core_->is_serving()) return;
+    core_->stop_serving();
+    watchers_.notify(make_notice());
+  }
+
+  std::string waiting_reason() {
+    if (core_->phase() != replica_phase::catching_up) return {};
+    if (!foreign_cluster_reason_.empty()) return foreign_cluster_reason_;
+    return core_->bootstrap_reason(core_->replication().peers().summarize());
+  }
+
+  leader_notice make_notice() {
+    return {.leader = core_->is_serving() ? node().id : node_id{},
+            .reason = waiting_reason(),
+            .graceful = is_stopping()};
+  }
+
+  void send_status(const understudy::sender& to) {
+    const auto fill = [this](message::ServiceStatus::Builder status) {
+      core_->fill_status(status);
+      if (core_->is_serving()) status.setLeader(node().name);
+      if (const auto reason = waiting_reason(); !reason.empty()) status.setReason(reason);
+    };
+    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 128);
+  }
+
+  multi_writer::group group_;
+  std::optional<multi_writer::replica_core> core_;
+  std::optional<session_barrier> barrier_;
+  multi_writer::write_quorum write_quorum_{
+      [this](node_id client, const frame& reply) { (void)node().send(client, reply); }};
+  leader_watchers watchers_{*this};
+  std::string foreign_cluster_reason_;  ///< Why this node seems to belong to another cluster.
+};
+
+}  // namespace
+
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
                          multi_writer::group replica_group) {
   for (const auto& each : node->nodes) replica_group.replicas.push_back(each.id);
   return system.spawn<leader>(node, std::move(replica_group));
-}
-
-/// Clients ask again for what comes before this node may lead.
-void leader::handle_request(const frame& request_frame, const understudy::sender& from) {
-  if (!is_serving()) return;
-  if (request_frame.type() != capnp::typeId<message::SubmitBatch>())
-    return execute(request_frame, from);
-  if (!session_barrier_)
-    session_barrier_ = std::make_unique<session_barrier>(
-        *this, group_config(), local_store(), replication(),
-        [this](const frame& request, const understudy::sender& client,
-               const std::optional<rejection>& rejection_reason) {
-          if (is_serving()) execute(request, client, {.reject_with = rejection_reason});
-        });
-  session_barrier_->submit(request_frame, from);
-}
-
-void leader::on_peer_progress() {
-  if (session_barrier_) session_barrier_->release_ready();
-}
-
-void leader::on_tick() {
-  check_for_foreign_nodes();
-  on_peer_progress();
-}
-
-/// Until it has met a node of its own cluster, one that refuses it is reason enough not to begin.
-/// While it takes requests, a majority has to: a single one may itself be wrong.
-void leader::check_for_foreign_nodes() {
-  const auto unmet = replication().uncontacted_peers();
-  if (unmet.size() + 1 < group_config().replicas.size()) return foreign_cluster_reason_.clear();
-  std::size_t foreign_nodes = 0;
-  std::string reason;
-  for (const auto each : unmet) {
-    auto one = node().identity->foreign_reason(each, now());
-    if (one.empty()) continue;
-    ++foreign_nodes;
-    reason = std::move(one);
-  }
-  if (foreign_nodes == 0) return foreign_cluster_reason_.clear();
-  if (!foreign_cluster_reason_.empty() ||
-      foreign_nodes < (is_serving() ? group_config().majority() : 1))
-    return;
-  foreign_cluster_reason_ = std::move(reason);
-  if (is_serving()) stop_serving();
-}
-
-void leader::on_exit() {
-  session_barrier_.reset();
-  multi_writer::replica_base::on_exit();
-}
-
-node_id leader::current_leader() const {
-  return is_serving() ? node().id : node_id{};
-}
-
-bool leader::can_start_serving(const multi_writer::anti_entropy::peer_summary& peers,
-                               duration waited) const {
-  return foreign_cluster_reason_.empty() &&
-         (waited >= catch_up_timeout || (peers.caught_up && peers.all_contacted));
-}
-
-bool leader::runs_periodic_tasks() const {
-  return replication().is_first_reachable();
 }
 
 }  // namespace understudy::leader_leader

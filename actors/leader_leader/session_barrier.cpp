@@ -2,67 +2,56 @@
 
 #include "messages/text.hpp"
 
-#include <utility>
-
-#include "messages/request.capnp.h"
-
 namespace understudy::leader_leader {
 
-bool session_barrier::is_fresh(const held_request& held) const {
-  const auto age = anti_entropy_.staleness();
-  return !held.staleness_max || (age && *age <= *held.staleness_max);
+std::optional<rejection> session_barrier::check(const held_request& held) const {
+  if (!core_.local_store().records().applied().covers(held.client_vector))
+    return rejection{message::Reason::UNREACHABLE,
+                     "this replica has not yet received the writes that the client saw at another "
+                     "replica"};
+  if (!held.staleness_max) return std::nullopt;
+  const auto synchronized_at = core_.replication().peers().synchronized_at();
+  if (synchronized_at && self_.now() - *synchronized_at <= *held.staleness_max) return std::nullopt;
+  return rejection{message::Reason::UNREACHABLE,
+                   "this replica may be staler than the read allows: it has not synchronized with "
+                   "all peers within the staleness bound"};
 }
 
 void session_barrier::submit(const frame& request, const sender& from) {
   opened_frame opened{request};
-  auto batch = opened.body<message::SubmitBatch>();
-  const auto reads = batch.getReads();
-  const bool bounded = reads != message::ReadMode::LEADER && reads != message::ReadMode::LOCAL;
-  if (!batch.hasMinVector() && !bounded) return execute_(request, from, std::nullopt);
+  const auto batch = opened.body<message::SubmitBatch>();
   auto bytes = text_of(batch.getMinVector());
-  const auto seen = bytes.empty() ? crdt::version_vector{} : crdt::version_vector::decode(bytes);
+  auto seen = bytes.empty() ? crdt::version_vector{} : crdt::version_vector::decode(bytes);
   if (!seen)
-    return execute_(
-        request, from,
-        rejection{message::Reason::MALFORMED, "the client's version vector is malformed"});
-  held_request next{request, from, *seen, std::nullopt, self_.now()};
-  if (bounded) next.staleness_max = std::chrono::microseconds{batch.getStalenessMicros()};
-  if (covers_client_vector(next) && is_fresh(next)) return execute_(request, from, std::nullopt);
-  if (bytes_ + request.size() > group_.limits.pending_request_bytes)
+    return execute_(request, from,
+                    rejection{message::Reason::MALFORMED, multi_writer::malformed_vector_text});
+  held_request next{request, from, std::move(*seen), std::nullopt, {}};
+  if (batch.getReads() != message::ReadMode::LEADER && batch.getReads() != message::ReadMode::LOCAL)
+    next.staleness_max = std::chrono::microseconds{batch.getStalenessMicros()};
+  if (!check(next)) return execute_(request, from, std::nullopt);
+  if (bytes_ + request.size() > bytes_max_)
     return execute_(
         request, from,
         rejection{message::Reason::OVERLOADED,
                   "too many requests are waiting for writes from other leaders, try again"});
-  const duration timeout = std::chrono::milliseconds{batch.getTimeoutMillis()};
-  next.deadline += covers_client_vector(next) ? 2 * duration{self_.node().timing.leader_heartbeat}
-                                              : timeout * 9 / 10;
+  next.deadline = core_.local_store().records().applied().covers(next.client_vector)
+                      ? self_.now() + 2 * self_.node().timing.leader_heartbeat
+                      : multi_writer::reply_deadline(self_.node(), batch, 0);
   bytes_ += request.size();
   held_requests_.push_back(std::move(next));
-  anti_entropy_.refresh_staleness();
+  core_.replication().refresh_staleness();
 }
 
 void session_barrier::release_ready() {
-  if (held_requests_.empty()) return;
-  const auto now = self_.now();
-  std::vector<held_request> left;
-  for (auto& each : std::exchange(held_requests_, {})) {
-    const bool has = covers_client_vector(each);
-    if (now < each.deadline && !(has && is_fresh(each))) {
-      left.push_back(std::move(each));
-      continue;
-    }
+  std::erase_if(held_requests_, [this](const held_request& each) {
+    auto reason = check(each);
+    if (reason && self_.now() < each.deadline) return false;
     bytes_ -= each.request.size();
-    if (has)
-      execute_(each.request, each.from, std::nullopt);
-    else
-      execute_(each.request, each.from,
-               rejection{message::Reason::UNREACHABLE,
-                         "this replica has not yet received the writes that the client saw at "
-                         "another replica"});
-  }
-  held_requests_.insert(held_requests_.begin(), std::make_move_iterator(left.begin()),
-                        std::make_move_iterator(left.end()));
-  if (!held_requests_.empty()) anti_entropy_.unquiesce();  // they end in time
+    execute_(each.request, each.from, std::move(reason));
+    return true;
+  });
+  // Keep the heartbeats frequent, because they drive the deadlines.
+  if (!held_requests_.empty()) core_.record_activity();
 }
 
 }  // namespace understudy::leader_leader

@@ -14,7 +14,7 @@ namespace understudy::leaderless {
 
 namespace {
 
-constexpr std::string_view format_prefix = "understudy owners, format ";
+constexpr std::string_view format_prefix = "understudy placement, format ";
 constexpr unsigned format_version = 1;
 constexpr std::size_t bytes_max = 1u << 20;
 
@@ -46,7 +46,7 @@ result<placement> decode(const std::string& text, const std::string& path) {
   return read;
 }
 
-/// nullopt: there is none.
+/// Returns nullopt if the file does not exist.
 result<std::optional<placement>> load(disk& storage, const std::string& path) {
   const auto text = read_whole_file(storage, path, bytes_max);
   if (!text && text.error().code == errc::not_found) return std::optional<placement>{};

@@ -22,23 +22,24 @@
 namespace understudy::leaderless {
 
 struct placement {
-  std::uint64_t version = 1;  ///< grows with every change
+  std::uint64_t version = 1;  ///< Increases with every change of the placement.
   std::uint32_t partitions = 1;
-  std::size_t replicas = 0;  ///< of each
+  std::size_t replicas = 0;  ///< The replication factor.
   std::vector<std::string> nodes;
 
   friend bool operator==(const placement&, const placement&) = default;
 };
 
-/// `replicas`: 0 or more than there are nodes: all of them. `nodes`: in any order.
+/// Returns the placement for `nodes`, in any order. A replication factor `replicas` of 0, or more
+/// than the number of nodes, selects all nodes.
 placement make_placement(std::vector<std::string> nodes, std::size_t replicas,
                          std::uint32_t partitions);
 
-/// Stands for it where nodes compare theirs.
+/// Returns the hash by which nodes compare their placements.
 std::uint64_t placement_hash(const placement& table);
 
-/// Stores it in a directory that has none, and compares it with the one that is there. Blocks: a
-/// job for the executor, or before anything runs.
+/// Stores `configured` in `directory` if the directory has no placement, and otherwise compares the
+/// two placements. Blocks, so call this function in a job or before the node starts.
 status store_or_verify_placement(disk& storage, const std::string& directory,
                                  const placement& configured);
 

@@ -1,6 +1,7 @@
 #include "actors/leaderless/preference_list.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 namespace understudy::leaderless {
 
@@ -14,13 +15,12 @@ std::vector<node_id> replicas_of(const partition_id& partition, const std::vecto
   return replicas;
 }
 
-node_id select_executor(const std::vector<replica_status>& replicas) {
-  using readiness = message::ReplicaAvailability::Readiness;
-  for (const auto wanted : {readiness::READY, readiness::REJECTING})
-    if (const auto at = std::ranges::find(replicas, wanted, &replica_status::readiness);
-        at != replicas.end())
-      return at->node;
-  return {};
+node_id select_replica(const std::vector<replica_candidate>& candidates, node_id self) {
+  const auto best = std::ranges::max_element(candidates, {}, [self](const auto& each) {
+    return std::tuple{each.readiness, each.node == self, !each.slow};
+  });
+  return best == candidates.end() || best->readiness == readiness::UNAVAILABLE ? node_id{}
+                                                                               : best->node;
 }
 
 }  // namespace understudy::leaderless

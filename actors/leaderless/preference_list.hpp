@@ -1,10 +1,9 @@
 #pragma once
-/// Computes the preference list of a partition (Dynamo, section 4.3) and selects the executor, the
-/// replica that executes the partition's requests. Pure: no actor, no I/O.
+/// Computes the preference list of a partition (Dynamo, section 4.3), and selects the replica that
+/// executes a node's requests. Pure: no actor, no I/O.
 ///
-/// The preference list follows from the configuration, and the executor follows from the readiness
-/// that the replicas report, so there is no election. If nodes disagree, two replicas execute
-/// concurrently, and the conflict rules of runtime/crdt merge their writes.
+/// Each node selects for itself, and nodes need not agree. Concurrent writes at different replicas
+/// are merged by the conflict rules of runtime/crdt.
 
 #include "messages/ids.hpp"
 #include "runtime/service/partition.hpp"
@@ -16,27 +15,23 @@
 
 namespace understudy::leaderless {
 
-/// `replicas` of the nodes, the first choice first. Each node owns as many partitions as another,
-/// and is the first choice for as many, give or take one. `nodes`: in the same order on every node;
-/// `replicas`: 0 or more than there are nodes: all of them.
+/// Returns the `replication_factor` nodes that store `partition`, in the order of preference. The
+/// partitions are spread evenly over the nodes. `nodes` must have the same order on every node. A
+/// factor of 0, or more than the number of nodes, selects all nodes.
 std::vector<node_id> replicas_of(const partition_id& partition, const std::vector<node_id>& nodes,
                                  std::size_t replication_factor);
 
-struct replica_status {
+using readiness = message::ReplicaAvailability::Readiness;
+
+struct replica_candidate {
   node_id node;
-  /// As it has said; NONE: it is not heard.
-  message::ReplicaAvailability::Readiness readiness =
-      message::ReplicaAvailability::Readiness::UNAVAILABLE;
-  bool alive = false;          ///< as an owner on another node
-  bool suspected = false;      ///< it is suspected: what comes of it now is late
-  bool watch_pending = false;  ///< and it has not answered since
-  /// Whether the replica has reported its readiness since the local actor started.
-  bool has_reported = false;
-  bool reconnected = false;  ///< it was silent, and has not answered since
+  leaderless::readiness readiness = readiness::UNAVAILABLE;
+  bool slow = false;  ///< True if the replica answers much more slowly than another replica.
 };
 
-/// The first that executes requests, else the first that can say why it does not; none: nobody
-/// answers.
-node_id select_executor(const std::vector<replica_status>& replicas);
+/// Returns the replica that should execute the requests of node `self`, or none if all replicas are
+/// unavailable. Prefers ready replicas to degraded replicas, and then in this order: the replica on
+/// `self`, replicas that are not slow, and the order of `candidates`.
+node_id select_replica(const std::vector<replica_candidate>& candidates, node_id self);
 
 }  // namespace understudy::leaderless

@@ -1,92 +1,89 @@
 #pragma once
-/// Tracks the readiness of a partition's replicas and selects the executor, the replica to which
-/// this node sends requests. Runs inside the partition's replica or proxy actor on every node.
+/// Tracks the incarnation, readiness and latency of a partition's replicas, and selects the replica
+/// for this node's requests (preference_list.hpp). Runs inside the coordinator on every node.
 ///
-/// Each replica broadcasts ReplicaAvailability when its readiness changes, and replies to
-/// WatchReplica. The tracker sends WatchReplica when a replica reconnects and, because messages can
-/// be lost, once per second while requests arrive. A replica that the heartbeat monitor suspects
-/// counts as unavailable. All nodes therefore select the same executor, except briefly after a
-/// change. A node that has just started waits up to `startup_timeout` before skipping a replica
-/// that has not reported yet. Otherwise the node's first requests could go to two replicas.
+/// Each coordinator broadcasts ReplicaAvailability when its local replica changes, and replies to
+/// WatchReplica. The tracker sends WatchReplica when a node reconnects, and repeats the message
+/// while a replica has not answered. While this node forwards requests, WatchReplica also serves as
+/// a latency probe. A replica that the heartbeat monitor suspects counts as unavailable.
 
 #include <understudy/actor.hpp>
 
 #include "actors/leaderless/preference_list.hpp"
+#include "actors/replica/replica_id.hpp"
 #include "runtime/cluster/node_status.hpp"
 
-#include <functional>
 #include <map>
+#include <optional>
+#include <string>
 #include <vector>
 
 namespace understudy::leaderless {
 
 class replica_tracker {
  public:
-  using readiness = message::ReplicaAvailability::Readiness;
-
-  static constexpr duration startup_timeout = std::chrono::milliseconds{300};
-
-  /// `placement_hash` identifies this node's placement. `on_changed` is called when executor() or
-  /// responsive_replicas() changes.
+  /// `replicas` is the preference list. `placement_hash` identifies this node's placement.
   replica_tracker(node_actor& self, const std::vector<node_id>& replicas,
-                  std::uint64_t placement_hash, std::function<void()> on_changed);
+                  std::uint64_t placement_hash);
 
-  node_id executor() const { return executor_; }
-  /// Every owner that answers requests, if only why it executes none; the first choice first.
-  std::vector<node_id> responsive_replicas() const;
-  /// Whether the one before it lives: it was silent, cut off, or said that it cannot.
-  bool previous_executor_alive() const { return previous_executor_alive_; }
-  /// Every owner that lives has said what it can do.
-  bool all_reported() const;
+  /// Returns the replica for this node's requests, or none.
+  replica_id executor() const;
+  /// Returns the first ready replica of the preference list, otherwise the first degraded replica,
+  /// or none. This replica runs the background work.
+  node_id first_replica() const;
+  /// Returns the replicas that are presumed to be running, whatever their readiness.
+  std::vector<replica_id> running_replicas() const;
+  /// Returns true if the heartbeat monitor presumes that `node` has failed.
+  bool is_suspected(node_id node) const;
+  /// Returns true if the process on `node` was seen to end, and has not returned since.
+  bool has_crashed(node_id node) const;
 
-  /// A majority of all nodes, owners or not, goes by this table. Otherwise a node with a wrong file
-  /// might be the only owner by its own table, and found a second store.
+  /// Returns true if a majority of all nodes has this node's placement. Without this check, a node
+  /// with a wrong configuration could be the only replica of its placement and start a second
+  /// store.
   bool has_placement_quorum() const;
-  /// A node that has said that it goes by another one; none: no node has.
+  /// Returns a node that has reported a different placement, or none.
   node_id find_placement_mismatch() const;
-  /// Asks the nodes that have not agreed, a few times a second.
+  /// Asks the nodes that have not confirmed the placement, at most ten times per second.
   void query_placement();
 
-  // -- events that the replica or proxy actor passes on
-  void on_update(const node_status_changed& change);
-  void on_update(message::ReplicaAvailability::Reader state, const sender& from);
-  /// A request came.
-  void on_request() { had_requests_ = true; }
-  /// Asks those that have not answered for a second; all, if a request came meanwhile.
+  // -- Events that the coordinator passes on
+  void on_node_changed(const node_status_changed& change);
+  void on_availability(message::ReplicaAvailability::Reader report, const sender& from);
+  /// Answers a WatchReplica message.
+  void on_watch(const sender& from) const { send_availability(from.reply_address(), true); }
+  /// Records that a request was sent to another node, and probes the replicas if a probe is due.
+  void on_forward();
+  /// Repeats unanswered watches, and watches of replicas that are not ready. Call once per second.
   void tick();
-
-  // -- of this node, if it is an owner
-  readiness local_readiness() const { return local_readiness_; }
-  /// Tells all nodes when it is another.
-  void set_readiness(readiness new_readiness);
-  void reply_to_watch(const understudy::address& watcher) const {
-    send_state(watcher, false, true);
-  }
-  /// Notifies all nodes that the local replica is stopping.
-  void announce_stop();
+  /// Records the state of the local replica, and broadcasts a change to all nodes.
+  void set_local(std::uint64_t incarnation, leaderless::readiness state);
 
  private:
-  void send_state(const understudy::address& to, bool stopped, bool is_reply = false) const;
-  void broadcast_state(bool stopped) const;
-  replica_status* find(node_id node);
+  struct replica_status {
+    node_id node;
+    std::uint64_t incarnation = 0;
+    leaderless::readiness readiness = readiness::UNAVAILABLE;
+    node_state liveness = node_state::unknown;
+    bool crashed = false;
+    std::optional<time_point> probe_sent_at = {};  ///< The oldest unanswered WatchReplica.
+    duration latency{};                            ///< The round trip of the last answered probe.
+    time_point slow_until{};
+  };
 
-  void update_readiness(replica_status& peer, readiness new_readiness, bool died = false);
-  node_id choose_executor();
-  void send_watch(replica_status& peer, bool switched_away = false);
+  const replica_status* find(node_id node) const;
+  replica_status* find(node_id node);
+  std::vector<replica_candidate> candidates() const;
+  void mark_slow_replicas();
+  void send_watch(node_id to);
+  void send_availability(const understudy::address& to, bool is_reply) const;
 
   node_actor& self_;
-  std::vector<replica_status> replicas_;
   std::uint64_t placement_hash_;
-  std::function<void()> on_changed_;
-
-  readiness local_readiness_ = readiness::UNAVAILABLE;
-  node_id executor_;
-  bool previous_executor_alive_ = true;
-  time_point last_watch_at_{};
-  std::map<node_id, bool> placement_matches_;  ///< with the table, as each other node has said last
+  std::vector<replica_status> replicas_;
+  std::map<node_id, bool> placement_matches_;  ///< The last report of each other node.
   time_point last_placement_query_at_{};
-  bool startup_timer_armed_ = false;  ///< Whether the `startup_timeout` timer has started.
-  bool had_requests_ = false;
+  time_point last_probe_at_{};
   bool mismatch_logged_ = false;
 };
 

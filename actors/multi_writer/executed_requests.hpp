@@ -1,13 +1,12 @@
 #pragma once
-/// Deduplicates requests in multi-writer replication. Records the replies of executed requests, so
-/// that any replica can reply to a retry without executing the request again. Pure: no actor, no
-/// clock.
+/// Deduplicates the requests of a multi-writer replica. Pure: no actor, no clock.
 ///
-/// The table learns replies from the applied entries (request_metadata.hpp). An outcome without an
-/// entry, such as a rejection, is known only to the executing replica. A reply is kept until the
-/// client acknowledges it. When the limit on sessions or bytes is exceeded, the least recently used
-/// session is evicted. Replies are also indexed by idempotency key, up to `idempotency_keys_max`
-/// keys and `idempotency_bytes_max` bytes.
+/// A client resends a request only to the replica that received the first attempt. That replica
+/// keeps the outcome by session and sequence number until the client acknowledges the outcome.
+/// Beyond the limits on sessions and bytes, the least recently used session is evicted.
+///
+/// A retry under an idempotency key can arrive at any replica. The table therefore learns such
+/// replies from the applied entries (request_metadata.hpp), and keeps the most recent replies.
 ///
 /// Invariant: every evicted request has a timestamp of at most evicted_until(), and a request is
 /// first sent before its entry gets a timestamp. An unknown request that was first sent after
@@ -21,9 +20,6 @@
 #include <cstddef>
 #include <deque>
 #include <list>
-#include <memory>
-#include <optional>
-#include <string>
 #include <unordered_map>
 
 namespace understudy::multi_writer {
@@ -32,94 +28,67 @@ class executed_requests {
  public:
   struct bounds {
     std::size_t sessions_max = 16'384;
-    std::size_t bytes_max = 64u << 20;  ///< of answers
+    std::size_t bytes_max = 64u << 20;  ///< The total size of the replies of all sessions.
     std::size_t idempotency_keys_max = 65'536;
     std::size_t idempotency_bytes_max = 8u << 20;
   };
-  using cached_reply = reply_cache::cached_reply;
   struct outcome {
-    std::shared_ptr<const cached_reply> reply;
-    crdt::dot entry = {};           ///< the entry that it made; none: nothing was changed
-    std::uint64_t fingerprint = 0;  ///< of a named one: tells it apart from others under its name
+    reply_cache::cached_reply reply;
+    crdt::dot entry = {};           ///< The entry that the request created, if any.
+    std::uint64_t fingerprint = 0;  ///< See request_metadata::fingerprint.
   };
   enum class request_state : unsigned char {
-    fresh,         ///< it was not executed
-    executed,      ///< see find()
-    acknowledged,  ///< its client has its outcome: drop it
-    evicted,       ///< it may have been executed: refuse it
+    fresh,         ///< The request has not been executed.
+    executed,      ///< The request has an outcome; see find().
+    acknowledged,  ///< The client already has the outcome, so the request must be dropped.
+    evicted,       ///< The request may have been executed, so the request must be rejected.
   };
 
   executed_requests() = default;
   explicit executed_requests(bounds limits) : limits_(limits) {}
 
-  struct request_id {
-    session_id session;
-    request_sequence sequence;
-  };
-  /// An entry was applied here, which that request made. False: its answer was not noted.
-  bool record_entry(const crdt::entry& applied, const request_metadata& metadata);
-  /// What is not learnt from an entry. `now`: the newest stamp.
+  /// Records the reply of a local or remote entry, if the entry's request had an idempotency key.
+  void record_entry(const crdt::dot& entry, const request_metadata& metadata);
+  /// Records the outcome of a fresh request. `now` is the replica's latest timestamp.
   void record_outcome(session_id session, request_sequence sequence, outcome stored,
                       crdt::hlc_timestamp now);
-  /// The client waits for no outcome below `first_open` any more.
-  void advance(session_id session, request_sequence first_open);
-  /// Entries up to that stamp may have been applied without being seen here.
+  /// Drops the outcomes below `first_pending`, which the client has received.
+  void advance(session_id session, request_sequence first_pending);
+  /// Declares that the outcomes of requests that were first sent until `last` may be missing.
   void mark_evicted_until(crdt::hlc_timestamp last) {
     evicted_until_ = std::max(evicted_until_, last);
   }
 
   request_state state_of(session_id session, request_sequence sequence,
                          crdt::hlc_timestamp first_sent_at) const;
-  /// nullopt unless known.
-  std::optional<outcome> find(session_id session, request_sequence sequence) const;
-  /// Null unless known.
+  /// Returns null if the request has no recorded outcome.
+  const outcome* find(session_id session, request_sequence sequence) const;
+  /// Returns null if no entry with this key is known.
   const outcome* find_by_idempotency_key(std::uint64_t idempotency_key) const;
-  /// The first one of that session, from `from` on, that made an entry which is here; nullopt: none
-  /// did.
-  std::optional<request_sequence> first_executed_from(session_id session,
-                                                      request_sequence from) const;
 
   crdt::hlc_timestamp evicted_until() const { return evicted_until_; }
   std::size_t sessions() const { return sessions_.size(); }
   std::size_t bytes() const { return bytes_; }
 
  private:
-  /// Requests in a row that were answered alike, and whose entries follow each other: the SETs of
-  /// a batch are one run. A request without an entry is a run of its own.
-  struct reply_range {
-    outcome first;
-    std::uint64_t count = 1;
-  };
   struct session {
-    request_sequence first_open{1};
-    crdt::hlc_timestamp latest;           ///< of all that was executed in it
-    sequence_map<reply_range> completed;  ///< by the first of each; that may be below first_open
+    request_sequence first_pending{1};
+    crdt::hlc_timestamp latest;  ///< The timestamp of the session's newest outcome.
+    sequence_map<outcome> outcomes;
     std::list<session_id>::iterator lru_position;
-
-    /// The first run that has this request or later ones.
-    sequence_map<reply_range>::iterator lower_bound(request_sequence sequence) const;
-    /// The run that has it; null: none has.
-    const std::pair<request_sequence, reply_range>* find_range(request_sequence sequence) const;
   };
 
   static std::size_t cost(const outcome& stored) {
-    return 128 + stored.reply->text.size() + stored.reply->body.size();
+    return 128 + stored.reply.text.size() + stored.reply.body.size();
   }
-  session& touch(session_id id, crdt::hlc_timestamp now);
-  void advance(session& client, request_sequence first_open);
-  bool extend(session& client, request_sequence sequence, const crdt::dot& entry);
-  void put(session& client, request_sequence sequence, outcome stored);
-  void put_by_idempotency_key(std::uint64_t idempotency_key, outcome stored);
   void evict_over_limit();
 
   bounds limits_;
   std::unordered_map<session_id, session> sessions_;
-  std::list<session_id> lru_;  ///< the one used longest ago first
-  std::shared_ptr<const cached_reply>
-      last_reply_;  ///< from an entry: the next one is often answered alike
+  std::list<session_id> lru_;  ///< Least recently used first.
   std::size_t bytes_ = 0;
   std::unordered_map<std::uint64_t, outcome> by_idempotency_key_;
-  std::deque<std::uint64_t> idempotency_keys_;  ///< the oldest first
+  std::deque<std::uint64_t> idempotency_keys_;  ///< Oldest first.
   std::size_t idempotency_bytes_ = 0;
   crdt::hlc_timestamp evicted_until_;
 };

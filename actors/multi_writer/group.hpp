@@ -19,20 +19,24 @@
 
 namespace understudy::multi_writer {
 
+/// The size limits of one replica, in bytes unless stated otherwise.
 struct limits {
   log_options log{};
-  log_retention retain{};                        ///< entries kept although a copy covers them
-  std::uint64_t snapshot_bytes = 128u << 20;     ///< of entries between two copies of all records
-  std::uint64_t snapshot_rate = 64u << 20;       ///< bytes a second, copied into the log
-  std::uint64_t loss_journal_bytes = 64u << 20;  ///< of the loss journal
-  std::size_t chunk_bytes = 256u << 10;          ///< of records, written or sent at a time
-  std::size_t frame_bytes = 64u << 20;           ///< the longest frame that links carry
-  std::size_t window_bytes = 4u << 20;           ///< to one peer, not known to be on its disk
-  std::size_t entry_batch_bytes = 1u << 20;     ///< a turn's entries beyond it begin another bundle
-  std::size_t causal_buffer_bytes = 32u << 20;  ///< came before what they build on
-  std::size_t pending_request_bytes = 64u << 20;  ///< beyond it requests are refused as overloaded
+  log_retention retain{};  ///< The entries that the log keeps although a snapshot covers them.
+  std::uint64_t snapshot_bytes = 128u << 20;     ///< The growth of the log between two snapshots.
+  std::uint64_t snapshot_rate = 64u << 20;       ///< The bytes per second for writing a snapshot.
+  std::uint64_t loss_journal_bytes = 64u << 20;  ///< The maximum size of the loss journal.
+  std::size_t chunk_bytes = 256u << 10;          ///< The target size of one snapshot chunk.
+  std::size_t frame_bytes = 64u << 20;           ///< The largest frame that a link accepts.
+  std::size_t window_bytes = 4u << 20;  ///< The unacknowledged entries of one stream to a peer.
+  std::size_t entry_batch_bytes = 1u << 20;     ///< The size at which an entry batch is flushed.
+  std::size_t causal_buffer_bytes = 32u << 20;  ///< The entries that wait for their dependencies.
+  /// The waiting requests, and separately the waiting replies. Further requests are rejected as
+  /// overloaded.
+  std::size_t pending_request_bytes = 64u << 20;
 
-  /// What one request may change and answer: with all else of an entry it still fits a frame.
+  /// Returns the maximum total size of one request's changes and reply. An entry of this size still
+  /// fits into a frame together with its metadata.
   std::size_t request_bytes() const { return frame_bytes / 8 * 5; }
 };
 
@@ -40,33 +44,26 @@ struct group {
   understudy::service service;
   partition_id partition = {};
   multi_writer::limits limits = {};
-  /// The nodes that have one, this one too; who comes first does what one is to do.
+  /// The nodes that store the partition, in the order of preference for background work.
   std::vector<node_id> replicas = {};
-  /// Leaderless: stands for the table of owners. A replica that goes by another one is not heard.
+  /// Identifies the assignment of partitions to nodes. A replica ignores peers with another hash.
   std::uint64_t placement_hash = 0;
   pattern_labels words = {};
-  acknowledgement acknowledge = acknowledgement::async;
-  /// Clients are told only what a majority has on its disks, and "all" waits for a replica that is
-  /// away, too.
-  bool strict = false;
-  /// Leaderless: clients send each request to every owner, and count their disks.
-  bool clients_coordinate = false;
-  /// Leaderless: see quorum_leases.hpp.
-  bool read_lease = true;
-  crdt::merge_plans plans = {};  ///< of the service's records
-  bool existing = false;         ///< it is never founded: it has data
-  std::string directory;         ///< of the log, on the node's disk
+  acknowledgement acknowledge = acknowledgement::async;  ///< The default for requests.
+  crdt::merge_plans plans = {};  ///< The merge rules of the service's records.
+  bool existing = false;         ///< If true, the partition never starts without data.
+  std::string directory;         ///< The directory of the log, on the node's disk.
 
   std::string losses_directory() const { return parent_of(directory) + "/losses"; }
   std::size_t majority() const { return replicas.size() / 2 + 1; }
-  /// How many disks have a write when it is answered.
+  /// Returns W, the number of replicas that must store a write before the reply is sent.
   std::size_t required_acks(acknowledgement level) const {
     return level == acknowledgement::async    ? 1
            : level == acknowledgement::quorum ? majority()
                                               : replicas.size();
   }
   std::string name() const { return group_name(service.name(), partition); }
-  /// Of its metrics, with more.
+  /// Returns the labels of the partition's metrics, plus `extra`.
   metrics::labels labels(metrics::labels extra = {}) const {
     return group_labels(service.name(), partition, std::move(extra));
   }

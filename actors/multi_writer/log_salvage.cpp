@@ -53,7 +53,8 @@ result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(
 }  // namespace
 
 void log_salvage::tick() {
-  if (phase_ == phase::reading || phase_ == phase::finished || !store_.is_initialized()) return;
+  if (phase_ == phase::reading || phase_ == phase::finished || !store_.log().is_initialized())
+    return;
   if (self_.now() < retry_at_) return;
   final_pass_ = has_all_peer_entries();
   if (phase_ == phase::waiting && !final_pass_) return;
@@ -64,10 +65,10 @@ void log_salvage::tick() {
 
 /// Every leader takes requests, and this one has what they have.
 bool log_salvage::has_all_peer_entries() const {
-  const auto all = anti_entropy_.peer_vectors();
-  return all && std::ranges::all_of(*all, [&](const auto& each) {
-           return store_.records().applied().covers(each);
-         });
+  return std::ranges::all_of(peers_.all(), [this](const peer_state& each) {
+    return peers_.is_reachable(each) && each.vector_known_since && each.serving &&
+           each.acked_heartbeat > 0 && store_.records().applied().covers(each.applied_vector);
+  });
 }
 
 void log_salvage::read_segment(std::size_t file) {
@@ -106,19 +107,16 @@ void log_salvage::resume(std::size_t file) {
 
 void log_salvage::salvage_batch(const entry_bytes& batch) {
   const auto before = store_.records().applied();
-  if (!group_.strict) {
-    std::vector<crdt::conflict> met;
-    (void)store_.apply_remote_batch(batch, met);
-    for (const auto& each : met) callbacks_.on_conflict(each);
-  }
+  std::vector<crdt::conflict> met;
+  (void)store_.apply_remote_batch(batch, met);
+  for (const auto& each : met) callbacks_.on_conflict(each);
   const auto& now = store_.records().applied();
   for_each_uncovered(*batch, before, [&](const crdt::entry& each) {
     if (now.covers(each.id)) {
       ++recovered_count_;
       return;
     }
-    const auto request = decode_metadata(each.metadata);
-    if (!request || (request->reply && !request->reply->single_ack)) return;
+    if (!decode_metadata(each.metadata)) return;
     ++unrecovered_count_;
     if (final_pass_) callbacks_.on_lost(each);
   });

@@ -13,7 +13,9 @@
 /// again. They only journal the requests that this disk alone had acknowledged. Snapshot chunks are
 /// not read, so writes that exist only in the corrupted log's snapshot are not recovered.
 
-#include "actors/multi_writer/anti_entropy.hpp"
+#include <understudy/actor.hpp>
+
+#include "actors/multi_writer/peer_table.hpp"
 
 #include <deque>
 #include <functional>
@@ -32,11 +34,11 @@ class log_salvage {
     std::function<void(journal_callback callback)> journal_losses;
   };
   log_salvage(node_actor& self, const group& replica_group, store& local_store,
-              const anti_entropy& peers, callbacks handlers)
+              const peer_table& peers, callbacks handlers)
       : self_(self),
         group_(replica_group),
         store_(local_store),
-        anti_entropy_(peers),
+        peers_(peers),
         callbacks_(std::move(handlers)) {}
 
   void tick();
@@ -53,7 +55,7 @@ class log_salvage {
   node_actor& self_;
   const group& group_;
   store& store_;
-  const anti_entropy& anti_entropy_;
+  const peer_table& peers_;
   callbacks callbacks_;
   phase phase_ = phase::unread;
   bool final_pass_ = false;  ///< what cannot be applied now never can be

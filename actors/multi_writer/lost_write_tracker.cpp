@@ -36,11 +36,11 @@ std::set<std::pair<session_id, request_sequence>> surviving_requests(
 }  // namespace
 
 lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_group,
-                                       store& local_store, const anti_entropy& peers)
+                                       store& local_store, const peer_table& peers)
     : self_(self),
       group_(replica_group),
       store_(local_store),
-      anti_entropy_(peers),
+      peers_(peers),
       resolved_vector_(local_store.resolved_vector()),
       salvage_(self, replica_group, local_store, peers,
                {[this](const crdt::conflict& each) {
@@ -62,26 +62,26 @@ void lost_write_tracker::on_conflict(const std::string& key, bool late) {
   const auto [at, added] = unresolved_.try_emplace(key);
   auto& conflict = at->second;
   if (added) conflict.first_index = stable_index_.next();
-  if (late) conflict.first_index = store_.directory().first();
+  if (late) conflict.first_index = store_.log().directory().first();
   conflict.incomplete = conflict.incomplete || compacted_unstable_writes_;
   conflict.updated_during_scan = true;
   if (added || conflict.incomplete) remember_siblings(key, conflict);
 }
 
 void lost_write_tracker::on_snapshot_installed() {
-  snapshot_context_ = anti_entropy_.reconnect_vector();
+  snapshot_context_ = peers_.reconnect_vector();
   scan_checks_snapshot_ = false;  // the present look has begun without it
 }
 
 void lost_write_tracker::tick() {
   salvage_.tick();
   save_conflict_list();
-  const auto& contents = store_.directory();
+  const auto& contents = store_.log().directory();
   if (stable_index_ < contents.first().previous()) {
     compacted_unstable_writes_ = true;
     stable_index_ = contents.first().previous();
   }
-  const auto stable_vector = anti_entropy_.compute_stable_vector();
+  const auto stable_vector = peers_.compute_stable_vector();
   if (!stable_vector) return;
   if (compacted_unstable_writes_ && stable_vector->covers(contents.compacted_vector()))
     compacted_unstable_writes_ = false;
@@ -117,25 +117,25 @@ void lost_write_tracker::start_scan() {
   scanning_ = true;
   scan_checks_snapshot_ = snapshot_context_.has_value();
   scan_last_ = store_.log().last_index();
-  scan_next_ = scan_checks_snapshot_ ? store_.directory().first() : scan_last_.next();
+  scan_next_ = scan_checks_snapshot_ ? store_.log().directory().first() : scan_last_.next();
   for (auto& [key, each] : unresolved_) {
     scan_next_ = std::min(scan_next_, each.first_index);
-    each.incomplete = each.incomplete || each.first_index < store_.directory().first();
+    each.incomplete = each.incomplete || each.first_index < store_.log().directory().first();
     each.updated_during_scan = false;
     each.in_scan = true;
     each.writes.clear();
   }
-  scan_next_ = std::max(scan_next_, store_.directory().first());
+  scan_next_ = std::max(scan_next_, store_.log().directory().first());
   resume_scan();
 }
 
 void lost_write_tracker::resume_scan() {
-  const auto& contents = store_.directory();
+  const auto& contents = store_.log().directory();
   if (scan_next_ < contents.first()) return abort_scan();
   while (scan_next_ <= scan_last_ && contents.at(scan_next_).none())
     scan_next_ = scan_next_.next();  // records, no entries
   if (scan_next_ > scan_last_) return finish_scan();
-  store_.read(scan_next_, read_bytes, [this](result<std::vector<log_entry>> read) {
+  store_.log().read(scan_next_, read_bytes, [this](result<std::vector<log_entry>> read) {
     if (!read || read->empty()) return abort_scan();
     for (const auto& each : *read)
       if (each.index <= scan_last_) collect_writes(each);
@@ -186,7 +186,7 @@ lost_write_tracker::unresolved_conflict* lost_write_tracker::find_conflict(
       !is_overwritten(source, key))
     return nullptr;
   auto& made = unresolved_[std::string{key}];
-  made.first_index = store_.directory().first();
+  made.first_index = store_.log().directory().first();
   made.in_scan = true;
   made.incomplete = compacted_unstable_writes_;
   remember_siblings(key, made);

@@ -30,7 +30,7 @@ class lost_write_tracker {
   static constexpr std::size_t unresolved_max = 100'000;
 
   lost_write_tracker(node_actor& self, const group& replica_group, store& local_store,
-                     const anti_entropy& peers);
+                     const peer_table& peers);
 
   /// Records a conflict between concurrent writes to `key`. For `late`, see
   /// crdt::conflict::is_late.
@@ -72,7 +72,7 @@ class lost_write_tracker {
   node_actor& self_;
   const group& group_;
   store& store_;
-  const anti_entropy& anti_entropy_;
+  const peer_table& peers_;
   crdt::version_vector
       resolved_vector_;          ///< of conflicts among these writes, all losses are in the journal
   bool journal_failed_ = false;  ///< some are not: it could not be written

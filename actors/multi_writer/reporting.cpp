@@ -3,6 +3,9 @@
 #include <chrono>
 #include <string_view>
 
+#include "messages/leader_follower.capnp.h"
+#include "messages/members.capnp.h"
+
 namespace understudy::multi_writer {
 
 namespace {
@@ -11,7 +14,7 @@ std::uint64_t in_ms(duration length) {
   return static_cast<std::uint64_t>(length / std::chrono::milliseconds{1});
 }
 
-/// How many entries of `all` are not in `some`.
+/// Returns the number of entries that `all` covers and `some` does not.
 std::uint64_t count_missing(const crdt::version_vector& some, const crdt::version_vector& all) {
   std::uint64_t sum = 0;
   for (const auto& last : all.difference(some).dots()) sum += last.number - some[last.origin];
@@ -28,12 +31,12 @@ std::string_view name_of(crdt::conflict_kind kind) {
   return "unknown";
 }
 
-/// How long another replica may lack something while it is heard, before people are told.
+/// A reachable peer that lags for this long causes an event.
 constexpr duration lag_warning_threshold = std::chrono::seconds{10};
 
 void update_lag_metrics(const node_context& node, const group& replica_group,
-                        const store& local_store, const anti_entropy::peer_view& peer) {
-  const auto name = node.name_of(peer.node);
+                        const store& local_store, const peer_table& peers, const peer_state& peer) {
+  const auto name = node.name_of(peer.id);
   const auto gauge = [&](const char* metric_name, const char* help) {
     return node.metrics->make_gauge(metric_name, help, replica_group.labels({{"peer", name}}));
   };
@@ -41,14 +44,15 @@ void update_lag_metrics(const node_context& node, const group& replica_group,
   gauge("understudy_peer_lag_entries", "Entries of this replica that the peer lacks")
       .set(static_cast<double>(entries));
   gauge("understudy_peer_lag_bytes", "Bytes of retained log entries that the peer lacks")
-      .set(static_cast<double>(local_store.directory().bytes_not_covered_by(peer.durable_vector)));
+      .set(static_cast<double>(
+          local_store.log().directory().bytes_not_covered_by(peer.durable_vector)));
   auto seconds = gauge("understudy_peer_lag_seconds",
                        "Seconds since the peer last had all entries of this replica");
   const auto threshold = std::chrono::duration<double>(lag_warning_threshold).count();
   const auto before = seconds.value();
-  const auto now = std::chrono::duration<double>(peer.lag).count();
+  const auto now = std::chrono::duration<double>(peers.lag_of(peer)).count();
   seconds.set(now);
-  if (!peer.reachable || (before >= threshold) == (now >= threshold)) return;
+  if (!peers.is_reachable(peer) || (before >= threshold) == (now >= threshold)) return;
   const auto subject = node.name + " in " + replica_group.name();
   node.ports.log->write(severity::event, now >= threshold
                                              ? name + " has lagged behind " + subject +
@@ -61,6 +65,12 @@ void update_lag_metrics(const node_context& node, const group& replica_group,
 
 std::uint64_t entry_count(const crdt::version_vector& applied) {
   return count_missing({}, applied);
+}
+
+std::vector<std::string> names_of(const node_context& node, const std::vector<node_id>& nodes) {
+  std::vector<std::string> names;
+  for (const auto each : nodes) names.push_back(node.name_of(each));
+  return names;
 }
 
 void fill_settings(message::ServiceStatus::Builder status, const node_context& node,
@@ -76,25 +86,25 @@ void fill_settings(message::ServiceStatus::Builder status, const node_context& n
 }
 
 void fill_state(message::ServiceStatus::Builder status, const node_context& node,
-                store& local_store, const anti_entropy& replication) {
-  fill_disk_status(status, local_store.log(), &local_store.losses());
+                store& local_store, const peer_table& peers) {
+  fill_disk_status(status, local_store.log().changes(), &local_store.losses());
   const auto& applied = local_store.records().applied();
   status.setAppliedIndex(entry_count(applied));
-  status.setCommitIndex(entry_count(local_store.durable_vector()));
+  status.setCommitIndex(entry_count(local_store.log().durable_vector()));
   status.setRecords(local_store.records().size());
-  const auto peers = replication.peers();
-  auto list = status.initReplicas(static_cast<unsigned>(peers.size()));
+  auto list = status.initReplicas(static_cast<unsigned>(peers.all().size()));
   for (unsigned i = 0; i < list.size(); ++i) {
-    list[i].setNode(node.name_of(peers[i].node));
-    list[i].setInSync(peers[i].reachable);
-    list[i].setLagEntries(count_missing(peers[i].durable_vector, applied));
-    list[i].setLagMillis(in_ms(peers[i].lag));
-    list[i].setMatchIndex(entry_count(peers[i].durable_vector));
+    const auto& remote = peers.all()[i];
+    list[i].setNode(node.name_of(remote.id));
+    list[i].setInSync(peers.is_reachable(remote));
+    list[i].setLagEntries(count_missing(remote.durable_vector, applied));
+    list[i].setLagMillis(in_ms(peers.lag_of(remote)));
+    list[i].setMatchIndex(entry_count(remote.durable_vector));
   }
 }
 
 void update_metrics(const node_context& node, const group& replica_group, store& local_store,
-                    const anti_entropy& replication, std::size_t unresolved) {
+                    const peer_table& peers, std::size_t unresolved) {
   auto& metrics = *node.metrics;
   metrics
       .make_gauge("understudy_unresolved_conflicts",
@@ -102,8 +112,8 @@ void update_metrics(const node_context& node, const group& replica_group, store&
                   replica_group.labels())
       .set(static_cast<double>(unresolved));
   update_loss_metrics(metrics, replica_group.labels(), local_store.losses());
-  for (const auto& peer : replication.peers())
-    update_lag_metrics(node, replica_group, local_store, peer);
+  for (const auto& peer : peers.all())
+    update_lag_metrics(node, replica_group, local_store, peers, peer);
 }
 
 void count_conflict(const node_context& node, const group& replica_group,
@@ -116,6 +126,31 @@ void count_conflict(const node_context& node, const group& replica_group,
       .add();
   node.ports.log->write(severity::debug, "conflict",
                         {{"service", replica_group.name()}, {"kind", kind}, {"key", detected.key}});
+}
+
+std::vector<typed_handler> unsupported_command_handlers(node_actor& self,
+                                                        const group& replica_group) {
+  const auto subject = replica_group.name() + " ";
+  const auto& words = replica_group.words;
+  return {
+      on<message::TransferRequest>([&self, text = subject + std::string{words.lead_unsupported}](
+                                       auto request, const sender& from) {
+        (void)self.send_frame<message::TransferReply>(from.reply_address(), {},
+                                                      [&](message::TransferReply::Builder reply) {
+                                                        reply.setNonce(request.getNonce());
+                                                        reply.setReason(text);
+                                                      });
+      }),
+      on<message::ConfChangeRequest>(
+          [&self, text = subject + std::string{words.members_unsupported}](auto request,
+                                                                           const sender& from) {
+            (void)self.send_frame<message::ConfChangeReply>(
+                from.reply_address(), {}, [&](message::ConfChangeReply::Builder reply) {
+                  reply.setNonce(request.getNonce());
+                  reply.setOutcome(message::ConfChangeReply::Outcome::REJECTED);
+                  reply.setText(text);
+                });
+          })};
 }
 
 }  // namespace understudy::multi_writer

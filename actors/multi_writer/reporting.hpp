@@ -1,27 +1,38 @@
 #pragma once
 /// Reports the status and the metrics of a multi-writer replica, including the lag of its peers.
 
-#include "actors/multi_writer/anti_entropy.hpp"
+#include <understudy/actor.hpp>
+
+#include "actors/multi_writer/peer_table.hpp"
 
 #include <cstddef>
+#include <string>
+#include <vector>
 
 #include "messages/status.capnp.h"
 
 namespace understudy::multi_writer {
 
-/// How many entries have been applied.
+/// Returns the number of entries that `applied` covers.
 std::uint64_t entry_count(const crdt::version_vector& applied);
+/// Returns the names of `nodes`.
+std::vector<std::string> names_of(const node_context& node, const std::vector<node_id>& nodes);
 
-/// Of the group's names and settings; nothing yet of what it holds.
+/// Sets the fields of `status` that follow from the configuration.
 void fill_settings(message::ServiceStatus::Builder status, const node_context& node,
                    const group& replica_group);
+/// Sets the fields of `status` that describe the log, the records and the peers.
 void fill_state(message::ServiceStatus::Builder status, const node_context& node,
-                store& local_store, const anti_entropy& replication);
+                store& local_store, const peer_table& peers);
 
 /// Updates the replica's gauges. `unresolved` is the number of records with unresolved conflicts.
 void update_metrics(const node_context& node, const group& replica_group, store& local_store,
-                    const anti_entropy& replication, std::size_t unresolved);
+                    const peer_table& peers, std::size_t unresolved);
 void count_conflict(const node_context& node, const group& replica_group,
                     const crdt::conflict& detected);
+
+/// Returns handlers that reject leadership transfers and membership changes with an explanation.
+std::vector<typed_handler> unsupported_command_handlers(node_actor& self,
+                                                        const group& replica_group);
 
 }  // namespace understudy::multi_writer

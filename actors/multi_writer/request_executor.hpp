@@ -1,109 +1,91 @@
 #pragma once
-/// Executes client requests on a multi-writer replica, one at a time, and holds each reply until
-/// the write quorum is reached. Runs inside the replica's actor.
+/// Runs the service's handlers on the records of a multi-writer replica, one request at a time.
+/// Sends nothing: the caller passes the result to a write_quorum.
 ///
-/// A request changes the records immediately. The reply to a batch is sent once the batch's changes
-/// and the data that the batch read are durable on this replica, on a majority or on all replicas,
-/// as the client requested. An acknowledgement implies no order: an acknowledged write can still
-/// conflict with a concurrent write.
-///
-/// Retries are deduplicated (executed_requests.hpp). A session id is a random number, and a session
-/// has no state before its first request.
+/// A request changes the records immediately. The executor records every outcome except the result
+/// of a plain read, and answers a retry with the recorded outcome (executed_requests.hpp). A
+/// recorded rejection is therefore final. A session id is a random number, and a session has no
+/// state before its first request.
 
-#include "actors/multi_writer/anti_entropy.hpp"
-#include "actors/multi_writer/request_metadata.hpp"
+#include "actors/multi_writer/executed_batch.hpp"
+#include "actors/multi_writer/store.hpp"
 #include "actors/replica/replies.hpp"
 #include "runtime/service/execute.hpp"
 
-#include <deque>
-#include <map>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "messages/request.capnp.h"
 
 namespace understudy::multi_writer {
 
+/// The decisions of the replication pattern about one batch.
+struct execute_options {
+  durability required = {};
+  /// If true, requests that may write are rejected, and the batch needs no session.
+  bool read_only = false;
+  /// The staleness to report with the replies, if known.
+  std::optional<duration> staleness = {};
+  /// If set, rejects all requests that have no recorded outcome.
+  std::optional<rejection> reject_all = {};
+  std::optional<rejection> reject_writes = {};   ///< Rejects requests that store records.
+  std::optional<rejection> reject_deletes = {};  ///< Rejects requests that only delete records.
+  std::uint64_t released_reply_bytes = 0;        ///< See write_quorum::released_bytes().
+};
+
+/// The rejection text for a SubmitBatch.minVector that cannot be decoded.
+inline constexpr const char* malformed_vector_text = "the client's version vector is malformed";
+
+/// Returns the time at which a replica gives up on `batch`, shortly before the client's timeout.
+/// `bytes` is the size of the batch's frame.
+time_point reply_deadline(const node_context& node, message::SubmitBatch::Reader batch,
+                          std::size_t bytes);
+
+/// Returns the rejection of a write for lack of disk space on `disks`, such as "this node's disk".
+/// `deletes_work` is true if there is still room for deletes.
+rejection disk_full_rejection(std::string_view disks, bool deletes_work);
+
 class request_executor {
  public:
-  struct execute_options {
-    /// Why none of them is executed, but for those that were before.
-    std::optional<rejection> reject_with = {};
-    /// Everything is here that a majority had when they came.
-    bool quorum_confirmed = false;
-    /// Another owner executes them: only those are answered of which this one has the entry.
-    bool entries_only = false;
-  };
+  request_executor(const node_context& node, const group& replica_group, store& local_store)
+      : node_(node), group_(replica_group), store_(local_store) {}
 
-  request_executor(node_actor& self, const group& replica_group, store& local_store,
-                   anti_entropy& peers);
-
-  void open_session(message::OpenSession::Reader request, const sender& from);
-  /// `bytes`: of the message that it came in.
-  void execute(message::SubmitBatch::Reader batch, std::size_t bytes, const sender& from,
-               const execute_options& options);
-  /// Runs one periodic task of the service. Returns true if the task has more work to do
-  /// immediately.
+  /// Executes the requests of `batch` in order. `stable` is omitted from the session token, because
+  /// all replicas have these entries. Throws kj::Exception if the batch itself is malformed.
+  executed_batch execute(message::SubmitBatch::Reader batch, const sender& from,
+                         const execute_options& options, const crdt::version_vector& stable);
+  /// Runs one periodic task. Returns true if the task has more work to do immediately.
+  ///
+  /// Periodic tasks erase expired records, so a task sees only the time that the clocks of a
+  /// majority have reached. The task does not run while too few clocks are known.
   bool run_periodic_task(const service::periodic_task& task);
-  /// Ends the turn: what it changed is written and sent.
-  void flush_batch();
-  /// Sends the answers whose time has come: more is on the disks, here or elsewhere.
-  void send_ready_replies();
+  /// Returns the log index of the newest entry that only deletes records.
+  log_index last_delete_index() const { return last_delete_index_; }
 
  private:
   using request_reader = message::Request::Reader;
   struct batch_context;
-  /// Answers that wait for disks.
-  struct pending_reply {
-    understudy::address to;
-    std::vector<frame> frames;
-    std::size_t bytes = 0;
-    acknowledgement ack_level = acknowledgement::async;
-    crdt::dot written{};
-    log_index required_index{};   ///< what they say was made by the log up to here
-    bool needs_majority = false;  ///< so much has to be on the disks of one
-    bool counted = false;         ///< by its client, as one disk that has it
-    time_point deadline{};        ///< its client gives up soon after
-  };
 
-  // These four fill in `reply`, and return the request's entry; none: it has none.
-  crdt::dot execute_one(batch_context& batch_state, const request_reader& request,
-                        executed_requests::request_state before, request_reply& reply);
-  crdt::dot read_one(batch_context& batch_state, const request_reader& request,
-                     bool quorum_confirmed, request_reply& reply);
-  crdt::dot run_handler(batch_context& batch_state, const request_reader& request, bool may_write,
+  // These functions fill in `reply`, and return the request's entry, if any.
+  crdt::dot execute_once(batch_context& batch, const request_reader& request, request_reply& reply);
+  crdt::dot execute_fresh(batch_context& batch, const request_reader& request,
+                          request_reply& reply);
+  crdt::dot run_handler(batch_context& batch, const request_reader& request,
                         std::uint64_t fingerprint, request_reply& reply);
-  crdt::dot repeat_reply(batch_context& batch_state, const executed_requests::outcome& before,
+  crdt::dot repeat_reply(batch_context& batch, const executed_requests::outcome& before,
                          request_reply& reply) const;
 
-  bool logs_reply_of(const request_reader& request) const;
-  /// Views of the reply, and of body_.
-  request_metadata make_metadata(const batch_context& batch_state, const request_reader& request,
-                                 const std::string& reply, std::uint64_t fingerprint,
-                                 std::size_t bytes_max) const;
-  void defer_reply(pending_reply pending);
-  bool has_enough_acks(const pending_reply& pending) const;
-  std::size_t ack_count(const crdt::dot& written, log_index required_index) const;
-  void time_out(const pending_reply& pending);
-  void send(const pending_reply& pending);
-  std::int64_t now_ms() const;
-  time_point reply_deadline(message::SubmitBatch::Reader batch, std::size_t bytes) const;
+  std::optional<rejection> check_batch(const batch_context& batch) const;
+  std::optional<rejection> check_changes(const batch_context& batch, std::size_t bytes) const;
+  void advance_time();
 
-  node_actor& self_;
+  const node_context& node_;
   const group& group_;
   store& store_;
-  anti_entropy& anti_entropy_;
-  std::string body_;         ///< of the request that is executed
-  std::int64_t now_ms_ = 0;  ///< of the batch that is executed, or was last
-  std::map<log_index, std::vector<pending_reply>>
-      awaiting_local_disk_;  ///< by what has to be on this disk
-  std::deque<pending_reply> awaiting_peers_;
-  log_index majority_index_;
-  std::size_t pending_bytes_ = 0;
-  acknowledgement batch_ack_level_ =
-      acknowledgement::async;  ///< most that a client of it waits for
-  log_index flushed_index_;    ///< the log's end at the last turn's
+  std::string body_;         ///< A copy of the current request's body. Reused.
+  std::int64_t now_ms_ = 0;  ///< The time that handlers see.
+  std::uint64_t produced_reply_bytes_ = 0;
+  log_index last_delete_index_;
 };
 
 }  // namespace understudy::multi_writer

@@ -1,9 +1,9 @@
 #pragma once
 /// Encodes the request that produced a log entry (crdt::entry::metadata). The metadata suffices to
-/// resubmit the request if its write is lost, and lets any replica reply to a retry.
+/// resubmit the request if its write is lost. If the request has an idempotency key, the metadata
+/// also holds the reply, so that any replica can answer a retry.
 ///
-/// The metadata is stored in the log and sent to peers. The reply is optional. Malformed metadata
-/// is treated as absent.
+/// The metadata is stored in the log and sent to peers. Malformed metadata is treated as absent.
 
 #include "messages/ids.hpp"
 #include "runtime/crdt/entry.hpp"
@@ -16,34 +16,30 @@
 
 namespace understudy::multi_writer {
 
-/// Read ones are views of the notes.
+/// After decoding, the string views point into the encoded bytes.
 struct request_metadata {
   session_id session;
   request_sequence sequence;
-  std::uint64_t type = 0;      ///< 0: the request was too long to be noted
-  std::string_view body = {};  ///< a Cap'n Proto stream message
+  std::uint64_t type = 0;      ///< The request's type id, or 0 if the body is not available.
+  std::string_view body = {};  ///< The request as a Cap'n Proto stream message.
 
-  struct reply_info {
-    request_sequence first_open;  ///< the first of its session that had no outcome then
-    std::string_view reply_body;  ///< a Cap'n Proto stream message
-    bool single_ack = false;      ///< it is told as soon as the disk of whoever executed it has it
-    std::uint64_t idempotency_key = 0;  ///< its client's own for it; 0: none
-    std::uint64_t fingerprint = 0;      ///< tells requests apart that come under one name
-  };
-  std::optional<reply_info> reply = {};
+  /// The client's idempotency key. If 0, the next two fields are not stored.
+  std::uint64_t idempotency_key = 0;
+  std::uint64_t fingerprint = 0;  ///< A hash that distinguishes requests with the same key.
+  std::string_view reply = {};    ///< The reply as a Cap'n Proto stream message.
 };
 
-std::string encode(const request_metadata& metadata);
-/// nullopt: there are none, or they are malformed. What was left out of the request is missing, as
-/// if it had been too long.
-std::optional<request_metadata> decode_metadata(std::string_view bytes);
-
-/// In place of what `into` has: the notes of an entry that made these changes. They leave out the
-/// end of the request that is the end of what it wrote, too: the value of a SET is in its entry
-/// once.
+/// Replaces the contents of `into` with the metadata of an entry that made `changes`. Omits the
+/// suffix that the body shares with the first change's value, so a SET stores its value only once.
 void encode(const request_metadata& metadata, const std::vector<crdt::change>& changes,
             std::string& into);
-/// An entry's notes with all of its request.
+/// Returns the encoding of `metadata` with the complete body.
+std::string encode(const request_metadata& metadata);
+
+/// Returns nullopt if `bytes` is empty or malformed. If a suffix of the body was omitted, the
+/// result has no type and no body; call expand_metadata() first to get them.
+std::optional<request_metadata> decode_metadata(std::string_view bytes);
+/// Returns the encoded metadata of `source`, with the omitted suffix of the body restored.
 std::string expand_metadata(const crdt::entry& source);
 
 }  // namespace understudy::multi_writer

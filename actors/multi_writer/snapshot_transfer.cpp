@@ -35,39 +35,42 @@ void snapshot_transfer::fill(message::RecordsSnapshotCursor::Builder to, const c
 
 void snapshot_transfer::handle_request(message::RecordsSnapshotRequest::Reader request,
                                        const sender& to) {
-  if (!store_.is_initialized()) return;
-  (void)store_.flush_batch();
+  if (!store_.log().is_initialized()) return;
+  store_.flush_batch();
   auto position = read(request.getCursor());
   const bool resumes = position.incarnation == incarnation_ &&
-                       position.install_count == store_.install_count() &&
-                       position.next >= store_.log().first_index() &&
-                       position.slot < state::slot_count && position.end <= store_.next_index();
-  if (!resumes) position = {0, store_.next_index(), {}, store_.install_count(), incarnation_};
-  store_.pin_log(position.next);
+                       position.install_count == store_.log().install_count() &&
+                       position.next >= store_.log().changes().first_index() &&
+                       position.slot < state::slot_count &&
+                       position.end <= store_.log().next_index();
+  if (!resumes)
+    position = {0, store_.log().next_index(), {}, store_.log().install_count(), incarnation_};
+  compactor_.pin(position.next);
   if (!position.end.is_none()) return send_log_entries(position, request.getRequestId(), to);
   std::vector<std::string> chunks(1);
-  position.slot = store_.write_transfer_chunk(position.slot, chunks.front());
-  if (position.slot == 0) position.end = store_.next_index();
+  position.slot =
+      store_.write_chunk(log_record_type::received_chunk, position.slot, chunks.front());
+  if (position.slot == 0) position.end = store_.log().next_index();
   send_chunk(to, request.getRequestId(), chunks, position, !resumes);
 }
 
 void snapshot_transfer::send_log_entries(const cursor& from, std::uint64_t request_id,
                                          const sender& to) {
-  store_.read(from.next, group_.limits.chunk_bytes,
-              [this, from, request_id, to](result<std::vector<log_entry>> read) {
-                if (!read || read->empty())
-                  return;  // the log has forgotten them: asked again, it says so
-                auto position = from;
-                std::vector<std::string> chunks;
-                for (const auto& each : *read) {
-                  if (each.index >= position.end) break;
-                  position.next = each.index.next();
-                  if (record_type_of(*each.bytes) != log_record_type::entry_batch) continue;
-                  chunks.emplace_back(1, static_cast<char>(log_record_type::received_batch));
-                  chunks.back() += *each.bytes;
-                }
-                send_chunk(to, request_id, chunks, position, false);
-              });
+  store_.log().read(from.next, group_.limits.chunk_bytes,
+                    [this, from, request_id, to](result<std::vector<log_entry>> read) {
+                      if (!read || read->empty())
+                        return;  // the log has forgotten them: asked again, it says so
+                      auto position = from;
+                      std::vector<std::string> chunks;
+                      for (const auto& each : *read) {
+                        if (each.index >= position.end) break;
+                        position.next = each.index.next();
+                        if (record_type_of(*each.bytes) != log_record_type::entry_batch) continue;
+                        chunks.emplace_back(1, static_cast<char>(log_record_type::received_batch));
+                        chunks.back() += *each.bytes;
+                      }
+                      send_chunk(to, request_id, chunks, position, false);
+                    });
 }
 
 void snapshot_transfer::send_chunk(const sender& to, std::uint64_t request_id,

@@ -11,7 +11,7 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/multi_writer/store.hpp"
+#include "actors/multi_writer/log_compactor.hpp"
 
 #include <vector>
 
@@ -23,8 +23,12 @@ class snapshot_transfer {
  public:
   /// `incarnation` must differ each time the replica starts.
   snapshot_transfer(node_actor& self, const group& replica_group, store& local_store,
-                    std::uint64_t incarnation)
-      : self_(self), group_(replica_group), store_(local_store), incarnation_(incarnation) {}
+                    log_compactor& compactor, std::uint64_t incarnation)
+      : self_(self),
+        group_(replica_group),
+        store_(local_store),
+        compactor_(compactor),
+        incarnation_(incarnation) {}
 
   void handle_request(message::RecordsSnapshotRequest::Reader request, const sender& to);
 
@@ -55,6 +59,7 @@ class snapshot_transfer {
   node_actor& self_;
   const group& group_;
   store& store_;
+  log_compactor& compactor_;
   std::uint64_t incarnation_;
 
   // -- being fetched

@@ -3,7 +3,7 @@
 #include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/leader_leader/leader.hpp"
-#include "actors/leaderless/replica.hpp"
+#include "actors/leaderless/coordinator.hpp"
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/gateway.hpp"
 #include "actors/node/health/heartbeat_monitor.hpp"
@@ -150,10 +150,9 @@ caf::actor start_leader_leader(caf::actor_system& system, const node_ptr& node,
 caf::actor start_leaderless(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
                             const service& definition, const partition_id& partition) {
   const auto& settings = *plan->find_service(definition.name());
-  auto group = make_multi_writer_group(*plan, definition, partition);
-  group.clients_coordinate = settings.client_coordinated;
-  group.read_lease = settings.read_lease;
-  return leaderless::spawn_replica(system, node, std::move(group), settings.replicas);
+  return leaderless::spawn_coordinator(
+      system, node, make_multi_writer_group(*plan, definition, partition),
+      {settings.replicas, settings.reads, settings.client_coordinated});
 }
 
 struct replica_factory {

@@ -12,6 +12,14 @@ namespace {
 
 constexpr std::size_t watchers_max = 1024;
 
+void write_routing(message::LeaderChanged::Routing::Builder to, const replica_routing& routing) {
+  write_replica_id(to.initExecutor(), routing.executor);
+  to.setClientCoordinates(routing.client_coordinates);
+  to.setUnavailable(routing.unavailable);
+  auto list = to.initReplicas(static_cast<unsigned>(routing.replicas.size()));
+  for (unsigned i = 0; i < list.size(); ++i) write_replica_id(list[i], routing.replicas[i]);
+}
+
 }  // namespace
 
 frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
@@ -57,11 +65,9 @@ void send_leader_changed(node_actor& self, const address& client, const leader_n
         body.setLeader(info.leader.value);
         body.setGraceful(info.graceful);
         if (!info.reason.empty()) body.setReason(info.reason);
-        if (info.replicas.empty()) return;
-        auto list = body.initReplicas(static_cast<unsigned>(info.replicas.size()));
-        for (unsigned i = 0; i < list.size(); ++i) list.set(i, info.replicas[i].value);
+        if (info.routing) write_routing(body.initRouting(), *info.routing);
       },
-      8 + info.replicas.size() + info.reason.size() / 8);
+      32 + info.reason.size() / 8);
 }
 
 void leader_watchers::add(const sender& client, const leader_notice& info) {

@@ -1,10 +1,12 @@
 #pragma once
 /// Helpers for the messages that replicas send to clients, shared by all replication patterns.
 
+#include "actors/replica/replica_id.hpp"
 #include "actors/replica/reply_cache.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/service/acknowledgement.hpp"
 
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -39,7 +41,8 @@ struct leader_notice {
   /// True if the previous leader did not crash. The client then does not suspect its pending
   /// requests of causing a crash, and may resend the requests to any number of nodes.
   bool graceful = false;
-  std::vector<node_id> replicas = {};
+  /// Set only by a leaderless service, whose `leader` is the replica that runs background work.
+  std::optional<replica_routing> routing = {};
 };
 
 void send_leader_changed(node_actor& self, const address& client, const leader_notice& info);

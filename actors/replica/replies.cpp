@@ -16,7 +16,7 @@ void fill_reply(message::Reply::Builder reply, const request_reply& from) {
   if (!from.text.empty()) reply.setText(from.text);
   if (!from.bytes().empty()) reply.setBody(data_of(from.bytes()));
   reply.setEtag(from.etag);
-  reply.setEntryId(from.entry);
+  reply.setIsFinal(from.is_final);
 }
 
 /// Replies beyond this size are split into several frames, so that a large reply does not delay
@@ -36,7 +36,9 @@ frame encode_reply_batch(const address& replica, const sender& to, understudy::e
         reply.setSession(header.session.value);
         reply.setIndex(header.index.value);
         if (!header.seen_vector.empty()) reply.setSeenVector(data_of(header.seen_vector));
-        reply.setAcksRequired(static_cast<std::uint16_t>(header.durable_replicas));
+        reply.setAcksRequired(static_cast<std::uint16_t>(header.awaited.acks_required));
+        reply.setEntryOrigin(header.awaited.origin);
+        reply.setEntryNumber(header.awaited.number);
         reply.setStalenessKnown(header.age.has_value());
         if (header.age)
           reply.setStalenessMicros(static_cast<std::uint64_t>(
@@ -45,7 +47,7 @@ frame encode_reply_batch(const address& replica, const sender& to, understudy::e
         auto list = reply.initReplies(static_cast<unsigned>(replies.size()));
         for (unsigned i = 0; i < replies.size(); ++i) fill_reply(list[i], *replies[i]);
       },
-      20 + (bytes + header.seen_vector.size()) / 8);
+      22 + (bytes + header.seen_vector.size()) / 8);
 }
 
 }  // namespace

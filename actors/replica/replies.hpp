@@ -27,8 +27,8 @@ struct request_reply {
   /// The log index that must be committed before the reply is sent. If nullopt, all writes executed
   /// so far must be committed.
   std::optional<log_index> required_commit = {};
-  std::uint64_t etag = 0;   ///< See message::Reply::etag.
-  std::uint64_t entry = 0;  ///< See message::Reply::entryId.
+  std::uint64_t etag = 0;  ///< See message::Reply::etag.
+  bool is_final = false;   ///< See message::Reply::isFinal.
 
   const std::string& bytes() const { return body_ref != nullptr ? *body_ref : body; }
 };
@@ -46,6 +46,10 @@ inline constexpr const char* not_a_read_text =
 inline constexpr const char* idempotency_conflict_text =
     "a different request was executed under the same Idempotency-Key";
 
+/// The text for the unknown outcome of a leaderless write whose replica has failed or restarted.
+inline constexpr const char* replica_lost_text =
+    "the replica that received the request failed before replying";
+
 /// Returns the text that explains an unknown write outcome: only `acks` of the `needed` replicas
 /// have stored the write.
 std::string replica_acks_text(std::size_t acks, std::size_t needed);
@@ -56,7 +60,13 @@ struct reply_batch_header {
   log_index index;  ///< The log index that covers everything that the requests read or wrote.
   std::optional<duration> age;        ///< The staleness of reads; see message::ReplyBatch.
   std::string_view seen_vector = {};  ///< See message::ReplyBatch::seenVector.
-  std::size_t durable_replicas = 0;   ///< See message::ReplyBatch::acksRequired.
+  /// The entry that a coordinating client must wait for; see message::ReplyBatch::acksRequired.
+  struct awaited_entry {
+    std::size_t acks_required = 0;
+    std::uint64_t origin = 0;
+    std::uint64_t number = 0;
+  };
+  awaited_entry awaited = {};
 };
 
 /// Encodes `replies` as one ReplyBatch frame from `replica` to `to`, or as several frames of about

@@ -74,12 +74,14 @@ const pattern_traits& read_pattern(const toml_reader& from) {
   return pattern;
 }
 
-read_policy read_read_policy(const toml_reader& from, const pattern_traits& pattern) {
+read_policy read_read_policy(const toml_reader& from, const pattern_traits& pattern,
+                             acknowledgement acknowledge) {
   if (!pattern.has_read_policy) {
     (void)from.choice_or("reads", {"linearizable", "quorum", "local"}, "local");
     return {};
   }
-  const auto policy = parse_read_policy(from.string_or("reads", "quorum"));
+  const auto policy = parse_read_policy(
+      from.string_or("reads", acknowledge == acknowledgement::async ? "local" : "quorum"));
   if (!policy)
     from.fail("reads", "must be quorum, all, local, or a staleness bound such as 50ms or 2s");
   return *policy;
@@ -96,7 +98,7 @@ milliseconds read_sync_interval(const toml_reader& from) {
 }
 
 void read_lease(const toml_reader& from, service_config& service) {
-  service.read_lease = from.boolean_or("read_lease", traits_of(service.replication).read_lease);
+  service.read_lease = from.boolean_or("read_lease", false);
   if (!service.read_lease && from.has("clock_drift_ppm"))
     from.fail("clock_drift_ppm", "requires read_lease = true; set that or remove this key");
   service.clock_drift_ppm = static_cast<std::uint32_t>(
@@ -135,7 +137,7 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   service_config service{.name = name,
                          .replication = pattern.pattern,
                          .acknowledge = read_acknowledge(from, pattern.acknowledge)};
-  service.reads = read_read_policy(from, pattern);
+  service.reads = read_read_policy(from, pattern, service.acknowledge);
   if (from.choice_or("conflicts", {"newest", "siblings"}, "newest") == "siblings")
     service.conflicts = conflict_policy::siblings;
   service.client_coordinated =

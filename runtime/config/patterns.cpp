@@ -71,6 +71,7 @@ constexpr rejected_key leader_leader_rejects[]{
 
 constexpr rejected_key leaderless_rejects[]{
     {"in_sync_lag_ms", "", "\"all\" waits for every replica; remove this key"},
+    {"read_lease", "", needs_leader_follower},
     {"clock_drift_ppm", "", needs_leader_follower},
     {"witnesses", "", "replication = \"leaderless\" has no elections; remove this key"},
     {"state", "rocksdb",
@@ -101,11 +102,10 @@ constexpr pattern_labels leader_leader_labels{
 constexpr pattern_labels leaderless_labels{
     "replica",
     "replica",
-    "executes",
-    "stands by",
+    "serves",
+    "serves",
     "LEADER",
-    "is leaderless: if the replica that executes requests fails, the next replica takes over "
-    "automatically",
+    "is leaderless: every replica accepts requests, and there is no leader to select",
     "has a fixed placement: its replicas cannot be moved to other nodes"};
 
 constexpr std::array<pattern_traits, 4> patterns{{
@@ -116,7 +116,7 @@ constexpr std::array<pattern_traits, 4> patterns{{
     {replication_pattern::leader_leader, "leader-leader", acknowledgement::async,
      leader_leader_rejects, "/leaders", leader_leader_labels},
     {replication_pattern::leaderless, "leaderless", acknowledgement::quorum, leaderless_rejects,
-     "/owners", leaderless_labels, true, true},
+     "/replicas", leaderless_labels, true},
 }};
 
 }  // namespace

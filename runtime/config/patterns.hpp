@@ -71,9 +71,6 @@ struct pattern_traits {
   /// The words that status output, events and error messages use for the replicas of this
   /// replication pattern.
   pattern_labels labels;
-  /// The default of the configuration key `read_lease`, which lets a leader serve reads under a
-  /// lease.
-  bool read_lease = false;
   /// True if the configuration key `reads` selects the service's default read consistency. If
   /// false, the replication pattern has only one read behavior, and `reads` may name only that
   /// behavior.

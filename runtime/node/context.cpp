@@ -22,6 +22,14 @@ std::int64_t node_context::cluster_time_ms() const {
   return std::clamp(ports.clock->wall_ms(), median.low_ms, median.high_ms);
 }
 
+std::optional<std::int64_t> node_context::majority_time_ms() const {
+  auto readings = clocks->readings(*ports.clock);
+  const auto majority = nodes.size() / 2 + 1;
+  if (readings.size() < majority) return std::nullopt;
+  std::ranges::sort(readings);
+  return readings[readings.size() - majority];
+}
+
 std::int64_t node_context::clock_offset_ms(node_id node) const {
   return clocks->offset_ms(node == id ? node_id{} : node, *ports.clock);
 }

@@ -22,6 +22,7 @@
 #include "runtime/ports/random.hpp"
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -97,6 +98,10 @@ struct node_context {
   /// time, clamped to the range between the two middle readings. The result may jump in either
   /// direction.
   std::int64_t cluster_time_ms() const;
+  /// Returns the latest time that the wall clocks of a majority of all nodes have reached, in
+  /// milliseconds since the Unix epoch. Returns nullopt while fewer clocks than a majority are
+  /// known. Use this time for decisions that destroy data.
+  std::optional<std::int64_t> majority_time_ms() const;
   /// Returns how many milliseconds the wall clock of `node`, which may be this node, is ahead of
   /// the median of the other clocks. A negative result means that the clock is behind. Returns 0 if
   /// the clock of `node` is unknown or no other clock is known.

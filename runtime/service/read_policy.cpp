@@ -13,7 +13,8 @@ constexpr duration staleness_max = 1h;
 }  // namespace
 
 std::optional<read_policy> parse_read_policy(std::string_view text) {
-  if (text == "linearizable" || text == "quorum") return read_policy{};
+  if (text == "linearizable" || text == "quorum")
+    return read_policy{.mode = read_policy::kind::linearizable};
   if (text == "all") return read_policy{.mode = read_policy::kind::all};
   if (text == "local") return read_policy{.mode = read_policy::kind::local};
   std::uint32_t number = 0;
@@ -28,6 +29,7 @@ std::optional<read_policy> parse_read_policy(std::string_view text) {
 
 std::string to_string(const read_policy& policy) {
   switch (policy.mode) {
+    case read_policy::kind::configured:
     case read_policy::kind::linearizable: return "linearizable";
     case read_policy::kind::local: return "local";
     case read_policy::kind::all: return "all";

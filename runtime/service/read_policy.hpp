@@ -15,8 +15,11 @@ namespace understudy {
 struct read_policy {
   /// The consistency levels.
   enum class kind : unsigned char {
+    /// Selects the `reads` setting of a leaderless service. Equals `linearizable` in other
+    /// services.
+    configured,
     /// The read is confirmed by a majority and sees every write that a majority acknowledged before
-    /// the read.
+    /// the read. In a leaderless service, this level is a quorum read.
     linearizable,
     /// Bounded staleness: any replica may serve the read. The read sees every write that was
     /// acknowledged at least `staleness` before the read arrived.
@@ -29,7 +32,7 @@ struct read_policy {
     all,
   };
   /// The consistency level of the read.
-  kind mode = kind::linearizable;
+  kind mode = kind::configured;
   /// The staleness bound of the mode `bounded`.
   duration staleness{0};
   /// For reads that are not linearizable: the lowest log index that the read must reflect. Pass
@@ -39,6 +42,10 @@ struct read_policy {
   /// read or write must see. Pass outcome::session_token of an earlier request to get
   /// read-your-writes. Other replication patterns use `min_index`.
   std::string min_vector{};
+
+  /// Returns true if the level allows writes in every replication pattern. The other levels allow
+  /// writes only in a leaderless service, where the level selects R for any request.
+  bool allows_writes() const { return mode == kind::configured || mode == kind::linearizable; }
 
   friend bool operator==(const read_policy&, const read_policy&) = default;
 };

@@ -10,15 +10,20 @@ seeds=${2:-60}
 [ $# -ge 2 ] && shift 2 || shift
 here=$(dirname "$0")
 simulation="$build/tests/leader_follower_sim_test"
-tests="leader_follower_rules_test client_test loss_test log_test simulated_cluster_test log_property_test multi_writer_test crdt_test leader_leader_test leaderless_test leader_follower_sim_test"
+leader_follower_tests="leader_follower_rules_test client_test loss_test log_test simulated_cluster_test log_property_test leader_follower_sim_test"
+multi_writer_tests="multi_writer_test crdt_test leaderless_test leader_leader_test"
+tests="$leader_follower_tests $multi_writer_tests"
+mutants="$here/../../runtime/mutants.hpp"
 
 # Prints the table row for bug $1. Returns 0 if a test detects the bug.
 is_detected() {
   export UNDERSTUDY_MUTANT=$1
   out=$(mktemp)
   trap 'rm -f "$out"' EXIT
+  # The last sections of the list are bugs of the multi-writer patterns.
+  sed -n '/^  \/\/ Leaderless/,$p' "$mutants" | grep -q "^  $1," && tests="$multi_writer_tests $leader_follower_tests"
   for test in $tests; do
-    timeout 600 "$build/tests/$test" '--gtest_filter=-*Sweep*' >"$out" 2>&1 && continue
+    timeout 600 "$build/tests/$test" --gtest_fail_fast '--gtest_filter=-*Sweep*' >"$out" 2>&1 && continue
     name=$(sed -n 's/^\[  FAILED  \] \([A-Za-z_/0-9]*\.[A-Za-z_/0-9]*\).*/\1/p' "$out" | head -1)
     echo "| $1 | - | test ${name:-$test, which ended with an error} |"
     return 0
@@ -37,7 +42,7 @@ is_detected() {
   return 1
 }
 
-every=$(sed -n '/^enum class bug/,/^};/s/^  \([a-z_]*\),.*/\1/p' "$here/../../runtime/mutants.hpp" | grep -v -e '^none$' -e '^count$')
+every=$(sed -n '/^enum class bug/,/^};/s/^  \([a-z_]*\),.*/\1/p' "$mutants" | grep -v -e '^none$' -e '^count$')
 for bug in "$@"; do
   echo "$every" | grep -qx "$bug" || { echo "run.sh: there is no bug $bug in runtime/mutants.hpp" >&2; exit 2; }
 done

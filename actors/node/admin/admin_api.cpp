@@ -269,7 +269,7 @@ void admin_api::handle_call(std::string_view target, const http_request& request
     return reject(404, "service " + name + " has no request " + std::string{type_name});
   if (const auto error = validate_query(request, {"acknowledge", "reads", "after"}); !error.empty())
     return reject(400, error);
-  const auto options = parse_submit_options(request);
+  auto options = parse_submit_options(request);
   if (!options) return reject(400, options.error().text);
   if (*options != submit_options{} && !is_replicated(name))
     return reject(
@@ -282,6 +282,9 @@ void admin_api::handle_call(std::string_view target, const http_request& request
       settings->replication == replication_pattern::leader_leader)
     return reject(400, "reads: every node leads " + name +
                            ", so another leader may have a newer write; omit this parameter");
+  // In a leaderless service, `reads` selects R, and the request may still write.
+  if (settings != nullptr && settings->replication == replication_pattern::leaderless)
+    (*options).read_only = false;
   execute(name, *type, request.body, *options, reply);
 }
 
@@ -309,12 +312,8 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
       reply.send(response_of(outcome, schema));
     });
   };
-  const auto* settings = find_config(name);
-  const bool has_explicit_reads =
-      settings == nullptr || options.read_only || options.idempotency_key != 0;
   understudy::post(gateway,
-                   execute_request{type.id, std::move(request), std::move(on_outcome), options,
-                                   has_explicit_reads ? read_policy{} : settings->reads});
+                   execute_request{type.id, std::move(request), std::move(on_outcome), options});
 }
 
 void admin_api::handle_members_change(const std::string& name, const http_request& request,

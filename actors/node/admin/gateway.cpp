@@ -42,7 +42,6 @@ class gateway final : public node_actor {
   }
 
  private:
-  using reads = read_policy::kind;
   using outcome_handler = std::function<void(call_outcome)>;
   struct paginated_call {
     execute_request request;
@@ -58,39 +57,8 @@ class gateway final : public node_actor {
           std::make_shared<paginated_call>(paginated_call{call, std::move(series)});
       paginated->request.options.idempotency_key =
           0;  // The pages are distinct, read-only requests.
-      paginated->request.options = read_options_for(paginated->request, call.default_reads.mode);
       return send_next_pages(paginated);
     }
-    if (call.default_reads.mode == reads::linearizable) return submit_unchanged(call);
-    // With reads = "all", try a local read first. A write would otherwise wait for all replicas
-    // only to be rejected as not read-only.
-    try_as_read(call,
-                call.default_reads.mode == reads::all ? reads::local : call.default_reads.mode);
-  }
-
-  static submit_options read_options_for(const execute_request& call, reads level) {
-    auto options = call.options;
-    if (level == reads::linearizable) return options;
-    options.reads.mode = level;
-    options.reads.staleness = call.default_reads.staleness;
-    return options;
-  }
-
-  /// Submits the request as a read at `level`, because only the handler can determine whether a
-  /// request writes. Resubmits the request normally if the handler writes or throws. A handler may
-  /// throw because of stale records, so that failure is not final.
-  void try_as_read(const execute_request& call, reads level) {
-    submit(call.type, *call.body, read_options_for(call, level),
-           [this, call, level](call_outcome o) {
-             if (o.reason == message::Reason::NOT_READ_ONLY || o.reason == message::Reason::FAILED)
-               return submit_unchanged(call);
-             if (o.kind == outcome_kind::done && level != call.default_reads.mode)
-               return try_as_read(call, call.default_reads.mode);
-             call.callback(std::move(o));
-           });
-  }
-
-  void submit_unchanged(const execute_request& call) {
     submit(call.type, *call.body, call.options,
            [callback = call.callback](call_outcome o) { callback(std::move(o)); });
   }

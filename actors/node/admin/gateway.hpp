@@ -39,9 +39,7 @@ struct execute_request {
   std::shared_ptr<capnp::MessageBuilder> body;
   std::function<void(call_outcome)> callback;
   submit_options options = {};
-  /// The service's configured `reads` policy, which applies if the request turns out to be
-  /// read-only.
-  read_policy default_reads = {};
+};
 };
 
 actor_key gateway_key(const std::string& service);

@@ -39,7 +39,7 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
       partitions_(partitions),
       listener_(std::move(listener)),
       clients_(*this, [this] { run_iteration(); }),
-      batcher_(partitions, std::bind_front(&redis_broker::on_outcome, this)),
+      batcher_(partitions, options_.leaderless, std::bind_front(&redis_broker::on_outcome, this)),
       scans_(*this, clients_, batcher_, options_, partitions),
       backpressure_(*this, clients_, batcher_, server_, options_, partitions),
       io_(*this, clients_, backpressure_, scans_, server_, options_),
@@ -52,6 +52,7 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
   server_.port = address.port;
   server_.clients_max = options_.clients_max;
   server_.default_reads = options_.reads;
+  server_.leaderless = options_.leaderless;
   server_.started_at = node->ports.clock->now();
   server_.now = [this] { return local_node()->ports.clock->now(); };
   server_.for_each_session = [this](const std::function<void(const session&)>& visit) {

@@ -30,6 +30,7 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
                                               const understudy::endpoint& address,
                                               const understudy::service_config& service) {
   options.reads = service.reads;
+  options.leaderless = service.replication == understudy::replication_pattern::leaderless;
   auto listener = understudy::listen_on(address, "redis");
   if (!listener) return listener.error();
   (void)::listen(listener->get(), listen_backlog);

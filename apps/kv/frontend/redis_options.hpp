@@ -22,6 +22,8 @@ struct redis_options {
   /// The read policy of new connections. The frontend copies the policy from the service's
   /// configuration.
   understudy::read_policy reads = {};
+  /// True if the service is leaderless, so that the read level applies to writes as well.
+  bool leaderless = false;
 };
 
 }  // namespace kv

@@ -14,15 +14,13 @@ namespace {
 using understudy::message::Reason;
 
 /// Returns the durability and the read consistency for a command of `client`.
-understudy::submit_options submit_options_for(const session& client,
-                                              std::string_view command_name) {
+understudy::submit_options submit_options_for(const session& client, bool read_only,
+                                              bool leaderless) {
   understudy::submit_options options{.acknowledge = client.acknowledge};
-  if (client.reads.mode == understudy::read_policy::kind::linearizable) return options;
-  // After WATCH, a stale read could make EXEC write a value that is derived from older data than
-  // WATCH has seen.
-  if (client.watched.size() > 0) return options;
-  const auto* spec = find_command(command_name);
-  if (spec == nullptr || (spec->flags & command::readonly) == 0) return options;
+  // Only a leaderless service applies the read level to writes. Elsewhere, a stale read after WATCH
+  // could make EXEC write a value that is derived from older data than WATCH has seen.
+  if (!leaderless && (client.reads.allows_writes() || !read_only || client.watched.size() > 0))
+    return options;
   options.reads = client.reads;
   if (options.reads.mode != understudy::read_policy::kind::bounded) return options;
   options.reads.min_index = client.seen_index;
@@ -71,7 +69,7 @@ void request_batcher::open_batch::clear() {
   routes.clear();
   transactions.clear();
   words = read_write_prefix = 0;
-  has_reads = false;
+  has_reads = has_writes = false;
   options.reads.min_index = {};
 }
 
@@ -82,13 +80,15 @@ bool request_batcher::add(request_origin origin, connection& source,
   if (partitions_ > 1)
     route = executed != nullptr ? executed->route(partitions_) : route_of(arguments, partitions_);
   if (!route.error.empty() && !origin.is_scan) return false;
-  adopt_options(submit_options_for(source.client_session(), arguments[0]));
+  const bool read_only =
+      origin.is_scan || (source.current_command().flags & command::readonly) != 0;
+  adopt_options(submit_options_for(source.client_session(), read_only, leaderless_));
   if (executed != nullptr) {
     open_.transactions.emplace(open_.origins.size(), executed);
     open_.words += executed->size_in_words();
   }
   open_.origins.push_back(origin);
-  const bool read_only = (source.current_command().flags & command::readonly) != 0;
+  open_.has_writes = open_.has_writes || !read_only;
   if (!read_only && open_.has_reads && origin.slot > 0)
     open_.read_write_prefix = open_.origins.size();
   open_.has_reads = open_.has_reads || read_only || executed != nullptr;
@@ -142,6 +142,8 @@ std::vector<bool> request_batcher::find_overwritten() const {
 void request_batcher::flush() {
   if (open_.origins.empty()) return;
   const auto count = open_.origins.size();
+  // A leaderless service retries a batch at another replica only if the batch is read-only.
+  open_.options.read_only = leaderless_ && !open_.has_writes;
   submitting_ = true;
   const auto first = service_->submit(
       count,

@@ -40,9 +40,9 @@ class request_batcher {
   /// Creates a batcher. `on_outcome` must be the same callback that the service client uses for
   /// request outcomes, and must call resolve(). If resolve() postpones an outcome during flush(),
   /// the batcher calls `on_outcome` with that outcome again.
-  request_batcher(std::uint32_t partitions,
+  request_batcher(std::uint32_t partitions, bool leaderless,
                   understudy::partitioned_client::outcome_callback on_outcome)
-      : partitions_(partitions), on_outcome_(std::move(on_outcome)) {}
+      : partitions_(partitions), leaderless_(leaderless), on_outcome_(std::move(on_outcome)) {}
 
   /// Sets the client of the kv service, which all other member functions require. Null releases the
   /// client.
@@ -83,6 +83,7 @@ class request_batcher {
     std::unordered_map<std::size_t, const transaction*> transactions;
     std::size_t words = 0;  ///< An estimate of the batch's encoded size, in Cap'n Proto words.
     bool has_reads = false;
+    bool has_writes = false;
     /// The number of commands from the start of the batch up to and including the last write that
     /// comes after a read. A write counts only if an earlier command of the same client is in the
     /// client's reply queue. 0 if there is no such write.
@@ -104,6 +105,7 @@ class request_batcher {
   std::vector<bool> find_overwritten() const;
 
   std::uint32_t partitions_;
+  bool leaderless_;  ///< See redis_options::leaderless.
   understudy::partitioned_client::outcome_callback on_outcome_;
   std::shared_ptr<understudy::partitioned_client> service_;
   open_batch open_;

@@ -83,16 +83,15 @@ struct service_config {
   replication_pattern replication = replication_pattern::leader_follower;
   /// Which replicas must store a write before the client gets the reply.
   acknowledgement acknowledge = acknowledgement::quorum;
-  /// Leaderless only: the default read policy for requests that arrive through a frontend or HTTP.
+  /// Leaderless only: the default read level (Dynamo's R) of all requests.
   read_policy reads = {};
   /// How handlers see concurrent writes to one record (leader-leader and leaderless).
   conflict_policy conflicts = conflict_policy::newest;
   /// How long a follower may lack a log entry and still count as in sync. With `acknowledge =
   /// "all"`, a write waits only for the followers that are in sync.
   std::chrono::milliseconds in_sync_lag{1000};
-  /// If true, the replica that executes requests serves reads under a lease from its peers, without
-  /// a round trip. A lease is safe only while clock drift is bounded: by `clock_drift_ppm` with
-  /// leader-follower replication, and by 10% with leaderless replication.
+  /// Leader-follower only: if true, the leader serves reads under a lease from its followers,
+  /// without a round trip. A lease is safe only while clock drift is bounded by `clock_drift_ppm`.
   bool read_lease = false;
   /// The maximum clock drift that read leases tolerate, in parts per million.
   std::uint32_t clock_drift_ppm = 10'000;

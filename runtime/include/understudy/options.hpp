@@ -14,12 +14,12 @@ struct submit_options {
   /// Which replicas must store a write before the reply is sent. nullopt selects the default of the
   /// client or of the service.
   std::optional<acknowledgement> acknowledge = {};
-  /// The consistency level of reads. With any mode except `linearizable`, all requests of the batch
-  /// must be read-only; a request that may write is rejected with the reason `notReadOnly`. A batch
-  /// in such a weaker mode needs no client session. The batch also needs no leader as long as some
-  /// replica is recent enough for the staleness bound.
+  /// The consistency level of reads. In a leaderless service, the level selects R for reads and
+  /// writes alike. In other services, the levels `bounded`, `local` and `all` make the batch
+  /// read-only; a request that may write is rejected with the reason `notReadOnly`. Such a batch
+  /// needs no client session, and no leader as long as some replica is recent enough.
   read_policy reads = {};
-  /// Declares that a linearizable batch is read-only; a request that may write is rejected. A
+  /// Declares that the batch is read-only; a request that may write is rejected. A
   /// timeout is then reported as rejected instead of unknown, because the batch cannot have changed
   /// anything.
   bool read_only = false;

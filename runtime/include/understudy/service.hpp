@@ -228,7 +228,9 @@ class service {
     requests_.back().idempotent = true;
     return *this;
   }
-  /// Registers a periodic task that runs every `interval` on the replica that executes requests.
+  /// Registers a periodic task that runs every `interval` on one replica of each partition: the
+  /// leader, or the first reachable replica in the multi-writer patterns. In these patterns, the
+  /// task sees only the time that the clocks of a majority of the nodes have reached.
   ///
   /// If the task throws, or changes more data than one request may change, all changes of that run
   /// are discarded. Requests wait while the task runs, so a task should process one chunk at a time

@@ -29,7 +29,8 @@ struct server_info {
   understudy::time_point started_at{};
   /// The read policy of new connections and of connections after RESET.
   understudy::read_policy default_reads;
-  bool loading = false;  ///< The node is still loading its data and rejects commands on keys.
+  bool leaderless = false;  ///< See redis_options::leaderless.
+  bool loading = false;     ///< The node is still loading its data and rejects commands on keys.
   std::shared_ptr<script_cache> scripts = std::make_shared<script_cache>();
   std::function<understudy::time_point()> now = [] { return understudy::time_point{}; };
   /// Calls its argument with the session of every connection.

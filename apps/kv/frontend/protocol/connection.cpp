@@ -99,7 +99,9 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
                          submit);
     // The batch ends where a later command could overtake this command: a read from the local
     // replica could overtake a write at the leader, and any command could overtake a scan.
-    return session_.reads.mode == understudy::read_policy::kind::linearizable &&
+    // In a leaderless service, all commands take the same path, unless a staleness bound applies.
+    const bool bounded = session_.reads.mode == understudy::read_policy::kind::bounded;
+    return (session_.reads.allows_writes() || (server.leaderless && !bounded)) &&
            (spec.flags & (command::full_scan | command::partial_scan)) == 0;
   } else if (spec.name == "exec") {
     execute_transaction(submit);

@@ -1,0 +1,344 @@
+#include "actors/multi_writer/replica_core.hpp"
+
+#include "actors/multi_writer/reporting.hpp"
+#include "runtime/storage/log/corruption.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+replica_core::replica_core(node_actor& self, const group& replica_group, events handlers)
+    : self_(self), group_(replica_group), events_(std::move(handlers)), name_(group_.name()) {
+  open(/*quarantine=*/false);
+}
+
+replica_core::components::components(replica_core& core, std::unique_ptr<store> opened)
+    : data(std::move(opened)),
+      replication(core.self_, core.group_, *data),
+      compactor(*data, core.group_.limits, core.self_.node().ports.clock),
+      transfer(core.self_, core.group_, *data, compactor, replication.peers().incarnation()),
+      executor(core.self_.node(), core.group_, *data),
+      lost_writes(core.self_, core.group_, *data, replication.peers()),
+      inspection(core.self_.node().id, core.group_, *data, [&core] { return core.is_serving(); }) {}
+
+/// Messages that arrive before the store is open are dropped. The peers repeat them.
+std::vector<typed_handler> replica_core::peer_handlers() {
+  return {on<message::SyncStatus>([this](auto status, const sender& from) {
+            if (!open_) return rebuild_if_possible(status, from);
+            open_->replication.handle_status(status, from);
+            notify();
+          }),
+          on_frame<message::EntryBatches>([this](const frame& entries, const sender& from) {
+            if (open_) handle_entries(entries, from);
+          }),
+          on<message::RecordsSnapshotRequest>([this](auto request, const sender& from) {
+            if (open_ && self_.node().has_node(from.node))
+              open_->transfer.handle_request(request, from);
+          }),
+          on<message::RecordsSnapshotChunk>([this](auto chunk, const sender& from) {
+            if (open_) handle_snapshot_chunk(chunk, from);
+          })};
+}
+
+void replica_core::log_event(const std::string& text) const {
+  self_.node().ports.log->write(severity::event, text);
+}
+
+void replica_core::enter(replica_phase next) {
+  phase_ = next;
+  phase_started_at_ = self_.now();
+  if (open_) open_->replication.set_serving(next == replica_phase::serving);
+}
+
+// -- Opening
+
+void replica_core::open(bool quarantine) {
+  self_.run_job(
+      lane::log,
+      [quarantine, ports = self_.node().ports, node = self_.node().name,
+       replica_group = group_]() -> result<std::unique_ptr<store>> {
+        if (quarantine)
+          if (auto moved = quarantine_directory(*ports.disk, replica_group.directory); !moved)
+            return moved.error();
+        return store::open(ports, node, replica_group);
+      },
+      [this](auto opened) { on_opened(std::move(opened)); });
+}
+
+void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
+  if (phase_ == replica_phase::stopping) return self_.quit();
+  const auto& node = self_.node().name;
+  if (!opened && opened.error().code == errc::corrupted) {
+    enter(replica_phase::damaged);
+    damage_ = opened.error().text;
+    return log_event(node + ": the change log of " + name_ +
+                     " is damaged and will be rebuilt once a replica that has the data is "
+                     "reachable: " +
+                     damage_);
+  }
+  if (!opened) {
+    log_event(node + " cannot use its change log of " + name_ + ": " + opened.error().text);
+    return self_.fail(opened.error().text);
+  }
+  const auto on_durable = [this] {
+    open_->compactor.compact();
+    open_->replication.on_durable();
+    notify();
+  };
+  (*opened)->attach(self_.handle(),
+                    {on_durable, [this](const failure& reason) { self_.fail(reason.text); }});
+  open_ = std::make_unique<components>(*this, std::move(*opened));
+  for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
+  enter(replica_phase::catching_up);
+  events_.on_opened();
+  tick();
+}
+
+/// Gives up a damaged log only if another replica has data. If all logs are damaged at once, an
+/// operator must decide.
+void replica_core::rebuild_if_possible(message::SyncStatus::Reader status, const sender& from) {
+  if (phase_ != replica_phase::damaged || !status.getInitialized()) return;
+  if (std::ranges::find(group_.replicas, from.node) == group_.replicas.end()) return;
+  enter(replica_phase::opening);
+  log_event(self_.node().name + ": data of " + name_ +
+            " is damaged and will be rebuilt from the other replicas; the old log is kept in a "
+            "directory whose name ends in .damaged");
+  open(/*quarantine=*/true);
+}
+
+// -- Starting to serve
+
+bool replica_core::try_start_serving(const peer_table::summary& peers) {
+  const auto& log = open_->data->log();
+  if (bootstrapping_ || log.is_installing()) return false;
+  if (log.is_initialized()) {
+    enter(replica_phase::serving);
+    log_event(self_.node().name + " is serving requests for " + name_);
+    return true;
+  }
+  // After a restore of all directories, no replica is initialized, although the logs have data.
+  const bool lacks_data = group_.existing && log.last_index().is_none();
+  if (peers.caught_up && (peers.initialized > 0 || (!lacks_data && peers.uncontacted.empty())))
+    bootstrap();
+  return false;
+}
+
+void replica_core::bootstrap() {
+  const auto& node = self_.node();
+  if (open_->data->records().applied().empty()) {
+    // One event covers all partitions that have the same replicas.
+    const bool spread = group_.replicas.size() < node.nodes.size();
+    const bool reports = group_.partition.index < (spread ? node.nodes.size() : 1) &&
+                         group_.replicas.front() == node.id;
+    node.ports.log->write(reports ? severity::event : severity::info,
+                          starts_empty_text(spread ? name_ : group_.service.name()));
+  } else if (const auto with_data = open_->replication.peers().summarize().initialized;
+             with_data > 0 && group_.replicas.size() - with_data >= group_.majority()) {
+    log_event(node.name + ": a majority of the disks of " + name_ +
+              " is new or was lost. Writes that only those disks had are lost, even if "
+              "acknowledged; the service continues with the data of the remaining replicas");
+  }
+  bootstrapping_ = true;
+  open_->data->log().mark_initialized(node.id, [this] {
+    bootstrapping_ = false;
+    notify();
+  });
+}
+
+void replica_core::stop_serving() {
+  enter(replica_phase::catching_up);
+}
+
+std::string replica_core::bootstrap_reason(const peer_table::summary& peers) const {
+  const auto& log = open_->data->log();
+  if (log.is_initialized() || peers.initialized > 0) return {};
+  const bool empty = log.last_index().is_none();
+  if (peers.uncontacted.empty())
+    return group_.existing && empty ? no_data_text(group_.service.name()) : std::string{};
+  const auto missing = names_of(self_.node(), peers.uncontacted);
+  return empty ? waiting_for_nodes_text(missing)
+               : waiting_for_nodes_text(missing,
+                                        "a restored cluster starts once all nodes are reachable");
+}
+
+/// Waits before logging, because the other nodes of a starting cluster appear within moments. Only
+/// the first partition logs, because all partitions of a node have the same reason.
+void replica_core::log_waiting_reason(const std::string& reason) {
+  if (reason == logged_waiting_reason_ || time_in_phase() < std::chrono::seconds{3}) return;
+  logged_waiting_reason_ = reason;
+  if (!reason.empty() && group_.partition.index == 0) log_event(self_.node().name + ": " + reason);
+}
+
+// -- Heartbeats
+
+void replica_core::tick() {
+  const auto number = ++tick_count_;
+  quiescent_ = false;
+  auto& peers = open_->replication.peers();
+  const auto& log = open_->data->log();
+  open_->replication.tick();
+  if (log.is_installing()) peers.clear_snapshot_offers();
+  if (const auto source = peers.snapshot_source(); source && !log.is_full())
+    open_->transfer.fetch(*source);
+  if (!snapshotting_) write_snapshot();
+  open_->lost_writes.tick();
+  report_disk_and_metrics();
+  events_.on_progress();
+  quiescent_ = is_serving() && open_->replication.is_quiescent();
+  self_.after(quiescent_ ? peers.quiescent_interval() : self_.node().timing.leader_heartbeat,
+              [this, number] {
+                if (number == tick_count_) tick();
+              });
+}
+
+void replica_core::report_disk_and_metrics() {
+  const auto& node = self_.node();
+  if (const bool was_full = std::exchange(disk_full_, open_->data->log().is_full());
+      was_full != disk_full_)
+    log_event("the disk of " + node.name +
+              (disk_full_ ? " is full: " + name_ + " rejects all writes except deletes"
+                          : " has space again"));
+  if (self_.now() - metrics_updated_at_ < std::chrono::seconds{1}) return;
+  metrics_updated_at_ = self_.now();
+  update_metrics(node, group_, *open_->data, open_->replication.peers(),
+                 open_->lost_writes.unresolved_count());
+  if (disk_full_) open_->compactor.snapshot_if_fits();
+}
+
+/// Reports progress to the owning actor. Sends a heartbeat first if the event ends quiescence.
+/// While a flush is scheduled, the flush reports the progress: entries then leave before replies,
+/// and the disks work while the replies are written to the clients' sockets.
+void replica_core::notify() {
+  if (quiescent_ && !(is_serving() && open_->replication.is_quiescent())) return tick();
+  if (!flush_scheduled_) events_.on_progress();
+}
+
+void replica_core::record_activity() {
+  open_->replication.record_activity();
+  if (quiescent_) schedule_flush();
+}
+
+// -- Requests
+
+void replica_core::open_session(message::OpenSession::Reader request, const sender& from) {
+  const auto& node = self_.node();
+  const auto fill = [&](message::SessionOpened::Builder opened) {
+    opened.setNonce(request.getNonce());
+    opened.setSession(node.ports.random->next() | 1);
+    opened.setHlcTimestamp(open_->data->clock().last().value + 1);
+  };
+  const understudy::address source{node.id, replica_key(group_.service.name(), group_.partition)};
+  (void)node.send(from.node,
+                  make_frame<message::SessionOpened>({0, source, from.actor, {}}, fill, 8));
+}
+
+executed_batch replica_core::execute(const frame& batch, const sender& from,
+                                     const execute_options& options) {
+  auto& replication = open_->replication;
+  schedule_flush();
+  replication.record_activity();
+  opened_frame opened{batch};
+  auto result = open_->executor.execute(opened.body<message::SubmitBatch>(), from, options,
+                                        replication.stable_vector());
+  replication.allow_on_full_disks(open_->executor.last_delete_index());
+  if (options.required.copies > 1) replication.await_durability(result.write_index);
+  if (options.required.reads_on_majority &&
+      result.read_index > replication.peers().majority_index())
+    replication.await_durability(result.read_index);
+  return result;
+}
+
+bool replica_core::run_periodic_task(const service::periodic_task& task) {
+  const bool has_more = open_->executor.run_periodic_task(task);
+  if (open_->data->latest_index() > open_->data->log().changes().durable_index()) schedule_flush();
+  return has_more;
+}
+
+void replica_core::schedule_flush() {
+  if (std::exchange(flush_scheduled_, true)) return;
+  self_.defer([this] {
+    flush_scheduled_ = false;
+    open_->replication.flush();
+    notify();
+  });
+}
+
+// -- Entries and snapshots
+
+void replica_core::handle_entries(const frame& entries, const sender& from) {
+  for (const auto& each : open_->replication.handle_entries(entries, from)) {
+    open_->lost_writes.on_conflict(each.key, each.is_late);
+    count_conflict(self_.node(), group_, each);
+  }
+  notify();
+}
+
+/// Appends the next chunk of a due snapshot, and paces the chunks by limits::snapshot_rate.
+void replica_core::write_snapshot() {
+  snapshotting_ = open_->compactor.has_work();
+  if (!snapshotting_) return;
+  std::chrono::duration<double> pause{1};
+  if (!open_->data->log().is_full())
+    pause *= static_cast<double>(open_->compactor.append_chunk()) /
+             static_cast<double>(group_.limits.snapshot_rate);
+  self_.after(std::chrono::duration_cast<duration>(pause), [this] { write_snapshot(); });
+}
+
+void replica_core::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk,
+                                         const sender& from) {
+  if (!open_->transfer.handle_chunk(chunk, from)) return;
+  const auto& node = self_.node();
+  const auto bytes = open_->transfer.bytes();
+  const auto chunks = open_->transfer.release_chunks();
+  open_->replication.peers().clear_snapshot_offers();
+  if (!open_->data->has_room(bytes)) return;  // Unwritten chunks would stay in memory.
+  const handler_scope scope{*node.ports.busy_heartbeat, "installing a snapshot"};
+  const auto installed = open_->data->install_snapshot(chunks);
+  const auto subject = " of " + name_ + " from " + node.name_of(from.node);
+  log_event(node.name +
+            (installed ? " installed a snapshot" + subject + ", " + std::to_string(bytes) +
+                             " bytes: the missing entries were already compacted"
+                       : " cannot install the snapshot" + subject + ": " + installed.error().text));
+  if (installed) open_->lost_writes.on_snapshot_installed();
+  for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
+  notify();
+}
+
+// -- Status and shutdown
+
+void replica_core::fill_status(message::ServiceStatus::Builder status) const {
+  fill_settings(status, self_.node(), group_);
+  switch (phase_) {
+    case replica_phase::opening: status.setRole("opening"); break;
+    case replica_phase::damaged:
+      status.setRole("damaged");
+      status.setReason(damage_);
+      break;
+    case replica_phase::serving: status.setRole(std::string{group_.words.leader_role}); break;
+    default: status.setRole("catching up");
+  }
+  if (open_) fill_state(status, self_.node(), *open_->data, open_->replication.peers());
+}
+
+/// If the store is still opening, on_opened() terminates the actor.
+void replica_core::stop() {
+  if (phase_ == replica_phase::damaged) return self_.quit();
+  enter(replica_phase::stopping);
+  if (!open_) return;
+  drain_vector_ = open_->data->records().applied();
+  open_->replication.await_durability(open_->data->latest_index());
+  schedule_flush();
+}
+
+bool replica_core::is_drained() const {
+  if (phase_ != replica_phase::stopping || !open_) return false;
+  const auto& peers = open_->replication.peers();
+  const auto lags = [&](const peer_state& each) {
+    return peers.is_reachable(each) && !each.durable_vector.covers(drain_vector_);
+  };
+  return time_in_phase() >= drain_max ||
+         (open_->data->log().changes().is_idle() && std::ranges::none_of(peers.all(), lags));
+}
+
+}  // namespace understudy::multi_writer

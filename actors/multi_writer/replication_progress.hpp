@@ -1,0 +1,50 @@
+#pragma once
+/// A snapshot of how far a replica and its peers have replicated. Read quorums and write quorums
+/// are pure functions of this value, so they can run outside the replica's actor.
+
+#include "messages/ids.hpp"
+#include "runtime/crdt/version_vector.hpp"
+#include "runtime/ports/clock.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+namespace understudy::multi_writer {
+
+struct peer_progress {
+  node_id node;
+  std::uint64_t incarnation = 0;
+  bool reachable = false;
+  bool serving = false;  ///< True if the peer accepts requests and no rollback was detected.
+  bool counts_for_writes = false;  ///< True if the peer is reachable and initialized.
+  bool disk_full = false;
+  bool reserve_exhausted = false;  ///< True if the disk has no room even for deletes.
+  /// The latest round of status queries that the peer has answered while serving. `durable` is at
+  /// least the peer's vector at the time of that answer.
+  std::uint64_t answered_round = 0;
+  crdt::version_vector durable = {};
+};
+
+struct replication_progress {
+  crdt::version_vector applied = {};
+  crdt::version_vector durable = {};
+  crdt::version_vector stable = {};  ///< The entries that are durable on all replicas.
+  log_index durable_index = {};      ///< The local log is durable up to this index.
+  log_index majority_index = {};     ///< The local log is durable on a majority up to this index.
+  bool disk_full = false;
+  /// The replica has applied all entries that were durable anywhere at this time. nullopt if no
+  /// such time is known.
+  std::optional<time_point> synchronized_at = {};
+  std::vector<peer_progress> peers = {};
+
+  /// Returns the number of replicas, including the local replica, that have stored `entry`.
+  std::size_t copies_of(const crdt::dot& entry) const {
+    const auto remote = std::ranges::count_if(peers, [&](const peer_progress& each) {
+      return each.counts_for_writes && each.durable.covers(entry);
+    });
+    return static_cast<std::size_t>(remote) + (durable.covers(entry) ? 1 : 0);
+  }
+};
+
+}  // namespace understudy::multi_writer

@@ -12,7 +12,8 @@
 /// only the increments that the overwrite has observed. To avoid storing each increment, a cell
 /// keeps two numbers per origin: the running total of all increments, and the running total at the
 /// last reset. The difference is the origin's contribution. A write that resets a counter must
-/// therefore include the running totals that the write observed.
+/// therefore include the running totals that the write observed. counter_compaction.hpp keeps the
+/// number of contributions proportional to the number of nodes.
 
 #include "runtime/crdt/entry.hpp"
 
@@ -35,8 +36,21 @@ struct sibling {
   std::string_view value;
 };
 
+/// The sum of earlier origins' contributions that counter compaction has moved into a contribution.
+/// The sum is absolute, so concurrent compactions do not add up: the greatest carried_sum wins.
+struct carried_sum {
+  /// Number of the log entry with the receiving contribution's latest increment at the time of the
+  /// compaction. A counter reset that has observed this entry cancels the sum. 0 means no sum.
+  std::uint64_t number = 0;
+  /// Grows with the increments that the sum includes, so that the more complete sum wins.
+  std::uint64_t rank = 0;
+  std::int64_t amount = 0;
+
+  friend auto operator<=>(const carried_sum&, const carried_sum&) = default;
+};
+
 /// The contribution of one origin (writer) to a counter cell. The contribution's value is `total -
-/// reset_total`.
+/// reset_total + carried.amount`.
 struct contribution {
   /// Packed id (writer and number) of the log entry with this writer's latest increment.
   std::uint64_t tag = 0;
@@ -45,8 +59,16 @@ struct contribution {
   std::uint64_t reset_until = 0;
   /// Sum of this writer's increments that counter resets have cancelled.
   std::int64_t reset_total = 0;
+  /// Lamport clock: greater than the generation of every contribution that the writer saw in the
+  /// cell when the writer began this contribution.
+  std::uint64_t generation = 0;
+  /// The record's expiry time as of the latest increment, in milliseconds since 1970. 0 is never.
+  std::int64_t expires_at_ms = 0;
+  carried_sum carried = {};
 
   std::int64_t net_value() const;
+  /// Merges another replica's state of the same origin's contribution into this state.
+  void merge(const contribution& other);
 };
 
 struct cell {
@@ -68,13 +90,19 @@ struct observed_total {
 };
 
 /// The effect of one write on one cell (an independently merged part of a record). If `resets` is
-/// true, the versions and increments that the write observed are removed first. Then `value` is
-/// added as a new version, and then `increment` is applied.
+/// true, the versions that the write observed are removed first. The increments in
+/// `observed_totals` are cancelled. Then `value`, `carries` and `increment` are applied.
 struct cell_change {
   struct counter_increment {
     std::int64_t amount = 0;
     /// Sum of all of this writer's increments to the counter, including `amount`.
     std::int64_t total = 0;
+    std::uint64_t generation = 0;    ///< See contribution::generation.
+    std::int64_t expires_at_ms = 0;  ///< See contribution::expires_at_ms.
+  };
+  struct carry {
+    origin_id origin;  ///< The writer whose contribution receives the sum.
+    carried_sum sum;
   };
 
   std::string_view id;
@@ -82,6 +110,7 @@ struct cell_change {
   std::vector<observed_total> observed_totals = {};
   std::optional<std::string_view> value = std::nullopt;
   std::optional<counter_increment> increment = std::nullopt;
+  std::vector<carry> carries = {};
 };
 
 /// The effect of one write on all cells of a record.
@@ -90,6 +119,8 @@ struct cell_delta {
   bool resets_all = false;
   std::vector<cell_change> changes = {};  ///< Sorted by cell id.
 
+  /// Returns the change of cell `id`, inserting an empty change if necessary.
+  cell_change& change_for(std::string_view id);
   void encode(std::string& out) const;
   /// Decodes the output of encode(). The result points into `bytes`. Returns nullopt if the input
   /// is malformed.
@@ -100,6 +131,8 @@ struct cell_delta {
 /// annotation (see lww_fields.hpp). The id of any other field's cell starts with the field's
 /// number, counted from 1.
 constexpr std::string_view lww_cell_id{"\0\0", 2};
+/// Id of the cell that holds the renewals of a record (see renewal.hpp).
+constexpr std::string_view renewal_cell_id{"\0", 1};
 
 using field_numbers = std::vector<std::uint64_t>;
 /// Returns the numbers of the fields that a write changed, given the value that the write stored in
@@ -113,8 +146,8 @@ struct write_effect {
   std::string path;
   change_kind kind;  ///< Never change_kind::merge.
 };
-/// Returns the effects of a change that a concurrent write could overwrite. Counter increments and
-/// set elements are omitted, because a concurrent write never undoes either.
+/// Returns the effects of a change that a concurrent write could overwrite. Counter increments, set
+/// elements and renewals are omitted, because a concurrent write never undoes them.
 std::vector<write_effect> effects_of(const change& record_change);
 /// Returns true if a write to one of the two write_effect paths can overwrite a write to the other
 /// path.

@@ -37,41 +37,43 @@ void set_counter_value(std::int64_t number, capnp::StructSchema::Field counter,
     record.set(counter, number);
 }
 
-bool has_same_expiry(const merge_plan& plan, capnp::DynamicStruct::Reader a,
-                     capnp::DynamicStruct::Reader b) {
-  return !plan.expiry_field || a.get(*plan.expiry_field).as<std::int64_t>() ==
-                                   b.get(*plan.expiry_field).as<std::int64_t>();
-}
-
 }  // namespace
 
-std::optional<std::string> encode_increments(const merge_plan& plan, const record_write& write,
-                                             const cell_map& current,
-                                             const cell_map::tag_resolver& dot_of) {
-  if (write.replaces_record || !write.after) return std::nullopt;
+std::optional<std::vector<field_increment>> find_increments(const merge_plan& plan,
+                                                            const record_write& write,
+                                                            const cell_map& current,
+                                                            const cell_map::tag_resolver& dot_of) {
   record_message before_message{write.before};
   record_message after_message{write.after};
   const auto before = before_message.as(plan.type);
   const auto after = after_message.as(plan.type);
-  if (!has_same_expiry(plan, before, after)) return std::nullopt;
-  cell_delta delta;
-  std::vector<std::string> ids;
-  ids.reserve(plan.merged_fields.size());
+  std::vector<field_increment> increments;
   for (const auto& merged : plan.merged_fields) {
     const auto old_value = counter_value(before.get(merged.field));
     const auto new_value = counter_value(after.get(merged.field));
     if (!old_value || !new_value) return std::nullopt;
-    ids.push_back(cell_id(merged.field));
-    delta.changes.push_back({ids.back()});
-    delta.changes.back().increment =
-        current.make_increment(write.origin, ids.back(), *old_value, *new_value, dot_of);
-    if (!delta.changes.back().increment) return std::nullopt;
+    auto id = cell_id(merged.field);
+    const auto increment = current.make_increment(write.origin, id, *old_value, *new_value, dot_of);
+    if (!increment) return std::nullopt;
+    increments.push_back({std::move(id), *increment});
   }
-  const auto is_unchanged = [](const cell_change& each) { return each.increment->amount == 0; };
-  if (!std::ranges::all_of(delta.changes, is_unchanged)) std::erase_if(delta.changes, is_unchanged);
-  std::string bytes;
-  delta.encode(bytes);
-  return bytes;
+  return increments;
+}
+
+bool holds_numbers(const merge_plan& plan, std::string_view record) {
+  record_message message{record};
+  return std::ranges::all_of(plan.merged_fields, [&](const merge_plan::merged_field& merged) {
+    return counter_value(message.as(plan.type).get(merged.field)).has_value();
+  });
+}
+
+std::string initial_counters(const merge_plan& plan) {
+  small_message_builder builder;
+  auto record = builder.initRoot<capnp::DynamicStruct>(plan.type);
+  for (const auto& merged : plan.merged_fields)
+    if (const auto initial = counter_value(record.asReader().get(merged.field)))
+      set_counter_value(*initial, merged.field, record);
+  return to_bytes(builder);
 }
 
 std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,

@@ -2,6 +2,7 @@
 
 #include <understudy/record.hpp>
 
+#include "runtime/crdt/counter_compaction.hpp"
 #include "runtime/crdt/counter_record.hpp"
 #include "runtime/crdt/lww_fields.hpp"
 #include "runtime/crdt/varint.hpp"
@@ -107,14 +108,15 @@ std::vector<leaf> flatten_record(const merge_plan& plan, capnp::DynamicStruct::R
 class delta_builder {
  public:
   delta_builder(const merge_plan& plan, const record_write& update, const cell_map& current,
-                const cell_map::tag_resolver& dot_of)
+                const record_store& records)
       : plan_(plan),
         write_(update),
         current_(current),
-        dot_of_(dot_of),
+        records_(records),
+        dot_of_(records.tag_resolver()),
         replaces_all_(update.replaces_record || !update.after ||
                       current.find(whole_record_cell_id) != nullptr) {
-    if (replaces_all_) delta_ = current.make_reset_delta(dot_of);
+    if (replaces_all_) delta_ = current.make_reset_delta(dot_of_);
   }
 
   cell_delta build() {
@@ -125,19 +127,12 @@ class delta_builder {
     const auto after = after_message.as(plan_.type);
     before_ = flatten_record(plan_, before);
     after_ = flatten_record(plan_, after);
-    const bool rewrite_all = replaces_all_ || !write_.before ||
-                             (std::ranges::equal(before_, after_, same_leaf) &&
-                              lww_bytes(plan_, before) == lww_bytes(plan_, after));
     if (has_lww_cell()) write_lww_cell(before, after);
-    write_leaves(rewrite_all);
+    write_leaves(replaces_all_ || !write_.before);
     return std::move(delta_);
   }
 
  private:
-  static bool same_leaf(const leaf& a, const leaf& b) {
-    return a.id == b.id && a.has_same_value(b);
-  }
-
   /// Returns true if the record needs the last-write-wins cell. A record without counters always
   /// has that cell, so that the record still exists when all of its sets are empty.
   bool has_lww_cell() const {
@@ -181,7 +176,10 @@ class delta_builder {
                        ? std::nullopt
                        : current_.make_increment(write_.origin, new_leaf.id, old_leaf->number,
                                                  new_leaf.number, dot_of_)) {
-      change_for(new_leaf.id).increment = increment;
+      auto& change = delta_.change_for(new_leaf.id);
+      change.increment = increment;
+      if (const auto* counter = current_.find(new_leaf.id))
+        compact_counter(*counter, records_, change);
     } else {
       std::string number;
       put_fixed64(static_cast<std::uint64_t>(new_leaf.number), number);
@@ -191,24 +189,20 @@ class delta_builder {
 
   // Returns the change for cell `id`, marked to reset the cell's current contents.
   cell_change& overwrite_cell(std::string_view id) {
-    auto& change = change_for(id);
+    auto& change = delta_.change_for(id);
     if (!change.resets)
       if (const auto* cell = current_.find(id))
         change.observed_totals = observed_totals_of(*cell, dot_of_);
     change.resets = true;
     return change;
   }
-  cell_change& change_for(std::string_view id) {
-    auto& changes = delta_.changes;
-    const auto it = std::ranges::lower_bound(changes, id, {}, &cell_change::id);
-    return it != changes.end() && it->id == id ? *it : *changes.insert(it, cell_change{id});
-  }
   std::string_view retain(std::string bytes) { return retained_.emplace_back(std::move(bytes)); }
 
   const merge_plan& plan_;
   const record_write& write_;
   const cell_map& current_;
-  const cell_map::tag_resolver& dot_of_;
+  const record_store& records_;
+  cell_map::tag_resolver dot_of_;
   bool replaces_all_;  ///< True if the write resets all existing cells.
   std::vector<leaf> before_;
   std::vector<leaf> after_;
@@ -258,8 +252,8 @@ record_message::record_message(std::optional<std::string_view> bytes)
     : reader_(as_words(bytes ? *bytes : empty_record()), record_reader_options()) {}
 
 std::string encode_delta(const merge_plan& plan, const record_write& update,
-                         const cell_map& current, const cell_map::tag_resolver& dot_of) {
-  delta_builder builder{plan, update, current, dot_of};
+                         const cell_map& current, const record_store& records) {
+  delta_builder builder{plan, update, current, records};
   std::string bytes;
   builder.build().encode(bytes);
   return bytes;

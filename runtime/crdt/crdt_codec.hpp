@@ -14,11 +14,13 @@
 /// concurrent delete restores all of these fields. The cell has a timestamp per field, and the
 /// newest value of each field wins.
 ///
-/// A handler may store a record without changing it. Such a write adds all set elements and map
-/// entries again, so that they survive a concurrent removal.
+/// A write that stores a record unchanged adds and removes no set element or map entry. The codec
+/// cannot tell which element the handler added again, and adding all elements would undo every
+/// concurrent removal.
 
 #include "runtime/crdt/cells.hpp"
 #include "runtime/crdt/merge_plan.hpp"
+#include "runtime/crdt/records.hpp"
 
 #include <capnp/dynamic.h>
 #include <capnp/serialize.h>
@@ -60,7 +62,7 @@ class record_message {
 /// Returns the encoded cell_delta for a write. `current` holds the record's cells before the write.
 /// The records in `update` must be serialized Cap'n Proto messages, 8-byte aligned.
 std::string encode_delta(const merge_plan& plan, const record_write& update,
-                         const cell_map& current, const cell_map::tag_resolver& dot_of);
+                         const cell_map& current, const record_store& records);
 
 /// Assembles the record that handlers read from the record's cells. The siblings of each cell must
 /// be sorted newest first.

@@ -1,5 +1,6 @@
 #include "runtime/crdt/records.hpp"
 
+#include "runtime/crdt/renewal.hpp"
 #include "runtime/crdt/varint.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
@@ -77,7 +78,8 @@ std::string record_store::fingerprint(std::string_view key) const {
       return siblings_.dot_of(contributed.tag);
     });
     for (const auto& contributed : each.contributions)
-      add(contributed.tag, static_cast<std::uint64_t>(contributed.net_value()), {});
+      add(contributed.tag, static_cast<std::uint64_t>(contributed.net_value()),
+          std::to_string(contributed.expires_at_ms));
   }
   return text;
 }
@@ -186,13 +188,21 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
 }
 
 /// Returns a conflict if the entry wrote a version that now has a concurrent sibling. Set elements
-/// have no value and never conflict.
+/// have no value and never conflict. A renewal conflicts only as the version that it renews.
 std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_cells,
                                                          const entry& writer_entry,
                                                          std::uint64_t tag) const {
   for (const auto& each : record_cells.items()) {
     const auto written = std::ranges::find(each.siblings, tag, &sibling::tag);
-    if (each.siblings.size() < 2 || written == each.siblings.end()) continue;
+    if (written == each.siblings.end() || each.id == renewal_cell_id) continue;
+    if (each.id.empty() && each.siblings.size() == 1)
+      if (const auto renewed = find_unobserved_original(record_cells, writer_entry))
+        return conflict{conflict_kind::updated_both,
+                        {},
+                        writer_entry.id,
+                        renewed->id,
+                        renewed->timestamp > written->timestamp ? renewed->id : writer_entry.id};
+    if (each.siblings.size() < 2) continue;
     if (written->value.empty() && !each.id.empty()) continue;
     const auto& concurrent = each.siblings[written == each.siblings.begin() ? 1 : 0];
     return conflict{conflict_kind::updated_both,
@@ -548,16 +558,10 @@ void record_store::merge_cell(std::string_view key, cell& local, const cell& rem
   });
   for (const auto& each : remote.contributions) {
     const auto written = std::ranges::find(local.contributions, origin(each), origin);
-    if (written == local.contributions.end()) {
-      if (!slot_covers(key, siblings_.dot_of(each.tag))) local.contributions.push_back(each);
-      continue;
-    }
-    // Both the sum and the reset amount cover a prefix of the origin's entries, so the longer
-    // prefix wins.
-    const auto latest_reset = written->reset_until < each.reset_until ? each : *written;
-    if (written->tag < each.tag) *written = each;
-    written->reset_until = latest_reset.reset_until;
-    written->reset_total = latest_reset.reset_total;
+    if (written != local.contributions.end())
+      written->merge(each);
+    else if (!slot_covers(key, siblings_.dot_of(each.tag)))
+      local.contributions.push_back(each);
   }
 }
 
@@ -571,6 +575,7 @@ bool record_store::slot_covers(std::string_view key, const dot& id) const {
 /// that every slot has seen.
 void record_store::advance_slots(const decoded_chunk& merged) {
   if (mutant(bug::chunk_covers_all_slots)) return applied_.merge(merged.context);
+  siblings_.absent_keys().on_cleared();  // The chunk may hide a record's creation and removal.
   if (is_consistent()) slot_contexts_.resize(state::slot_count);
   ahead_union_.merge(merged.context);
   std::shared_ptr<const version_vector> before;

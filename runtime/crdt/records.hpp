@@ -89,6 +89,20 @@ class record_store {
   cell_map::tag_resolver tag_resolver() const {
     return [this](std::uint64_t tag) { return siblings_.dot_of(tag); };
   }
+  struct entry_info {
+    dot id;
+    std::string_view node;   ///< The node that wrote the entry. Valid until the store changes.
+    bool is_stable = false;  ///< True if the vector of set_stable_vector() covers the entry.
+  };
+  /// Describes the log entry that the tag of a version or contribution identifies.
+  entry_info info_of(std::uint64_t tag) const {
+    const auto id = siblings_.dot_of(tag);
+    return {id, siblings_.writer_of(tag).node, stable_.covers(id)};
+  }
+  /// Returns the revision of a key that has no record. See absent_revisions.hpp.
+  std::uint64_t revision_of_absent(std::string_view key) const {
+    return siblings_.absent_keys().revision(key, applied_);
+  }
   std::uint64_t size() const { return siblings_.size(); }
   /// Returns how many origins have written since the last complete snapshot.
   std::size_t new_origin_count() const { return siblings_.new_writer_count(); }
@@ -122,7 +136,9 @@ class record_store {
   /// entry is applied. May return false when the check would be expensive.
   bool can_apply_rest(std::span<const entry> batch) const;
   /// Sets the version vector of the log entries that every replica has applied. Discards the
-  /// records of counter resets and clears that only lagging replicas needed.
+  /// records of counter resets and clears that only lagging replicas needed. The vector must be
+  /// causally stable: this replica must have applied every entry that a replica wrote before
+  /// applying the vector's entries. Counter compaction and expiry rely on this condition.
   void set_stable_vector(const version_vector& stable_vector);
   /// Returns how many counter resets are retained for replicas that may not have applied them.
   std::size_t reset_log_size() const { return reset_log_.size(); }

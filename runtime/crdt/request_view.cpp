@@ -1,7 +1,7 @@
 #include "runtime/crdt/request_view.hpp"
 
-#include "runtime/crdt/counter_record.hpp"
 #include "runtime/crdt/crdt_codec.hpp"
+#include "runtime/crdt/single_value_record.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -9,14 +9,6 @@
 
 namespace understudy::crdt {
 namespace {
-
-std::uint64_t hash_combine(std::uint64_t hash, std::uint64_t value) {
-  hash = (hash ^ value) * 0x9e3779b97f4a7c15u;
-  return hash ^ (hash >> 32);
-}
-std::uint64_t hash_combine(std::uint64_t hash, const dot& value) {
-  return hash_combine(hash_combine(hash, value.origin.value), value.number);
-}
 
 /// Returns an 8-byte aligned copy of `bytes`, because handlers require the same alignment as for
 /// stored records.
@@ -26,12 +18,9 @@ record_bytes aligned_copy(const std::string& bytes) {
   return {std::move(buffer), bytes.size()};
 }
 
-bool is_expired(const merge_plan& plan, std::string_view bytes, std::int64_t now_ms) {
-  if (!plan.expiry_field) return false;
-  const auto aligned = aligned_copy(std::string{bytes});
-  record_message message{*aligned};
-  const auto expires_at_ms = message.as(plan.type).get(*plan.expiry_field).as<std::int64_t>();
-  return expires_at_ms != 0 && expires_at_ms <= now_ms;
+/// Returns true if single_value_record can read the records of this plan.
+bool is_single_value(const merge_plan* plan) {
+  return plan != nullptr && (plan->is_counter_record || plan->expiry_field);
 }
 
 /// Returns an encoded delta that resets all cells of a record. If `is_put` is true, the delta also
@@ -68,26 +57,14 @@ request_view::resolved_record request_view::resolve(std::string_view key,
 
 request_view::resolved_record request_view::resolve_cells(std::string_view key) const {
   const auto* plan = plans_.find(key);
-  if (plan == nullptr || (!plan->uses_cells && !plan->is_counter_record))
+  if (plan == nullptr || (!plan->uses_cells && !is_single_value(plan)))
     throw std::runtime_error{
         "the record was written with merge annotations, but this program's schema has none; "
         "restore the annotations"};
-  const auto record_cells = records_.cells_of(key);
-  if (plan->uses_cells) return {aligned_copy(materialize(*plan, record_cells)), {{}, true}};
-  const sibling* winner = nullptr;
-  if (const auto* record_cell = record_cells.find({});
-      record_cell != nullptr && !record_cell->siblings.empty()) {
-    const auto is_live = [&](const sibling& each) {
-      return !is_expired(*plan, each.value, now_ms());
-    };
-    const auto newest = std::ranges::find_if(record_cell->siblings, is_live);
-    winner = newest == record_cell->siblings.end() ? &record_cell->siblings.front() : &*newest;
-  }
-  if (winner == nullptr)
-    return {aligned_copy(apply_contributions(*plan, std::nullopt, record_cells)), {}};
-  const auto aligned = aligned_copy(std::string{winner->value});
-  return {aligned_copy(apply_contributions(*plan, *aligned, record_cells)),
-          {records_.tag_resolver()(winner->tag)}};
+  if (plan->uses_cells)
+    return {aligned_copy(materialize(*plan, records_.cells_of(key))), {{}, true}};
+  const single_value_record record{*plan, records_, key, now_ms()};
+  return {aligned_copy(record.read()), {record.version_id()}};
 }
 
 request_view::resolved_record request_view::resolve_siblings(std::string_view key,
@@ -95,17 +72,12 @@ request_view::resolved_record request_view::resolve_siblings(std::string_view ke
   const auto* plan = plans_.find(key);
   if (plan == nullptr || (!plan->custom_merge && !plan->expiry_field))
     return {std::move(found.value), {found.id}};
-  const auto siblings = records_.siblings_of(key);
-  if (plan->custom_merge) {
-    std::vector<record_bytes> aligned;
-    std::vector<std::string_view> values;
-    for (const auto& each : siblings)
-      values.push_back(*aligned.emplace_back(aligned_copy(each.value)));
-    return {aligned_copy(plan->custom_merge(values)), {found.id, true}};
-  }
-  for (const auto& each : siblings)
-    if (!is_expired(*plan, each.value, now_ms())) return {aligned_copy(each.value), {each.id}};
-  return {std::move(found.value), {found.id}};
+  if (!plan->custom_merge) return resolve_cells(key);
+  std::vector<record_bytes> aligned;
+  std::vector<std::string_view> values;
+  for (const auto& each : records_.siblings_of(key))
+    values.push_back(*aligned.emplace_back(aligned_copy(each.value)));
+  return {aligned_copy(plan->custom_merge(values)), {found.id, true}};
 }
 
 record_bytes request_view::get(std::string_view key) {
@@ -155,7 +127,11 @@ std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget,
   std::uint32_t next = 0;
   if (!write_set_.is_cleared())
     next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {
-      if (write_set_.find(key) == nullptr) visit(key, *resolve(key, std::move(found)).value);
+      if (write_set_.find(key) != nullptr) return;
+      const auto* plan = found.form == record_form::cells ? plans_.find(key) : nullptr;
+      if (!is_single_value(plan)) return visit(key, *resolve(key, std::move(found)).value);
+      const single_value_record record{*plan, records_, key, now_ms()};
+      if (!record.is_awaiting_increments()) visit(key, record.read());
     });
   write_set_.for_each_latest([&](const request_changes::value_type& each) {
     const auto slot = state::slot_of(each.key);
@@ -177,10 +153,7 @@ std::uint64_t request_view::revision(std::string_view key) {
     return hash | 1;
   }
   if (!found.id.none()) return hash_combine(1, found.id) | 1;
-  // A missing record has no version, so its revision must change with every applied entry.
-  std::uint64_t hash = 2;
-  for (const auto& each : records_.applied().dots()) hash = hash_combine(hash, each);
-  return hash | 1;
+  return records_.revision_of_absent(key);
 }
 
 std::size_t request_view::bytes() const {
@@ -218,6 +191,14 @@ void request_view::append_counter_resets(std::vector<change>& out) const {
   });
 }
 
+/// Returns the id of the version that a write replaces if the handler has not read the record.
+dot request_view::base_of_blind_write(std::string_view key,
+                                      const record_store::winner& found) const {
+  const auto* plan = found.form == record_form::cells ? plans_.find(key) : nullptr;
+  if (!is_single_value(plan)) return found.id;
+  return single_value_record{*plan, records_, key, now_ms()}.version_id();
+}
+
 /// Converts a buffered write to a change. Only resolves records that the handler has already read,
 /// so this function throws no exception that the handler did not already encounter.
 change request_view::make_change(const request_changes::value_type& buffered,
@@ -227,8 +208,9 @@ change request_view::make_change(const request_changes::value_type& buffered,
   const bool is_put = buffered.kind == understudy::change_kind::put;
   const auto found = records_.get(buffered.key);
   const auto recorded_base = read_bases_.find(buffered.key);
-  const auto origin_base =
-      recorded_base == read_bases_.end() ? read_base{found.id} : recorded_base->second;
+  const auto origin_base = recorded_base == read_bases_.end()
+                               ? read_base{base_of_blind_write(buffered.key, found)}
+                               : recorded_base->second;
   if (found.form != record_form::cells)
     return {is_put ? change_kind::put : change_kind::erase, buffered.key, buffered.value,
             origin_base.id, origin_base.saw_all_siblings};
@@ -245,16 +227,19 @@ std::optional<std::string> request_view::make_delta(const request_changes::value
   const auto* plan = plans_.find(buffered.key);
   const bool is_put = buffered.kind == understudy::change_kind::put;
   const bool is_update = is_put && !buffered.overwrites;
-  if (plan == nullptr || (!plan->uses_cells && !(plan->is_counter_record && is_update)))
-    return std::nullopt;
+  if (plan == nullptr) return std::nullopt;
+  if (!plan->uses_cells) {
+    // A merge function or a handler that asks for siblings needs each write as a whole version.
+    const bool renews = plan->expiry_field && !plan->custom_merge && !plans_.exposes_siblings();
+    if (!is_update || !(plan->is_counter_record || renews)) return std::nullopt;
+    return single_value_record{*plan, records_, buffered.key, now_ms()}.encode_edit(
+        buffered.value, entry_id.origin);
+  }
   const auto before = is_update ? resolve(buffered.key) : resolved_record{std::nullopt, {}};
   record_write write{entry_id.origin, std::nullopt, std::nullopt, buffered.overwrites};
   if (before.value) write.before = *before.value;
   if (is_put) write.after = buffered.value;
-  const auto record_cells = records_.cells_of(buffered.key);
-  if (plan->is_counter_record)
-    return encode_increments(*plan, write, record_cells, records_.tag_resolver());
-  return encode_delta(*plan, write, record_cells, records_.tag_resolver());
+  return encode_delta(*plan, write, records_.cells_of(buffered.key), records_);
 }
 
 }  // namespace understudy::crdt

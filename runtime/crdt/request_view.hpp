@@ -40,6 +40,8 @@ class request_view : public request_view_base {
   void erase(std::string_view key) override;
   void clear() override { write_set_.clear(); }
   std::uint64_t size() override;
+  /// Scans the records, but skips expired counters that an expiry sweep must not erase yet. See
+  /// single_value_record::is_awaiting_increments().
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) override;
   /// Returns a revision that changes when the record changes. For an existing record, all replicas
@@ -77,6 +79,7 @@ class request_view : public request_view_base {
   resolved_record resolve(std::string_view key) const { return resolve(key, records_.get(key)); }
   resolved_record resolve_cells(std::string_view key) const;
   resolved_record resolve_siblings(std::string_view key, record_store::winner found) const;
+  dot base_of_blind_write(std::string_view key, const record_store::winner& found) const;
   change make_change(const request_changes::value_type& buffered, const dot& entry_id) const;
   std::optional<std::string> make_delta(const request_changes::value_type& buffered,
                                         const dot& entry_id) const;

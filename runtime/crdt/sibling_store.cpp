@@ -158,7 +158,7 @@ void sibling_store::write(std::string_view key, const sibling& version) {
 }
 
 void sibling_store::write(std::string_view key, std::vector<sibling>& siblings) {
-  if (siblings.empty()) return apply_change({understudy::change_kind::erased, key, {}});
+  if (siblings.empty()) return erase(key);
   if (siblings.size() == 1) return write(key, siblings.front());
   sort_newest_first(siblings);
   buffer_.clear();
@@ -173,7 +173,7 @@ void sibling_store::write(std::string_view key, std::vector<sibling>& siblings) 
 
 void sibling_store::write(std::string_view key, cell_map& record_cells) {
   record_cells.drop_empty();
-  if (record_cells.items().empty()) return apply_change({understudy::change_kind::erased, key, {}});
+  if (record_cells.items().empty()) return erase(key);
   const auto& first = record_cells.items().front();
   if (record_cells.items().size() == 1 && first.id.empty() && first.contributions.empty())
     return write(key, record_cells.get_or_insert({}).siblings);
@@ -182,6 +182,16 @@ void sibling_store::write(std::string_view key, cell_map& record_cells) {
   put_words({0, cells_tag}, buffer_);
   record_cells.encode(buffer_);
   apply_change({understudy::change_kind::put, key, buffer_});
+}
+
+void sibling_store::erase(std::string_view key) {
+  absent_keys_.on_erased(key);
+  apply_change({understudy::change_kind::erased, key, {}});
+}
+
+void sibling_store::clear() {
+  absent_keys_.on_cleared();
+  apply_change({understudy::change_kind::cleared, {}, {}});
 }
 
 }  // namespace understudy::crdt

@@ -14,6 +14,7 @@
 /// While a snapshot scans the records, the scan marks each origin that has a surviving version. A
 /// complete scan then frees the indexes of the unmarked origins.
 
+#include "runtime/crdt/absent_revisions.hpp"
 #include "runtime/crdt/cells.hpp"
 #include "runtime/storage/state/state.hpp"
 
@@ -72,7 +73,9 @@ class sibling_store {
   void write(std::string_view key, std::vector<sibling>& siblings);
   void write(std::string_view key, const sibling& version);
   void write(std::string_view key, cell_map& record_cells);
-  void clear() { apply_change({understudy::change_kind::cleared, {}, {}}); }
+  void clear();
+  /// Returns the revisions of absent keys. This store reports every erased record to the table.
+  absent_revisions& absent_keys() const { return absent_keys_; }
 
   std::uint64_t size() const { return state_->size(); }
   /// Prefetches the records with these key_hash() values. See prefetch_keys().
@@ -105,9 +108,11 @@ class sibling_store {
   static void decode_siblings(std::string_view bytes, std::vector<sibling>& out);
   std::optional<std::size_t> intern_origin(origin_id origin, std::string_view node);
   void sort_newest_first(std::vector<sibling>& siblings) const;
+  void erase(std::string_view key);
   void apply_change(const state_change& change) { state_->apply({&change, 1}, {}); }
 
   std::unique_ptr<state> state_;
+  mutable absent_revisions absent_keys_;  ///< Mutable because a lookup changes no record.
   std::vector<writer> writers_;
   std::vector<std::uint16_t> free_indexes_;  ///< Unused indexes of writers_.
   /// The writer index that make_tag() used last. Consecutive entries usually share an origin.

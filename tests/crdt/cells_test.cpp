@@ -30,7 +30,13 @@ cell_delta sample_cell_delta() {
   return {true,
           {{"a", true, {{cells_a, -5}, {cells_b, 1'000'000}}},
            {"b", true, {}, "value"},
-           {"c", false, {}, std::nullopt, cell_change::counter_increment{-1, 41}}}};
+           {"c", false, {}, std::nullopt, cell_change::counter_increment{-1, 41}},
+           {"d",
+            false,
+            {{cells_b, 3}},
+            std::nullopt,
+            cell_change::counter_increment{1, 2, 3, 4},
+            {{cells_a, {2, 5, -7}}}}}};
 }
 
 TEST(Cells, CounterResetKeepsConcurrentIncrements) {

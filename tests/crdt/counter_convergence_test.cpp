@@ -1,6 +1,6 @@
 // Convergence tests for counter values that are set, incremented and erased, like the values of the
-// kv application under SET, INCR and DEL. The randomized test compares the replicas with a naive
-// reference model that keeps every operation forever.
+// kv application under SET, INCR, EXPIRE and DEL. The randomized test compares the replicas with a
+// naive reference model that keeps every operation forever.
 #include "runtime/crdt/request_view.hpp"
 #include "tests/crdt/random_replicas.hpp"
 
@@ -26,6 +26,9 @@ struct amount_operation {
   /// The increment. nullopt means that the operation replaces all operations that it observed.
   std::optional<std::int64_t> adds = {};
   std::optional<std::string> sets = {};
+  /// True for a change of the expiry time, which replaces no increments. `sets` and `order` are
+  /// those of the value that the operation observed.
+  bool renews = false;
 };
 
 std::string amount_in(const crdt::record_store& all, record_form* form = nullptr) {
@@ -39,22 +42,52 @@ class amounts : public random_replicas {
  public:
   using random_replicas::random_replicas;
   std::size_t added = 0;
+  std::size_t compactions = 0;
 
  private:
-  std::string expected_value(const version_vector& applied) const {
-    const amount_operation* newest = nullptr;
-    std::optional<std::int64_t> sum;
+  std::vector<const amount_operation*> surviving_operations(const version_vector& applied) const {
+    std::vector<const amount_operation*> surviving;
     for (const auto& [id, each] : operations_) {
-      const auto replaces = [&, &of = id](const auto& other) {
-        return applied.covers(other.first) && !other.second.adds && had_seen(other.second.seen, of);
+      const auto replaces = [&](const auto& other, const dot& of, bool of_increment) {
+        const auto& [other_id, by] = other;
+        return applied.covers(other_id) && had_seen(by.seen, of) &&
+               (by.renews ? !of_increment : !by.adds);
       };
-      if (!applied.covers(id) || std::ranges::any_of(operations_, replaces)) continue;
-      if (each.adds) sum = sum.value_or(0) + *each.adds;
-      if (each.sets && (newest == nullptr || newest->order < each.order)) newest = &each;
+      const auto survives = [&, &of = id](bool of_increment) {
+        return std::ranges::none_of(
+            operations_, [&](const auto& other) { return replaces(other, of, of_increment); });
+      };
+      if (applied.covers(id) && survives(each.adds.has_value())) surviving.push_back(&each);
     }
+    return surviving;
+  }
+
+  const amount_operation* newest_value(const version_vector& applied) const {
+    const amount_operation* newest = nullptr;
+    for (const auto* each : surviving_operations(applied))
+      if (each->sets && (newest == nullptr || newest->order < each->order)) newest = each;
+    return newest;
+  }
+
+  std::string expected_value(const version_vector& applied) const {
+    std::optional<std::int64_t> sum;
+    for (const auto* each : surviving_operations(applied))
+      if (each->adds) sum = sum.value_or(0) + *each->adds;
+    const auto* newest = newest_value(applied);
     if (newest == nullptr) return sum ? std::to_string(*sum) : "none";
     if (*newest->sets == "text" || !sum) return *newest->sets;
     return std::to_string(std::stoll(*newest->sets) + *sum);
+  }
+
+  /// Changes the expiry time of `target` to a time that the test never reaches.
+  void renew(const replica& at, record<merges::Amount>& target) {
+    target.edit().setExpires(1000 + static_cast<std::int64_t>(operations_.size()));
+    amount_operation renewal{{}, seen_by(at), std::nullopt, "0", true};
+    if (const auto* value = newest_value(at.records.applied())) {
+      renewal.order = value->order;
+      renewal.sets = value->sets;
+    }
+    operations_.emplace(next_id(at), std::move(renewal));
   }
 
   void write(replica& at) override {
@@ -63,15 +96,19 @@ class amounts : public random_replicas {
     const auto before = amount_in(at.records);
     request_view view{at.records, 0, {}, amount_plans()};
     record<merges::Amount> target{view, "k"};
-    const auto dice = below(10);
-    if (dice < 6 && before != "text") {
+    const auto dice = below(before == "text" ? 6 : 24);
+    const bool renews = dice < 3 && before != "none";
+    if (renews) {
+      renew(at, target);
+    } else if (dice < 3 || dice >= 6) {
       const auto amount = static_cast<std::int64_t>(below(9)) - 4;
       const auto number = before == "none" ? 0 : std::stoll(before);
       target.edit().setValue(std::to_string(number + amount));
       created.adds = amount;
       ++added;
-    } else if (dice < 9) {
-      created.sets = dice == 8 ? "text" : std::to_string(below(100));
+      if (dice == 6 && amount != 0) renew(at, target);
+    } else if (dice < 5) {
+      created.sets = below(3) == 0 ? "text" : std::to_string(below(100));
       target.reset().setValue(*created.sets);
     } else {
       target.erase();
@@ -79,29 +116,42 @@ class amounts : public random_replicas {
     target.flush();
     if (!view.has_changes()) return;
     const auto id = next_id(at);
-    operations_.emplace(id, std::move(created));
-    commit(at, {id, timestamp, at.name, at.records.applied(), view.changes(id), {}});
+    const auto changes = view.changes(id);
+    const bool adds = created.adds.has_value();
+    if (!renews) operations_.emplace(id, std::move(created));
+    if (adds && !cell_delta::decode(changes[0].value)->changes.back().carries.empty())
+      ++compactions;
+    commit(at, {id, timestamp, at.name, at.records.applied(), changes, {}});
+    if (adds) expect_compacted(at, id, "k");
   }
 
   void expect_matches_model(const replica& one) override {
-    EXPECT_EQ(amount_in(one.records), expected_value(one.records.applied())) << one.name;
+    const auto& applied = one.records.applied();
+    for (const auto& [id, each] : operations_)
+      if (!each.adds && !each.renews && applied.covers(id) && missed_stable_entry(id, each.seen))
+        return;
+    EXPECT_EQ(amount_in(one.records), expected_value(applied)) << one.name;
   }
 
-  std::map<dot, amount_operation> operations_;
+  /// An entry that increments and renews has two operations.
+  std::multimap<dot, amount_operation> operations_;
 };
 
 TEST(CounterConvergence, StateDependsOnlyOnTheSetOfAppliedOperations) {
   std::size_t snapshots = 0;
   std::size_t added = 0;
+  std::size_t compactions = 0;
   for (std::uint64_t seed = 0; seed < 2000 && !testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     amounts replicas{seed};
     replicas.run();
     snapshots += replicas.snapshots;
     added += replicas.added;
+    compactions += replicas.compactions;
   }
   EXPECT_GT(snapshots, 100u);
   EXPECT_GT(added, 1000u);
+  EXPECT_GT(compactions, 1000u);
 }
 
 TEST(CounterConvergence, OverwrittenValueIsStoredAsAPlainRecord) {
@@ -123,6 +173,8 @@ TEST(CounterConvergence, OverwrittenValueIsStoredAsAPlainRecord) {
   EXPECT_EQ(form, record_form::cells);
   run([](auto& value) { value.edit().setExpires(9); });
   EXPECT_EQ(amount_in(all, &form), "7");
+  run([](auto& value) { value.reset().setValue("8"); });
+  EXPECT_EQ(amount_in(all, &form), "8");
   EXPECT_EQ(form, record_form::single);
 }
 
@@ -155,6 +207,9 @@ class leader {
       ASSERT_EQ(*records.apply(read), apply_outcome::applied);
     }
   }
+
+  void restart() { origin_.value += 100; }
+  void make_all_stable() { records.set_stable_vector(records.applied()); }
 
   crdt::record_store records;
 
@@ -213,6 +268,44 @@ TEST(CounterConvergence, PartitionedReplicaCostsOneResetLogEntryPerCounter) {
     EXPECT_EQ(each->value(shared(1)), "991");
     EXPECT_EQ(each->value("own7"), "none");
   }
+}
+
+TEST(CounterConvergence, SizeDoesNotGrowWithRestarts) {
+  leader a{"a", 1};
+  leader b{"b", 2};
+  for (int i = 0; i < 100; ++i) {
+    for (auto* each : {&a, &b}) each->add("n", 1);
+    a.sync_from(b);
+    b.sync_from(a);
+    for (auto* each : {&a, &b}) each->make_all_stable();
+    for (auto* each : {&a, &b}) each->restart();
+  }
+  EXPECT_EQ(a.value("n"), "200");
+  EXPECT_EQ(a.records.fingerprint("n"), b.records.fingerprint("n"));
+  EXPECT_EQ(a.records.cells_of("n").items().at(0).contributions.size(), 4u);
+}
+
+// The clone has a copy of a's disk and a's name. Both compact the counter, while b resets it.
+TEST(CounterConvergence, ConcurrentCompactionsCountOnceAndYieldToAReset) {
+  leader a{"a", 1};
+  leader clone{"a", 2};
+  leader b{"b", 3};
+  for (int i = 0; i < 3; ++i) {
+    a.add("n", 10);
+    a.restart();
+  }
+  for (auto* each : {&clone, &b}) each->sync_from(a);
+  for (auto* each : {&a, &clone}) {
+    each->make_all_stable();
+    each->add("n", 1);
+  }
+  b.set("n", "500");
+  a.sync_from(clone);
+  EXPECT_EQ(a.value("n"), "32");
+  a.sync_from(b);
+  b.sync_from(clone);
+  b.sync_from(a);
+  for (const auto* each : {&a, &b}) EXPECT_EQ(each->value("n"), "502");
 }
 
 // merging_test.cpp checks the same saturation for a counter field in a record with several fields.

@@ -23,6 +23,11 @@ struct Amount {
   expires @1 :Int64 $Merge.expires;
 }
 
+struct Session {
+  cart @0 :Text;
+  expires @1 :Int64 $Merge.expires;
+}
+
 struct Plain {
   text @0 :Text;
 }

@@ -123,6 +123,7 @@ class articles : public random_replicas {
     const auto before = expected_article(at.records.applied(), built.key);
     request_view view{at.records, 0, {}, article_plans()};
     record<merges::Article> target{view, built.key};
+    if (!model_is_exact(at)) return;
     ASSERT_EQ(text_of(target), before.text());
     built.title = before.exists ? before.title : timestamped_field{"", timestamp.value};
     built.author = before.exists ? before.author : timestamped_field{"", timestamp.value};
@@ -130,14 +131,23 @@ class articles : public random_replicas {
     target.flush();
     if (!view.has_changes()) return;
     const auto id = next_id(at);
-    operations_.emplace(id, std::move(built));
+    const bool adds = built.adds.has_value();
+    const auto& key = operations_.emplace(id, std::move(built)).first->second.key;
     commit(at, {id, timestamp, at.name, at.records.applied(), view.changes(id), {}});
+    if (adds) expect_compacted(at, id, key);
+  }
+
+  bool model_is_exact(const replica& one) const {
+    return std::ranges::none_of(operations_, [&](const auto& each) {
+      return each.second.replaces_all && one.records.applied().covers(each.first) &&
+             missed_stable_entry(each.first, each.second.seen);
+    });
   }
 
   void change_one(record<merges::Article>& target, const article& before, std::uint64_t timestamp,
                   operation& built) {
     const auto text = std::to_string(++texts_);
-    const auto dice = below(12);
+    const auto dice = below(before.exists ? 13 : 12);
     if (dice == 0) {
       target.erase();
       built.erases = built.replaces_all = true;
@@ -155,7 +165,9 @@ class articles : public random_replicas {
       built.elements["t0"] = "";
       return;
     }
-    if (dice < 6) {
+    if (dice == 12) {
+      (void)target.edit();  // Stores the record unchanged, which must write no element.
+    } else if (dice < 6) {
       const auto amount = static_cast<std::int64_t>(below(9)) - 10;
       target.edit().setReads(target.read().getReads() + amount);
       built.adds = amount;
@@ -206,6 +218,7 @@ class articles : public random_replicas {
   }
 
   void expect_matches_model(const replica& one) override {
+    if (!model_is_exact(one)) return;
     std::uint64_t count = 0;
     request_view view{one.records, 0, {}, article_plans()};
     for (const std::string key : {"x", "y"}) {

@@ -117,6 +117,41 @@ TEST(Merging, CounterSaturatesAtInt64Max) {
   expect(-1);
 }
 
+TEST(Merging, AddingAPresentElementDoesNotUndoAConcurrentRemoval) {
+  two_leaders both{service_with_record<merges::Article>()};
+  const auto store = [&](int at, kj::ArrayPtr<const capnp::Text::Reader> tags) {
+    both.run_at<merges::Article>(at, [&](auto& article) { article.edit().setTags(tags); });
+  };
+  store(0, {"admin", "reader"});
+  both.sync();
+  store(0, {"reader"});
+  store(1, {"admin", "reader"});
+  both.sync();
+  for (const int each : {0, 1})
+    both.run_at<merges::Article>(each, [](auto& article) {
+      ASSERT_EQ(article.read().getTags().size(), 1u);
+      EXPECT_STREQ(article.read().getTags()[0].cStr(), "reader");
+    });
+}
+
+TEST(Merging, RenewalOfARecordWithoutCountersKeepsAConcurrentValue) {
+  two_leaders both{service_with_record<merges::Session>()};
+  both.run_at<merges::Session>(0, [](auto& session) { session.edit().setCart("empty"); });
+  both.sync();
+  both.run_at<merges::Session>(0, [](auto& session) {
+    session.edit().setCart("book");
+    session.edit().setExpires(600);
+  });
+  both.run_at<merges::Session>(1, [](auto& session) { session.edit().setExpires(900); });
+  EXPECT_THAT(both.last_effects, testing::IsEmpty()) << "a renewal overwrites nothing";
+  both.sync();
+  for (const int each : {0, 1})
+    both.run_at<merges::Session>(each, [](auto& session) {
+      EXPECT_STREQ(session.read().getCart().cStr(), "book");
+      EXPECT_EQ(session.read().getExpires(), 900);
+    });
+}
+
 TEST(Merging, WriteReportsThePathsThatItChanged) {
   two_leaders both{service_with_record<merges::Article>()};
   const auto parts = [&](auto change) {

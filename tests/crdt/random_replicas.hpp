@@ -6,6 +6,9 @@
 /// vector, restarts with a new origin, or restores an old backup of its disk. At the end, all
 /// replicas exchange their entries and must converge. A derived class defines the writes and the
 /// expected state.
+///
+/// Every other seed is a run with many restarts, backups and stable vectors, so that counters are
+/// compacted. In half of these runs, two replicas have the same node name, like a cloned machine.
 
 #include "runtime/crdt/records.hpp"
 
@@ -32,29 +35,30 @@ inline bool had_seen(const seen_numbers& seen, const dot& of) {
 
 class random_replicas {
  public:
-  explicit random_replicas(std::uint64_t seed) : random_(seed) {
+  explicit random_replicas(std::uint64_t seed) : random_(seed), restarts_often_(seed % 2 == 1) {
     for (std::uint64_t i = 0; i < 2 + random_() % 3; ++i) {
       replicas_.emplace_back();
       replicas_.back().name = static_cast<char>('a' + i);
       restart(replicas_.back());
     }
+    if (seed % 4 == 3) replicas_.back().name = "a";
   }
   virtual ~random_replicas() = default;
 
   void run() {
-    for (auto steps = 10 + random_() % 60; steps > 0; --steps) {
-      step();
+    for (auto steps = 10 + random_() % (restarts_often_ ? 150 : 60); steps > 0; --steps) {
+      if (restarts_often_ && below(3) == 0)
+        restart_step();
+      else
+        step();
       check(any());
     }
-    for (std::size_t i = 0; i < replicas_.size(); ++i)
-      for (auto& from : replicas_)
-        for (auto& to : replicas_)
-          if (&from != &to) catch_up(from, to);
-    publish_stable_vector();
+    settle();
     for (auto& each : replicas_) {
       ASSERT_TRUE(each.records.is_consistent());
       EXPECT_EQ(each.records.applied(), replicas_[0].records.applied());
       EXPECT_EQ(each.records.reset_log_size(), 0u) << "all entries are stable";
+      EXPECT_EQ(fingerprints_of(each), fingerprints_of(replicas_[0]));
       check(each);
     }
   }
@@ -75,7 +79,8 @@ class random_replicas {
     version_vector backup_vector = {};  ///< The version vector of the disk backup.
     std::vector<const std::pair<const dot, std::string>*> backup_log = {};
     version_vector restored_vector =
-        {};  ///< The version vector of the most recently restored backup.
+        {};                      ///< The version vector of the most recently restored backup.
+    version_vector stable = {};  ///< The stable vector that `records` was last given.
   };
 
   /// Generates a random write on the replica and passes the entry to commit().
@@ -95,6 +100,26 @@ class random_replicas {
     for (const auto& each : at.records.applied().dots()) seen[each.origin] = each.number;
     return seen;
   }
+  /// Returns true if the write `id`, which observed `seen`, was concurrent with a stable vector and
+  /// lacked a stable entry. Only a replica with a restored backup can make such a write. A counter
+  /// reset of this kind may cancel less than it observed (see counter_compaction.hpp).
+  bool missed_stable_entry(const dot& id, const seen_numbers& seen) const {
+    return std::ranges::any_of(stable_vectors_, [&](const published_vector& each) {
+      return !each.applied.covers(id) &&
+             std::ranges::any_of(each.stable.dots(),
+                                 [&](const dot& last) { return !had_seen(seen, last); });
+    });
+  }
+  /// Expects that the counters of the record `key`, which `at` has just incremented, have at most
+  /// one stable contribution per node, if all earlier entries were stable.
+  void expect_compacted(const replica& at, const dot& increment, std::string_view key) const {
+    auto stable = at.stable;
+    stable.advance_to(increment);
+    if (!stable.covers(at.records.applied())) return;
+    const auto record_cells = at.records.cells_of(key);
+    for (const auto& each : record_cells.items())
+      EXPECT_LE(each.contributions.size(), replicas_.size() + 1);
+  }
   void commit(replica& at, const entry& new_entry) {
     std::string batch;
     entry_batch_writer{batch}.add(new_entry);
@@ -104,6 +129,20 @@ class random_replicas {
   }
 
  private:
+  struct published_vector {
+    version_vector stable;
+    version_vector applied;  ///< The entries of the replica that received `stable`.
+  };
+
+  static std::map<std::string, std::string> fingerprints_of(const replica& one) {
+    std::map<std::string, std::string> all;
+    scan_budget budget{1 << 20};
+    one.records.scan(0, budget, [&](std::string_view key, const auto&) {
+      all.emplace(key, one.records.fingerprint(key));
+    });
+    return all;
+  }
+
   replica& any() { return replicas_[below(replicas_.size())]; }
   void restart(replica& one) { one.origin = {random_() | 1}; }
   void check(const replica& one) {
@@ -133,6 +172,28 @@ class random_replicas {
                     one.log.begin() + static_cast<std::ptrdiff_t>(below(one.log.size() + 1)));
   }
 
+  void restart_step() {
+    auto& one = any();
+    const auto dice = below(20);
+    if (dice < 11)
+      restart(one);
+    else if (dice < 16)
+      settle();
+    else if (dice < 18 && one.records.is_consistent())
+      back_up_disk(one);
+    else if (dice == 19 && !one.backup_vector.empty() && no_partial_snapshots())
+      restore_backup(one);
+  }
+
+  /// Exchanges all entries, which makes the entries stable.
+  void settle() {
+    for (std::size_t i = 0; i < replicas_.size(); ++i)
+      for (auto& from : replicas_)
+        for (auto& to : replicas_)
+          if (&from != &to) catch_up(from, to);
+    publish_stable_vector();
+  }
+
   void create_base_vector(replica& at) {
     commit(at, {next_id(at),
                 next_timestamp(at),
@@ -158,6 +219,7 @@ class random_replicas {
   void restore_backup(replica& one) {
     ++restored_backups;
     one.records = {};
+    one.stable = {};
     one.log = one.backup_log;
     one.restored_vector = one.backup_vector;
     one.sender = nullptr;
@@ -174,10 +236,20 @@ class random_replicas {
     return new_entry;
   }
 
+  /// Gives the stable vector to each replica that has all entries of the other replicas, as
+  /// record_store::set_stable_vector() requires.
   void publish_stable_vector() {
     auto stable = replicas_[0].records.applied();
     for (const auto& each : replicas_) stable.intersect(each.records.applied());
-    for (auto& each : replicas_) each.records.set_stable_vector(stable);
+    for (auto& each : replicas_) {
+      const auto is_covered = [&](const replica& other) {
+        return each.records.applied().covers(other.records.applied());
+      };
+      if (!std::ranges::all_of(replicas_, is_covered)) continue;
+      each.records.set_stable_vector(each.stable = stable);
+      if (stable_vectors_.empty() || stable_vectors_.back().stable != stable)
+        stable_vectors_.push_back({stable, each.records.applied()});
+    }
   }
 
   void apply_entry(replica& one, const std::pair<const dot, std::string>& known,
@@ -237,6 +309,8 @@ class random_replicas {
   }
 
   std::mt19937_64 random_;
+  bool restarts_often_;
+  std::vector<published_vector> stable_vectors_;
   std::map<dot, std::string> batches_;
   std::vector<replica> replicas_;
 };

@@ -92,7 +92,25 @@ TEST(RequestView, RevisionChangesWhenTheRecordChanges) {
   EXPECT_TRUE(all.apply(next));
   EXPECT_NE(revision_of("x"), x);
   EXPECT_EQ(revision_of("y"), y);
-  EXPECT_NE(revision_of("none"), none);
+  EXPECT_EQ(revision_of("none"), none);
+}
+
+TEST(RequestView, RevisionOfAnAbsentKeyChangesOnlyIfTheKeyIsWritten) {
+  auto all = two_records();
+  const auto revision = [&] { return request_view{all, 7}.revision("new"); };
+  const auto apply = [&](change_kind kind, std::string_view key) {
+    const dot id{{1}, all.applied()[{1}] + 1};
+    EXPECT_TRUE(all.apply({id, {id.number}, "a", all.applied(), {{kind, key, {}, {}}}, {}}));
+  };
+  for (const auto removal : {change_kind::erase, change_kind::clear}) {
+    const auto before = revision();
+    apply(change_kind::put, "other");
+    apply(change_kind::erase, "other");
+    EXPECT_EQ(revision(), before);
+    apply(change_kind::put, "new");
+    apply(removal, "new");
+    EXPECT_NE(revision(), before);
+  }
 }
 
 }  // namespace

@@ -27,10 +27,14 @@ void increment_by(command_context& c, std::int64_t amount) {
   if (__builtin_add_overflow(*before, amount, &after))
     return c.error("ERR increment or decrement would overflow");
   auto& record = c.records[c.argument(1)];
-  if (old == nullptr && record.exists())  // The key has expired.
+  const bool has_expired = old == nullptr && record.exists();
+  if (has_expired && !parse_integer(value_of(record))) {  // An edit would copy the old value.
     c.put(c.argument(1), std::to_string(after), no_expiry);
-  else
+  } else {
+    // Nodes that restart an expired counter concurrently must also have their increments summed.
+    if (has_expired) record.edit().setExpiresAtMillis(no_expiry);
     update_in_place(record, std::to_string(after));
+  }
   c.integer(after);
 }
 

@@ -9,6 +9,7 @@ namespace understudy {
 namespace {
 
 constexpr auto window_length = std::chrono::seconds{5};
+constexpr std::int64_t correction_min_ms = 10'000;
 /// The end of the year 9999. Later timestamps in a message are ignored.
 constexpr std::int64_t wall_ms_max = 253'402'300'799'999;
 
@@ -28,6 +29,9 @@ void wall_clocks::record(node_id node, std::int64_t wall_ms, time_point now) {
   const auto delta = wall_ms - ms_of(now);
   std::lock_guard lock{mutex_};
   auto& estimate = peers_.try_emplace(node, clock_estimate{delta, delta, now}).first->second;
+  // A large step backwards is a corrected clock, not network delay. If the wrong reading stayed, it
+  // could form a majority with the next wrong clock, and expire records too early.
+  if (wall_ms < estimate.wall_ms_at(now) - correction_min_ms) estimate = {delta, delta, now};
   if (now - estimate.window_start >= window_length) estimate = {delta, estimate.delta_ms, now};
   estimate.delta_ms = std::max(estimate.delta_ms, delta);
 }

@@ -19,6 +19,8 @@ struct SyncStatus {
   fullVector @4 :Bool;
   # If false, durableVector holds only the changes since the heartbeat that the receiver has
   # acknowledged.
+  baseHeartbeat @21 :UInt64;
+  # The heartbeat to which durableVector is relative. 0 if fullVector is true.
   initialized @5 :Bool;
   # False if the sender's data directory is new and the sender does not accept requests yet.
   diskFull @6 :Bool;
@@ -73,6 +75,8 @@ struct RecordsSnapshotRequest {
   # log has compacted.
   requestId @0 :UInt64;         # Echoed in RecordsSnapshotChunk to match the chunk to this request.
   cursor @1 :RecordsSnapshotCursor;    # The position at which to resume the transfer.
+  offset @2 :UInt64;            # Number of bytes of the chunk that the sender has already received.
+  appliedVector @3 :Data;       # Version vector of the entries that the sender has applied.
 }
 
 struct RecordsSnapshotCursor {
@@ -81,8 +85,8 @@ struct RecordsSnapshotCursor {
   # cursor of zeros starts the transfer.
   slot @0 :UInt32;           # First hash slot of the next chunk.
   logNext @1 :UInt64;
-  # Index in the source's log of the next entry to send. Initially the first entry that was written
-  # after the transfer began.
+  # Index in the source's log of the next entry to send. Initially no later than the first entry
+  # that was written after the transfer began.
   logEnd @2 :UInt64;
   # Index in the source's log at which the transfer ends (exclusive). 0 while chunks of records
   # remain.
@@ -93,8 +97,12 @@ struct RecordsSnapshotCursor {
 }
 
 struct RecordsSnapshotChunk {
+  # Carries a chunk, or one fragment of a large chunk. A chunk is a sequence of log records, each
+  # preceded by its length as a varint, and encoded as the receiver will store the record.
   requestId @0 :UInt64;
-  logRecords @1 :List(Data);      # Encoded as the receiver will store the records in its log.
+  payload @1 :Data;         # The bytes of the chunk that start at `offset`.
+  offset @5 :UInt64;
+  totalBytes @6 :UInt64;    # Size of the whole chunk.
   nextCursor @2 :RecordsSnapshotCursor;
   first @4 :Bool;
   # True if the transfer starts or restarts with this chunk. Earlier chunks do not belong to this

@@ -264,9 +264,13 @@ class coordinator final : public node_actor {
       execute(request, rerouted_rejection());
     else if (confirmed >= reads && has_client_vector && !awaits_replicas)
       execute(request, std::nullopt);
-    else if (confirmed < reads && (expected < reads || overdue))
-      execute(request,
-              availability_.too_few(reads, overdue ? confirmed : availability_.available()));
+    else if (confirmed < reads &&
+             (expected < reads || (overdue && availability_.available() < reads)))
+      execute(request, availability_.too_few(reads, availability_.available()));
+    else if (confirmed < reads && overdue)
+      execute(request, {{message::Reason::UNREACHABLE,
+                         "the read quorum timed out: " + std::to_string(confirmed) + " of " +
+                             std::to_string(reads) + " replicas were in sync"}});
     else if (overdue)
       execute(request, {{message::Reason::UNREACHABLE,
                          "no reachable replica has all writes that this client has seen"}});
@@ -310,7 +314,7 @@ class coordinator final : public node_actor {
     state_ = update;
     read_quorum_.update(state_.progress, now());
     if (started) availability_.restart_grace(now());
-    client_acks_.on_progress(state_.incarnation, state_.progress);
+    if (state_.serving) client_acks_.on_progress(state_.incarnation, state_.progress);
     if (!state_.serving) {
       tracker_.query_placement();
       post(replica_,

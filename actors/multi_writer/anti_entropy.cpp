@@ -130,6 +130,7 @@ void anti_entropy::send_status(channel& to) {
     status.setAckedRound(remote.round);
     status.setDurableVector(data_of(durable));
     status.setFullVector(base == nullptr);
+    status.setBaseHeartbeat(base == nullptr ? 0 : remote.acked_heartbeat);
     status.setUnsyncedVector(data_of(unsynced));
     status.setInitialized(log.reports_initialized());
     status.setServing(serving_);

@@ -19,20 +19,20 @@ bool is_newer(const concurrent_write& a, const concurrent_write& b) {
   return std::tie(a.timestamp, a.node, a.id.origin) > std::tie(b.timestamp, b.node, b.id.origin);
 }
 
-/// The first writes of one record, by origin.
+/// Answers causality queries about the first `count` writes of one record.
 class causal_history {
  public:
   causal_history(const std::vector<concurrent_write>& writes, std::size_t count) : writes_(writes) {
     for (std::size_t i = 0; i < count; ++i) by_origin_[writes[i].id.origin].push_back(i);
   }
 
-  /// What nobody has replaced.
+  /// Returns the writes that no other write has seen.
   index_list siblings() const {
     index_list last;
     for (const auto& [origin, origin_writes] : by_origin_) last.push_back(origin_writes.back());
     return not_superseded(last);
   }
-  /// What nobody had replaced as far as that one had seen.
+  /// Returns the siblings that the record had when `child` was executed.
   index_list siblings_seen_by(const concurrent_write& child) const {
     index_list last;
     for (const auto& [origin, origin_writes] : by_origin_)
@@ -45,7 +45,7 @@ class causal_history {
     const auto at = last_up_to(origin_writes->second, id.number);
     return at && writes_[*at].id == id ? at : std::nullopt;
   }
-  /// What that one was built on, of those that are here.
+  /// Returns the known writes on which `child` was built.
   index_list parents_of(const concurrent_write& child) const {
     if (!child.resolves_siblings && !child.base.none()) {
       const auto base = find(child.base);
@@ -79,7 +79,7 @@ class causal_history {
   std::map<crdt::origin_id, index_list> by_origin_;
 };
 
-/// That one, and all that it was built on.
+/// Marks the write `last` and all its ancestors. The result has one flag per write.
 std::vector<bool> lineage_of(const std::vector<concurrent_write>& writes, std::size_t count,
                              const causal_history& before, std::size_t last) {
   std::vector<bool> in_lineage(count, false);
@@ -93,7 +93,7 @@ std::vector<bool> lineage_of(const std::vector<concurrent_write>& writes, std::s
   return in_lineage;
 }
 
-/// Of each origin the last one in the line that erased the record: it has seen the most.
+/// Returns each origin's last delete in `lineage`. The origin's earlier deletes have seen less.
 index_list erases_in_lineage(const std::vector<concurrent_write>& writes,
                              const std::vector<bool>& lineage) {
   std::map<crdt::origin_id, std::size_t> last;
@@ -104,7 +104,8 @@ index_list erases_in_lineage(const std::vector<concurrent_write>& writes,
   return found;
 }
 
-/// The last one of the line that had not seen that write. Where the line has branches, some one.
+/// Returns the last write in `lineage` that had not seen `lost`, by binary search. If the lineage
+/// has branches, returns any write that had not seen `lost`.
 std::optional<std::size_t> last_concurrent_write(const std::vector<concurrent_write>& writes,
                                                  const index_list& lineage,
                                                  const concurrent_write& lost) {
@@ -137,14 +138,14 @@ std::size_t count_stable(const std::vector<concurrent_write>& writes,
   if (count == writes.size()) return count;
   auto seen_by_rest = writes[count].context;
   for (auto i = count + 1; i < writes.size(); ++i) seen_by_rest.intersect(writes[i].context);
-  std::map<crdt::origin_id, std::vector<std::uint64_t>> before;  // by origin, in order
+  std::map<crdt::origin_id, std::vector<std::uint64_t>> before;  // Ascending entry numbers.
   for (std::size_t i = 0; i < count; ++i)
     before[writes[i].id.origin].push_back(writes[i].id.number);
   const auto unseen = [&](const auto& origin_writes) {
     return !origin_writes.second.empty() &&
            seen_by_rest[origin_writes.first] < origin_writes.second.back();
   };
-  // What is left behind may be one that others before it are not seen by: then those wait, too.
+  // Shrink the prefix until every write after the prefix has seen every write in the prefix.
   while (std::ranges::any_of(before, unseen)) {
     --count;
     before[writes[count].id.origin].pop_back();

@@ -22,50 +22,49 @@
 
 namespace understudy::multi_writer {
 
-/// What one entry did to the record, or to a part of it.
+/// The effect of one log entry on a record, or on one field of the record.
 struct concurrent_write {
   crdt::dot id;
   crdt::hlc_timestamp timestamp;
-  std::string node;  ///< that wrote it
-  crdt::dot base;
+  std::string node;  ///< The node that executed the write.
+  crdt::dot base;    ///< The version that the handler read. None if the record was absent.
   crdt::version_vector context;
-  crdt::change_kind kind = crdt::change_kind::put;  ///< the last thing that it did
-  bool resolves_siblings =
-      false;  ///< it was built on all versions that it had seen, not on its base alone
+  crdt::change_kind kind = crdt::change_kind::put;  ///< The entry's last change.
+  /// True if the write was built on all siblings that its context covers, not only on `base`.
+  bool resolves_siblings = false;
   /// The changed field (see crdt::write_effect), or empty for the whole record.
   std::string path = {};
-
-  // -- for whoever lists it
-  log_index index = {};       ///< in the log; none: only its version is known
-  std::string metadata = {};  ///< of its entry
+  std::string metadata = {};  ///< The encoded request_metadata. Not used for the decision.
 
   bool is_put() const { return kind == crdt::change_kind::put; }
   bool has_seen(const concurrent_write& other) const { return context.covers(other.id); }
 };
 
-/// In an order in which they can have been applied.
+/// Sorts `writes` by timestamp. The resulting order is consistent with causal order.
 void sort_by_time(std::vector<concurrent_write>& writes);
 
 /// Returns the length of the decided prefix of `writes`, which must be sorted. A write is decided
-/// if every replica has it and all writes after the prefix have seen it.
+/// if every replica has the write and all writes after the prefix have seen the write.
 std::size_t count_stable(const std::vector<concurrent_write>& writes,
                          const crdt::version_vector& stable_vector);
 
 struct conflict_outcome {
-  std::size_t winner = 0;         ///< what the record shows after them, or what removed it
+  std::size_t winner = 0;         ///< The write that the record shows, or that deleted the record.
   std::vector<std::size_t> lost;  ///< Indexes into `writes`.
-  /// For each of these: the last write that has an effect, and had not seen the lost one.
+  /// For each lost write, the last write in the winner's lineage that had not seen the lost write.
   std::vector<std::size_t> overwritten_by;
 };
-/// Of the first `count`, at least one, all of the same part. What somebody has seen and erased is
-/// not lost, and a clear never is: it took all else that it had seen.
+/// Decides the first `count` writes, which must be sorted and must affect the same field. `count`
+/// must be positive. A write is not lost if a delete in the winner's lineage has seen the write.
+/// A clear is never lost, because the clear still removes the other records.
 conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, std::size_t count);
 
 struct lost_write {
   std::size_t index;
   std::size_t overwritten_by;  ///< See conflict_outcome::overwritten_by.
 };
-/// Of the first `count`, part by part. One that is lost in several parts is told once.
+/// Returns the lost writes among the first `count` writes, deciding each field separately. An entry
+/// that is lost in several fields is returned once.
 std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes,
                                          std::size_t count);
 

@@ -45,6 +45,7 @@ void entry_log::append_installed_snapshot(const std::vector<entry_bytes>& chunks
   append(std::move(marker));
   pending_installs_[last_index()] = applied_;
   directory_.skip_to(applied_);
+  directory_.set_last_installed(last_index());
   ++install_count_;
 }
 

@@ -44,6 +44,13 @@ std::uint64_t log_directory::bytes_not_covered_by(const crdt::version_vector& pe
   return sum;
 }
 
+crdt::version_vector log_directory::vector_before(log_index end) const {
+  auto covered = compacted_vector_;
+  for (auto index = first_; index < end && index <= last(); index = index.next())
+    if (!at(index).none()) covered.advance_to(at(index).last_dot());
+  return covered;
+}
+
 void log_directory::skip_to(const crdt::version_vector& applied) {
   const auto beyond = applied.difference(logged_vector_);
   compacted_vector_.merge(beyond);

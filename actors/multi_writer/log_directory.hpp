@@ -17,15 +17,19 @@
 
 namespace understudy::multi_writer {
 
-/// The first byte of a record of the log. That of a bundle is its format, which is smaller.
+/// The first byte of a log record. An entry batch starts with its format version, which is less
+/// than 0x80. The `received` types belong to a peer's snapshot, and take effect only if
+/// `snapshot_installed` follows.
 enum class log_record_type : unsigned char {
   entry_batch = 0,
-  snapshot_chunk = 0x80,  ///< a piece of the records as they were here
-  received_chunk = 0x81,  ///< a piece of another leader's records,
-  /// Entries that the peer applied during the transfer. Received chunks and batches count only if
-  /// `snapshot_installed` follows.
-  received_batch = 0x82,
-  snapshot_installed = 0x83  ///< a number (8 bytes): so many records before this one are all parts
+  snapshot_chunk = 0x80,  ///< A chunk of this replica's own snapshot.
+  received_chunk = 0x81,  ///< A chunk of the peer's records.
+  received_batch = 0x82,  ///< Entries that the peer applied before or during the transfer.
+  /// Ends a peer's snapshot. Holds the number of preceding log records (8 bytes) in the snapshot.
+  snapshot_installed = 0x83,
+  /// Starts a peer's snapshot. Holds a version vector that covers the writes that the snapshot
+  /// includes without their entries, and the contexts of those writes.
+  received_horizon = 0x84
 };
 
 inline log_record_type record_type_of(std::string_view record) {
@@ -35,7 +39,7 @@ inline log_record_type record_type_of(std::string_view record) {
              : static_cast<log_record_type>(first);
 }
 
-/// The entries of a bundle: of one origin, without a gap. None: the record is no bundle.
+/// The consecutive entries of one origin in an entry batch. None for other log records.
 struct entry_range {
   crdt::origin_id origin;
   std::uint64_t first = 0;
@@ -47,13 +51,14 @@ struct entry_range {
 
 class log_directory {
  public:
-  /// The log begins here; empty.
+  /// Sets the index of the first log record. Must be called before push().
   void start_at(log_index first) { first_ = first; }
-  /// The next record of the log, with its length.
+  /// Appends a log record of `bytes` bytes.
   void push(const entry_range& next, std::size_t bytes = 0);
-  /// The log has forgotten what was before.
+  /// Removes the log records before `first`.
   void compact_before(log_index first);
-  /// What is here by other ways than entries of the log.
+  /// Marks the entries of `applied` that were never logged as compacted. Such entries arrived
+  /// inside a snapshot.
   void skip_to(const crdt::version_vector& applied);
 
   /// See crdt::version_vector::rebase().
@@ -65,25 +70,32 @@ class log_directory {
   log_index first() const { return first_; }
   log_index last() const { return {first_.value + ranges_.size() - 1}; }
   const entry_range& at(log_index index) const { return ranges_[index.value - first_.value]; }
-  /// Whoever has all of this can be given the rest from the log; anybody else needs the records.
+  /// Returns the vector of the applied entries that the log does not contain. A peer whose vector
+  /// does not cover the result needs a snapshot.
   const crdt::version_vector& compacted_vector() const { return compacted_vector_; }
-  /// Of the entries here that somebody who has that lacks.
+  /// Returns compacted_vector(), extended by the entries of the log records before `end`.
+  crdt::version_vector vector_before(log_index end) const;
+  /// Returns the total size of the entry batches that `peer_vector` does not fully cover.
   std::uint64_t bytes_not_covered_by(const crdt::version_vector& peer_vector) const;
+  /// Returns the marker of the newest installed snapshot of a peer, or none.
+  log_index last_installed() const { return last_installed_; }
+  void set_last_installed(log_index marker) { last_installed_ = marker; }
 
  private:
-  /// Of one origin's entries.
+  /// The sizes of one origin's entry batches.
   struct origin_sizes {
     std::uint64_t compacted_bytes = 0;
-    /// Of each record the last entry, and the bytes of all up to it.
+    /// For each batch, the number of the last entry, and the total size up to and including the
+    /// batch.
     std::deque<std::pair<std::uint64_t, std::uint64_t>> cumulative_bytes = {};
   };
 
   log_index first_{1};
+  log_index last_installed_;
   std::deque<entry_range> ranges_;
   std::map<crdt::origin_id, origin_sizes> sizes_;
-  crdt::version_vector logged_vector_;  ///< the last entry of each origin that ever was in the log
-  crdt::version_vector
-      compacted_vector_;  ///< the last of each that is not in it any more, or never was
+  crdt::version_vector logged_vector_;  ///< Covers every entry that was ever logged or skipped.
+  crdt::version_vector compacted_vector_;
 };
 
 }  // namespace understudy::multi_writer

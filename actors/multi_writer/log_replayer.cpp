@@ -36,6 +36,7 @@ result<log_directory> log_replayer::recover(const change_log& log) {
   if (!read) return read.error();
   if (!records_.is_consistent())
     return failure{errc::corrupted, "the snapshot in the log is incomplete"};
+  directory.set_last_installed(last_installed_);
   return directory;
 }
 
@@ -50,10 +51,12 @@ result<entry_range> log_replayer::first_pass(const change_log& log, const log_en
       if (replayed->blocked) plan_second_pass(logged.index);
       return replayed->range;
     }
-    case log_record_type::snapshot_chunk: merged = records_.merge_chunk(record.substr(1)); break;
+    case log_record_type::snapshot_chunk: merged = merge_chunk(record); break;
+    case log_record_type::received_horizon:
     case log_record_type::received_chunk:
     case log_record_type::received_batch: break;
     case log_record_type::snapshot_installed: {
+      last_installed_ = logged.index;
       auto count = record.substr(1);
       const log_index begin{logged.index.value - crdt::varint_reader{count}.fixed64()};
       if (begin < log.first_index()) break;  // A later local snapshot covers this snapshot.
@@ -92,8 +95,9 @@ status log_replayer::second_pass(const log_entry& logged) {
 
 status log_replayer::merge_snapshot(const std::vector<entry_bytes>& chunks) {
   for (const auto& each : chunks)
-    if (const auto type = record_type_of(*each);
-        type != log_record_type::received_chunk && type != log_record_type::received_batch)
+    if (const auto type = record_type_of(*each); type != log_record_type::received_chunk &&
+                                                 type != log_record_type::received_batch &&
+                                                 type != log_record_type::received_horizon)
       return failure{
           errc::newer_format,
           "the peer's snapshot contains a record type that this version does not support"};
@@ -111,7 +115,10 @@ status log_replayer::merge_snapshot(const std::vector<entry_bytes>& chunks) {
 
 /// Merges `record` if the record is a chunk of a peer's snapshot, and ignores other records.
 status log_replayer::merge_received_chunk(std::string_view record) {
-  if (record_type_of(record) != log_record_type::received_chunk) return done{};
+  return record_type_of(record) == log_record_type::received_chunk ? merge_chunk(record) : done{};
+}
+
+status log_replayer::merge_chunk(std::string_view record) {
   std::vector<crdt::conflict> conflicts;
   if (auto merged = records_.merge_chunk(record.substr(1), &conflicts); !merged) return merged;
   record_conflicts(std::move(conflicts));

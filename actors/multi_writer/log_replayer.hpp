@@ -47,6 +47,7 @@ class log_replayer {
   status second_pass(const log_entry& logged);
   void plan_second_pass(log_index from);
   status merge_received_chunk(std::string_view record);
+  status merge_chunk(std::string_view record);
   result<replayed_batch> replay_batch(std::string_view batch);
   void record_conflicts(std::vector<crdt::conflict> conflicts);
 
@@ -55,6 +56,7 @@ class log_replayer {
   const crdt::version_vector& resolved_;
   std::set<std::string>& unresolved_keys_;
   batch_decoder decoder_;
+  log_index last_installed_;
   log_index second_pass_from_;  ///< None if no second pass is needed.
   /// The index ranges [begin, end) of the peers' snapshots that were installed completely.
   std::vector<std::pair<log_index, log_index>> installed_ranges_;

@@ -14,13 +14,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr const char* done_marker_file =
-    "read";  ///< a file in the directory of a log that is done with
+/// The file that marks a quarantined log as salvaged.
+constexpr const char* done_marker_file = "read";
 /// The delay after each limits::chunk_bytes, which lets other work run.
 constexpr duration pause = 1ms;
-constexpr duration journal_retry_interval = 10s;  ///< the loss journal could not be written
+constexpr duration journal_retry_interval = 10s;
 
-/// Of entries that are not covered: f(entry). Nothing is known of what they had seen.
+/// Calls `f` for each entry of `batch` that `known` does not cover. The entries' contexts may be
+/// incomplete, because the batch is decoded without base vectors.
 template <class F>
 void for_each_uncovered(std::string_view batch, const crdt::version_vector& known, F&& f) {
   crdt::entry_batch_reader reader{batch};
@@ -29,8 +30,8 @@ void for_each_uncovered(std::string_view batch, const crdt::version_vector& know
     if (!known.covers(next.id)) f(next);
 }
 
-/// The bundles in a file of that log with entries that are not covered; nullopt: no such file, or
-/// the log was read before.
+/// Returns the batches in segment number `file` that have entries beyond `known`. Returns nullopt
+/// if the segment does not exist or the log is already salvaged.
 result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(
     disk& storage, const std::string& log, std::size_t file, const crdt::version_vector& known) {
   auto names = storage.list(log);
@@ -42,10 +43,10 @@ result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(
   if (!*read) return nothing;
   std::deque<entry_bytes> found;
   for (auto& each : **read) {
-    bool had_segments = false;
+    bool has_new_entries = false;
     if (record_type_of(*each) == log_record_type::entry_batch)
-      for_each_uncovered(*each, known, [&](const crdt::entry&) { had_segments = true; });
-    if (had_segments) found.push_back(std::move(each));
+      for_each_uncovered(*each, known, [&](const crdt::entry&) { has_new_entries = true; });
+    if (has_new_entries) found.push_back(std::move(each));
   }
   return std::optional{std::move(found)};
 }
@@ -63,7 +64,7 @@ void log_salvage::tick() {
   read_segment(0);
 }
 
-/// Every leader takes requests, and this one has what they have.
+/// Returns true if all peers are serving and this replica has applied all their entries.
 bool log_salvage::has_all_peer_entries() const {
   return std::ranges::all_of(peers_.all(), [this](const peer_state& each) {
     return peers_.is_reachable(each) && each.vector_known_since && each.serving &&
@@ -107,9 +108,9 @@ void log_salvage::resume(std::size_t file) {
 
 void log_salvage::salvage_batch(const entry_bytes& batch) {
   const auto before = store_.records().applied();
-  std::vector<crdt::conflict> met;
-  (void)store_.apply_remote_batch(batch, met);
-  for (const auto& each : met) callbacks_.on_conflict(each);
+  std::vector<crdt::conflict> conflicts;
+  (void)store_.apply_remote_batch(batch, conflicts);
+  for (const auto& each : conflicts) callbacks_.on_conflict(each);
   const auto& now = store_.records().applied();
   for_each_uncovered(*batch, before, [&](const crdt::entry& each) {
     if (now.covers(each.id)) {
@@ -137,7 +138,7 @@ void log_salvage::finish(bool had_segments) {
       [disk = self_.node().ports.disk, log = group_.directory + ".damaged"] {
         return replace_file(*disk, log + "/" + done_marker_file, "This log has been salvaged.\n");
       },
-      [](const status&) {});  // otherwise it is read again after the next start
+      [](const status&) {});  // Without the marker, the next start repeats the salvage.
 }
 
 }  // namespace understudy::multi_writer

@@ -10,8 +10,9 @@
 /// idempotent, and restarts after an interruption or a failed journal write.
 ///
 /// Leaderless replicas apply no entries, because another replica may have executed the requests
-/// again. They only journal the requests that this disk alone had acknowledged. Snapshot chunks are
-/// not read, so writes that exist only in the corrupted log's snapshot are not recovered.
+/// again. Such replicas only journal the requests that this disk alone had acknowledged. Snapshot
+/// chunks are not read, so writes that exist only in the corrupted log's snapshot are not
+/// recovered.
 
 #include <understudy/actor.hpp>
 
@@ -29,8 +30,10 @@ class log_salvage {
   using journal_callback = std::function<void(bool done)>;
   struct callbacks {
     std::function<void(const crdt::conflict&)> on_conflict;
+    /// Called for each acknowledged entry that can never be applied.
     std::function<void(const crdt::entry&)> on_lost;
-    /// A file was read: puts what was lost into the loss journal, then says whether it is there.
+    /// Called after each segment. Must journal the entries passed to `on_lost`, and then call
+    /// `callback` with true if the losses are durable.
     std::function<void(journal_callback callback)> journal_losses;
   };
   log_salvage(node_actor& self, const group& replica_group, store& local_store,
@@ -41,6 +44,7 @@ class log_salvage {
         peers_(peers),
         callbacks_(std::move(handlers)) {}
 
+  /// Starts a pass over the quarantined log if a pass is due. Must be called on each heartbeat.
   void tick();
 
  private:
@@ -58,11 +62,11 @@ class log_salvage {
   const peer_table& peers_;
   callbacks callbacks_;
   phase phase_ = phase::unread;
-  bool final_pass_ = false;  ///< what cannot be applied now never can be
+  bool final_pass_ = false;  ///< True if no peer can supply further dependencies.
   std::deque<entry_bytes> batches_;
-  std::size_t recovered_count_ = 0;    ///< entries
-  std::size_t unrecovered_count_ = 0;  ///< of the present reading: those that cannot be applied
-  time_point retry_at_{};              ///< not before then
+  std::size_t recovered_count_ = 0;    ///< Entries that were applied.
+  std::size_t unrecovered_count_ = 0;  ///< Entries that the current pass could not apply.
+  time_point retry_at_{};              ///< The earliest time of the next pass.
 };
 
 }  // namespace understudy::multi_writer

@@ -1,18 +1,20 @@
 #pragma once
-/// Finds the requests of this node that lost a conflict with a concurrent write, and records them
-/// in the loss journal. Runs inside the replica's actor.
+/// Finds the requests of this node that lost a conflict with a concurrent write, and records the
+/// requests in the loss journal. Runs inside the replica's actor.
 ///
-/// A conflict stays unresolved until every replica has all of the concurrent writes
-/// (conflict_resolution.hpp). The tracker finds the writes and their requests by scanning the log,
-/// so a restart loses no information. If the log has been compacted, the tracker compares the
-/// record's siblings instead, and journals only the last lost write, without its request. Each
-/// replica journals only the writes of its own node, and journaling is idempotent. The tracker also
-/// runs the salvage of a corrupted log (log_salvage.hpp).
+/// A conflict stays unresolved until every replica has all of the concurrent writes. The tracker
+/// scans the log for the writes to each such record, and keeps the undecided writes in a
+/// conflict_history. A scan starts when the stable vector has advanced, at most once per second,
+/// and also before compaction can remove unscanned entries. Histories that may outlive their log
+/// entries are saved in a checkpoint file. After a restart and after a snapshot transfer, a scan
+/// also searches for unreported conflicts (conflict_audit.hpp).
 ///
-/// A scan starts at most once per second, and only if the stable vector has advanced or a snapshot
-/// was installed. At most `unresolved_max` records are tracked at a time.
+/// Invariant: a surviving write is never journaled. If lost writes may be missing from the journal,
+/// the tracker logs an event. Each replica journals only the writes of its own node, and journaling
+/// is idempotent. The tracker also runs the salvage of a corrupted log (log_salvage.hpp).
 
-#include "actors/multi_writer/conflict_resolution.hpp"
+#include "actors/multi_writer/conflict_audit.hpp"
+#include "actors/multi_writer/conflict_history.hpp"
 #include "actors/multi_writer/log_salvage.hpp"
 #include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "runtime/storage/loss_journal/loss_journal.hpp"
@@ -27,6 +29,7 @@ namespace understudy::multi_writer {
 
 class lost_write_tracker {
  public:
+  /// Conflicts on further records are counted as incomplete and are not tracked.
   static constexpr std::size_t unresolved_max = 100'000;
 
   lost_write_tracker(node_actor& self, const group& replica_group, store& local_store,
@@ -35,68 +38,89 @@ class lost_write_tracker {
   /// Records a conflict between concurrent writes to `key`. For `late`, see
   /// crdt::conflict::is_late.
   void on_conflict(const std::string& key, bool late = false);
-  /// All records of another leader were merged into those here.
+  /// Schedules an audit. Must be called after a peer's snapshot was merged into the records.
   void on_snapshot_installed();
+  /// Starts the scans and disk writes that are due. Must be called on each heartbeat.
   void tick();
 
+  /// Returns the number of records whose lost writes are not yet determined.
   std::size_t unresolved_count() const { return unresolved_.size(); }
 
  private:
   struct unresolved_conflict {
-    log_index first_index;             ///< no write that may count lies before
-    bool updated_during_scan = false;  ///< more of them have met since the present look began
-    bool in_scan = false;              ///< it has been contested since before that
-    bool incomplete = false;           ///< the log has forgotten writes that may have met here
-    bool resolved = false;             ///< by the last look
-    std::vector<concurrent_write> writes{};  ///< found by the present look
-    std::vector<concurrent_write>
-        known_siblings{};  ///< versions that it had then: the log may forget them
+    conflict_history history;
+    log_index next_index;  ///< The first log record that has not been searched for writes.
+    bool in_scan = false;  ///< True if the running scan collects the record's writes.
+    bool updated_during_scan = false;
+    std::optional<crdt::dot> winner;  ///< The record's winner when the running scan started.
   };
-  void save_conflict_list();
+  struct log_scan {
+    log_index next;
+    log_index last;
+    std::optional<conflict_audit> audit;
+  };
+  /// Schedules the rewrites of one file.
+  struct file_schedule {
+    bool dirty = false;
+    time_point not_before{};
+  };
+  using journal_callback = log_salvage::journal_callback;
+
+  unresolved_conflict* track(const std::string& key, bool from_log_start);
+  void rewind(unresolved_conflict& conflict) const;
+  void skip_compacted_entries(unresolved_conflict& conflict) const;
+  crdt::dot observe_siblings(std::string_view key, conflict_history& history) const;
+  void update_stable_vector();
+  void request_audit();
+  void start_scan_if_due();
   void start_scan();
   void resume_scan();
-  void abort_scan();
-  void collect_writes(const log_entry& record);
-  unresolved_conflict* find_conflict(const crdt::entry& source, std::string_view key);
-  bool is_overwritten(const crdt::entry& source, std::string_view key) const;
-  void remember_siblings(std::string_view key, unresolved_conflict& conflict) const;
+  void scan_record(const log_entry& record);
+  void collect_writes(const crdt::entry& source, log_index index);
   void finish_scan();
-  std::vector<loss> resolve_losses(const std::string& key, unresolved_conflict& conflict) const;
+  void decide_conflicts(log_index scanned_to);
+  void report_incomplete(const std::string& records) const;
   loss make_loss(const concurrent_write& lost, std::vector<std::string> keys,
                  std::string reason) const;
   void on_unsalvageable_entry(const crdt::entry& lost);
-  /// Called with true if the losses were written to the journal.
-  using journal_callback = log_salvage::journal_callback;
   void journal(std::vector<loss> lost, journal_callback callback);
+  void journal_decided_losses();
+  void save_conflict_list();
+  void load_checkpoint();
+  void restore_checkpoint(std::string_view bytes);
+  void save_checkpoint();
 
   node_actor& self_;
   const group& group_;
   store& store_;
   const peer_table& peers_;
-  crdt::version_vector
-      resolved_vector_;          ///< of conflicts among these writes, all losses are in the journal
-  bool journal_failed_ = false;  ///< some are not: it could not be written
-  std::map<std::string, unresolved_conflict, std::less<>> unresolved_;
-  log_index stable_index_;  ///< every leader has what lies in the log up to here
-  bool compacted_unstable_writes_ =
-      false;                          ///< the log has lost writes that some leader may still lack
-  std::size_t incomplete_count_ = 0;  ///< records whose losses are not listed in full
   log_salvage salvage_;
-  conflict_counter conflicts_;
-  bool list_changed_ = true;  ///< of conflicts; a former run may have left one
-  time_point list_saved_at_{};
-  std::vector<loss> unsalvageable_;  ///< to be noted
-  /// Somebody's records were taken. Until the others were heard again they had no more than this:
-  /// own writes beyond may be undone. nullopt: nobody's were, or that has been looked at.
-  std::optional<crdt::version_vector> snapshot_context_;
+  std::vector<loss> unsalvageable_;  ///< Reported by the salvage, and not yet journaled.
 
-  // -- the present look
-  bool scanning_ = false;
-  bool scan_checks_snapshot_ = false;
-  crdt::version_vector stable_vector_;
-  log_index scan_next_;
-  log_index scan_last_;
-  time_point last_scan_at_{};
+  std::map<std::string, unresolved_conflict, std::less<>> unresolved_;
+  /// Covers the writes whose conflicts are decided and whose losses are in the journal.
+  crdt::version_vector resolved_vector_;
+  crdt::version_vector stable_vector_;  ///< The most recent known stable vector.
+  log_index stable_index_;              ///< The log entries up to this index are stable.
+  log_index log_start_;                 ///< The log's first index at the previous tick.
+  /// True if, at the previous tick, the log lacked entries that `resolved_vector_` does not cover.
+  bool lacks_undecided_entries_ = false;
+  std::size_t incomplete_count_ = 0;  ///< Records to report in the next event.
+
+  std::optional<log_scan> scan_;
+  log_index audit_from_;                  ///< Where the next audit starts. None if no audit is due.
+  crdt::version_vector scanned_stable_;   ///< The stable vector when the last scan started.
+  crdt::version_vector scanned_applied_;  ///< The applied vector when the last scan started.
+  time_point next_scan_at_{};
+
+  std::vector<loss> unjournaled_;  ///< Decided losses that are not yet durable.
+  time_point next_journal_at_{};
+  conflict_counter conflicts_;
+  file_schedule list_{.dirty = true};   ///< The previous incarnation may have left a stale list.
+  crdt::version_vector listed_vector_;  ///< The resolved vector in the conflict list on disk.
+  file_schedule checkpoint_;
+  bool checkpoint_loaded_ = false;
+  bool checkpoint_exists_ = false;
 };
 
 }  // namespace understudy::multi_writer

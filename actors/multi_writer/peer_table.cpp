@@ -44,10 +44,13 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
   if (status.getPlacementHash() != group_.placement_hash) return false;
 
   auto& remote = peers_[index];
-  const bool restarted = remote.incarnation != status.getIncarnation();
-  const bool reconnected = restarted || !is_reachable(remote);
-  if (restarted) reset(remote, status.getIncarnation());
+  if (remote.incarnation != status.getIncarnation()) reset(remote, status.getIncarnation());
   remote.last_contact = now();
+  // After a reset by a delayed message, the delta may be relative to a vector that was discarded.
+  if (status.getBaseHeartbeat() > remote.heartbeat)
+    remote.vector_known_since.reset();
+  else
+    remote.heartbeat = std::max(remote.heartbeat, status.getHeartbeat());
   if (status.getFullVector() && !remote.vector_known_since) remote.vector_known_since = now();
   for (const auto& last : durable->dots())
     if (!remote.durable_vector.covers(last)) remote.last_advance_at[last.origin] = now();
@@ -56,7 +59,6 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
   remote.applied_vector.merge(*unsynced);
   for (auto* vector : {&remote.durable_vector, &remote.applied_vector})
     vector->rebase(store_.records().applied().base());
-  if (reconnected) remote.reconnect_vector = remote.durable_vector;
   update_flags(remote, status);
   update_acks(remote, status);
   update_times(remote);
@@ -97,7 +99,6 @@ void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader st
 }
 
 void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader status) const {
-  remote.heartbeat = std::max(remote.heartbeat, status.getHeartbeat());
   remote.round = std::max(remote.round, status.getRound());
   const bool knows_incarnation = status.getAckedIncarnation() == incarnation_;
   const bool knows_vector = knows_incarnation && status.getAckedHeartbeat() > 0;
@@ -197,12 +198,6 @@ std::optional<crdt::version_vector> peer_table::compute_stable_vector() const {
     stable.intersect(each.durable_vector);
   }
   return stable;
-}
-
-crdt::version_vector peer_table::reconnect_vector() const {
-  crdt::version_vector all;
-  for (const auto& each : peers_) all.merge(each.reconnect_vector);
-  return all;
 }
 
 /// The acknowledgements of an unreachable peer expire, because the peer may have lost its disk and

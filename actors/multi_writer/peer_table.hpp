@@ -43,9 +43,8 @@ struct peer_state {
   /// When the peer's complete vector arrived. Until then, the vectors hold only deltas.
   std::optional<time_point> vector_known_since = {};
   crdt::version_vector durable_vector = {};
-  crdt::version_vector applied_vector = {};    ///< Also covers the peer's unsynced entries.
-  crdt::version_vector previous_vector = {};   ///< The durable vectors of earlier incarnations.
-  crdt::version_vector reconnect_vector = {};  ///< The durable vector at the last reconnection.
+  crdt::version_vector applied_vector = {};   ///< Also covers the peer's unsynced entries.
+  crdt::version_vector previous_vector = {};  ///< The durable vectors of earlier incarnations.
   /// The durable vector when the peer first acknowledged the local incarnation.
   std::optional<crdt::version_vector> first_contact_vector = {};
   /// When the peer last reported new entries, by origin.
@@ -103,8 +102,6 @@ class peer_table {
   /// Returns the entries that are durable on all replicas. Returns nullopt unless the local replica
   /// has applied all entries of all peers, because a missing entry could be concurrent.
   std::optional<crdt::version_vector> compute_stable_vector() const;
-  /// Returns the entries that any peer had when that peer last became reachable.
-  crdt::version_vector reconnect_vector() const;
   /// Returns the index up to which the local log is durable on a majority. Never decreases.
   log_index majority_index() const;
   /// See replication_progress::synchronized_at.

@@ -242,8 +242,10 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   // A write under an idempotency key gets an entry even if it changed nothing. Otherwise a retry of
   // a DEL that found no record could run at another replica, after a later SET.
   const bool needs_entry = request.getIdempotencyKey() != 0 && !is_repeatable(view, request) &&
-                           !store_.log().is_full() && !batch.options.reject_writes &&
-                           !batch.options.read_only && !mutant(bug::no_op_write_not_logged);
+                           !store_.log().is_full() && !batch.options.read_only &&
+                           !mutant(bug::no_op_write_not_logged);
+  if (needs_entry && batch.options.reject_deletes)
+    return reject(reply, *batch.options.reject_deletes);
   if (!view.has_changes() && !needs_entry) {
     batch.token.merge(view.read_context());
     reply.body = std::move(ran.reply);

@@ -65,15 +65,16 @@ cluster_config simulated_config(const std::string& service, const cluster_option
     node.priority = priority;
   }
   if (!service.empty())
-    config.services.push_back({.name = service,
-                               .replication = options.replication,
-                               .acknowledge = traits_of(options.replication).acknowledge,
-                               .conflicts = options.conflicts,
-                               .read_lease = traits_of(options.replication).read_lease,
-                               .partitions = options.partitions,
-                               .replicas = options.replicas,
-                               .client_coordinated = options.clients_coordinate,
-                               .witnesses = witnesses_of(options)});
+    config.services.push_back(
+        {.name = service,
+         .replication = options.replication,
+         .acknowledge = options.acknowledge.value_or(traits_of(options.replication).acknowledge),
+         .reads = options.reads,
+         .conflicts = options.conflicts,
+         .partitions = options.partitions,
+         .replicas = options.replicas,
+         .client_coordinated = options.clients_coordinate,
+         .witnesses = witnesses_of(options)});
   config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 256u << 10;
   return config;
 }

@@ -487,38 +487,24 @@ status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* 
   return done{};
 }
 
-/// Returns a conflict if a local and a remote version of a single-value record both survive the
-/// merge.
-std::optional<conflict> record_store::find_merge_conflict(std::string_view key,
-                                                          const cell_map& local,
-                                                          const cell_map& remote,
-                                                          const version_vector& remote_seen) const {
-  const auto* local_cell = local.find({});
-  const auto* remote_cell = remote.find({});
-  if (local_cell == nullptr || remote_cell == nullptr) return std::nullopt;
-  const auto written = std::ranges::find_if(local_cell->siblings, [&](const sibling& each) {
-    return !remote_seen.covers(siblings_.dot_of(each.tag)) ||
-           std::ranges::find(remote_cell->siblings, each.tag, &sibling::tag) !=
-               remote_cell->siblings.end();
-  });
-  const auto other = std::ranges::find_if(remote_cell->siblings, [&](const sibling& each) {
-    return !slot_covers(key, siblings_.dot_of(each.tag));
-  });
-  if (written == local_cell->siblings.end() || other == remote_cell->siblings.end())
-    return std::nullopt;
-  return conflict{conflict_kind::updated_both,
-                  std::string{key},
-                  siblings_.dot_of(other->tag),
-                  siblings_.dot_of(written->tag),
-                  {}};
+/// Appends a conflict for each version of the record, or of one of its cells, that is concurrent
+/// with the winner. Set elements have no value and never conflict.
+void record_store::append_sibling_conflicts(std::string_view key,
+                                            std::vector<conflict>& out) const {
+  const auto record_cells = siblings_.read_cells(key);
+  for (const auto& each : record_cells.items())
+    for (std::size_t i = 1; i < each.siblings.size(); ++i) {
+      if (each.siblings[i].value.empty() && !each.id.empty()) continue;
+      const auto newest = siblings_.dot_of(each.siblings.front().tag);
+      out.push_back({conflict_kind::updated_both, std::string{key}, newest,
+                     siblings_.dot_of(each.siblings[i].tag), newest});
+    }
 }
 
 void record_store::merge_record(std::string_view key, cell_map& remote,
                                 const version_vector& remote_seen,
                                 std::vector<conflict>* conflicts) {
   auto local = siblings_.read_cells(key);
-  auto concurrent =
-      conflicts == nullptr ? std::nullopt : find_merge_conflict(key, local, remote, remote_seen);
   const auto dot_of = tag_resolver();
   reset_log_.for_each_of_key(
       state::slot_of(key), key,
@@ -533,9 +519,9 @@ void record_store::merge_record(std::string_view key, cell_map& remote,
     merge_cell(key, each, remote_cell == nullptr ? cell{each.id} : *remote_cell, remote_seen);
   }
   siblings_.write(key, local);
-  if (!concurrent) return;
-  concurrent->winner_id = get(key).id;
-  conflicts->push_back(std::move(*concurrent));
+  const auto has_siblings = [](const cell& each) { return each.siblings.size() > 1; };
+  if (conflicts != nullptr && std::ranges::any_of(local.items(), has_siblings))
+    append_sibling_conflicts(key, *conflicts);
 }
 
 /// Merges one cell. A version that only one side holds survives unless the other side has seen, and

@@ -153,8 +153,8 @@ class record_store {
                             std::string& out);
   /// Merges a snapshot chunk into the local records. Chunks may arrive in any order, from several
   /// replicas, and more than once. applied() advances once the merged chunks cover every hash slot
-  /// (bucket of keys). `conflicts` receives conflicts only for records that exist both locally and
-  /// in the chunk.
+  /// (bucket of keys). `conflicts` receives a conflict for each losing sibling of the merged
+  /// records.
   status merge_chunk(std::string_view chunk, std::vector<conflict>* conflicts = nullptr);
   /// Returns false while a partly merged snapshot has left some records newer than the version
   /// vector applied(). Callers must not read or write records until the log entries up to the
@@ -189,9 +189,7 @@ class record_store {
   result<decoded_chunk> decode_chunk(std::string_view bytes);
   void merge_record(std::string_view key, cell_map& remote, const version_vector& remote_seen,
                     std::vector<conflict>* conflicts);
-  std::optional<conflict> find_merge_conflict(std::string_view key, const cell_map& local,
-                                              const cell_map& remote,
-                                              const version_vector& remote_seen) const;
+  void append_sibling_conflicts(std::string_view key, std::vector<conflict>& out) const;
   void merge_cell(std::string_view key, cell& local, const cell& remote,
                   const version_vector& remote_seen) const;
   void advance_slots(const decoded_chunk& merged);

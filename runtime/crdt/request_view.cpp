@@ -73,10 +73,10 @@ request_view::resolved_record request_view::resolve_siblings(std::string_view ke
   if (plan == nullptr || (!plan->custom_merge && !plan->expiry_field))
     return {std::move(found.value), {found.id}};
   if (!plan->custom_merge) return resolve_cells(key);
-  std::vector<record_bytes> aligned;
+  // The siblings are views of the stored record, and are 8-byte aligned.
+  const auto record_cells = records_.cells_of(key);
   std::vector<std::string_view> values;
-  for (const auto& each : records_.siblings_of(key))
-    values.push_back(*aligned.emplace_back(aligned_copy(each.value)));
+  for (const auto& each : record_cells.items().front().siblings) values.push_back(each.value);
   return {aligned_copy(plan->custom_merge(values)), {found.id, true}};
 }
 

@@ -249,6 +249,25 @@ TEST(Merging, KeepsValuesWrittenBeforeTheSchemaDeclaredMerges) {
   EXPECT_EQ(all.get("k").form, record_form::cells);
 }
 
+// Periodic scans, such as the expiry sweep, visit every record. Copying large siblings would stall
+// the node on each pass.
+TEST(Merging, ScansDoNotCopySiblings) {
+  capnp::MallocMessageBuilder message;
+  message.initRoot<merges::Amount>().setValue("large");
+  const auto bytes = to_bytes(message);
+  record_store all;
+  ASSERT_TRUE(all.apply({{{1}, 1}, {1}, "a", {}, {{change_kind::put, "k", bytes, {}}}, {}}));
+  ASSERT_TRUE(all.apply({{{2}, 1}, {2}, "b", {}, {{change_kind::put, "k", bytes, {}}}, {}}));
+  const auto plans =
+      *merge_plans::from_service(service_with_record<merges::Amount>(), conflict_policy::newest);
+  const void* visited = nullptr;
+  scan_budget budget;
+  request_view{all, 0, {}, plans}.scan(
+      state::slot_of("k"), budget,
+      [&](std::string_view, std::string_view value) { visited = value.data(); });
+  EXPECT_EQ(visited, static_cast<const void*>(all.get("k").value->data()));
+}
+
 TEST(Merging, RejectsInvalidMergeAnnotations) {
   const auto error_of = [](const service& s) {
     const auto created = merge_plans::from_service(s, conflict_policy::newest);

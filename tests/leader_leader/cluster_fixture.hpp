@@ -1,6 +1,6 @@
 #pragma once
-/// Clusters of the tutorial's service of which every node leads, and clients that write at all of
-/// them.
+/// Helpers for leader-leader tests: simulated clusters that run the tutorial's counter service, and
+/// clients that write to every node.
 
 #include <understudy/testing.hpp>
 
@@ -45,7 +45,8 @@ inline simulated_call<counter::Total> add(simulated_cluster& cluster, const std:
       what);
 }
 
-/// Adds at a node that answers.
+/// Adds `amount` to the counter `name` at `node` and waits for the acknowledgement. Fails the test
+/// if the request does not succeed within 10 s.
 inline void add_now(simulated_cluster& cluster, const std::string& node, const std::string& name,
                     std::int64_t amount = 1) {
   auto call = add(cluster, node, name, amount);
@@ -71,7 +72,7 @@ inline testing::AssertionResult agree(simulated_cluster& cluster,
 
 inline constexpr const char* log_files = "counter/leaders/log";
 
-/// Flips bits of the oldest entries of a node that is down.
+/// Corrupts several bytes in the oldest change log file of `node`. The node must be stopped.
 inline void damage_log(simulated_cluster& cluster, const std::string& node) {
   auto& disk = cluster.node(node).disk();
   const auto oldest = std::string{log_files} + "/" + disk.list(log_files).front();
@@ -83,7 +84,8 @@ inline bool set_aside(simulated_cluster& cluster, const std::string& node) {
   return !cluster.node(node).disk().list(std::string{log_files} + ".damaged").empty();
 }
 
-/// At every node somebody adds to a counter of its own again and again, and to one that all share.
+/// A background workload. At each interval, a client at every running node increments a unique
+/// counter. Every fifth increment is followed by an increment of the shared counter "all".
 class writers {
  public:
   explicit writers(simulated_cluster& cluster, duration interval = std::chrono::milliseconds{20},
@@ -105,7 +107,8 @@ class writers {
     return static_cast<std::size_t>(
         std::ranges::count_if(calls_, [](const auto& each) { return each.call.done(); }));
   }
-  /// Everything that was acknowledged has its place at that node.
+  /// Checks that `node` has applied every acknowledged increment of a unique counter exactly once,
+  /// and that the shared counter lies between the numbers of acknowledged and submitted increments.
   void expect_all_at(const std::string& node) {
     for (const auto& each : calls_) {
       if (!each.call.done()) continue;
@@ -124,7 +127,7 @@ class writers {
   simulated_cluster& cluster_;
   std::string padding_;
   std::vector<one> calls_;
-  std::vector<simulated_call<counter::Total>> shared_;  ///< additions to one counter
+  std::vector<simulated_call<counter::Total>> shared_;  ///< Increments of the shared counter.
   bool over_ = false;
 };
 

@@ -1,4 +1,5 @@
-// The tutorial's service where every node takes writes.
+// Tests the tutorial's counter service under leader-leader replication, in which every node accepts
+// writes.
 #include "tests/leader_leader/cluster_fixture.hpp"
 
 namespace understudy {
@@ -6,8 +7,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// {a} | {b}: both sides take writes; what they wrote is everywhere once the cut has healed.
-TEST(LeaderLeader, BothSidesOfACutTakeWrites) {
+// Network partition {a} | {b}: both sides accept writes, and the replicas converge after the
+// partition heals.
+TEST(LeaderLeader, BothSidesOfANetworkPartitionAcceptWrites) {
   simulated_cluster cluster{leaders(2, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().split({"a"}, {"b"});
@@ -21,8 +23,8 @@ TEST(LeaderLeader, BothSidesOfACutTakeWrites) {
   EXPECT_EQ(value_at(cluster, "b", "left"), 1);
 }
 
-// a, b and c alone: each goes on, on what it has.
-TEST(LeaderLeader, EveryNodeAnswersAlone) {
+// All three nodes are isolated. Each node continues to serve reads and writes from local state.
+TEST(LeaderLeader, IsolatedNodesServeReadsAndWrites) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   add_now(cluster, "a", "x", 5);
@@ -38,8 +40,9 @@ TEST(LeaderLeader, EveryNodeAnswersAlone) {
   for (const auto* node : {"a", "b", "c"}) EXPECT_EQ(value_at(cluster, "a", node), 1);
 }
 
-// A successor replaces what it has seen at every node, however wrong its own clock is.
-TEST(LeaderLeader, AClockThatIsYearsBehindLosesNoWriteOfItsNode) {
+// A write supersedes the versions that causally precede the write, even if the writer's wall clock
+// is 700 days behind.
+TEST(LeaderLeader, ClockYearsBehindDoesNotLoseWrites) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   add_now(cluster, "a", "x", 1);
@@ -51,7 +54,7 @@ TEST(LeaderLeader, AClockThatIsYearsBehindLosesNoWriteOfItsNode) {
   for (const auto* node : {"a", "b", "c"}) EXPECT_EQ(value_at(cluster, node, "x"), 2);
 }
 
-TEST(LeaderLeader, KeepsWhatItAcknowledgedWhenAllLosePower) {
+TEST(LeaderLeader, AcknowledgedWritesSurvivePowerLossOnAllNodes) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   writers clients{cluster};
@@ -66,8 +69,9 @@ TEST(LeaderLeader, KeepsWhatItAcknowledgedWhenAllLosePower) {
   clients.expect_all_at("b");
 }
 
-// With quorum a write is told only once another disk has it, too.
-TEST(LeaderLeader, AcknowledgesAtAsManyDisksAsAreAskedFor) {
+// With `acknowledgement::quorum`, a write is acknowledged only after a second replica has stored
+// the write durably.
+TEST(LeaderLeader, WriteWaitsForTheRequestedAcknowledgementLevel) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().isolate({"a"});
@@ -84,7 +88,8 @@ TEST(LeaderLeader, AcknowledgesAtAsManyDisksAsAreAskedFor) {
   EXPECT_EQ(value_at(cluster, "c", "all"), 1);
 }
 
-/// Adds to nothing before there is a record "open".
+/// Returns a counter service that rejects additions to any other counter until the record "open"
+/// exists.
 service shut_service() {
   service s{"counter"};
   s.on<counter::Add, counter::Total>(
@@ -97,9 +102,9 @@ service shut_service() {
   return s;
 }
 
-// A request under a name of its client's (Idempotency-Key) that was refused was not executed: the
-// next try is not answered with what is over.
-TEST(LeaderLeader, ARefusedRequestMayBeTriedAgainUnderItsName) {
+// A rejected request was not executed, so the rejection is not stored under the idempotency key. A
+// retry with the same key executes the request.
+TEST(LeaderLeader, RejectedRequestCanBeRetriedWithTheSameIdempotencyKey) {
   simulated_cluster cluster{leaders(3, test_seed()), shut_service};
   ASSERT_TRUE(all_lead(cluster));
   const auto named = [&] {
@@ -112,7 +117,7 @@ TEST(LeaderLeader, ARefusedRequestMayBeTriedAgainUnderItsName) {
   for (int i = 0; i < 2; ++i) {
     const auto call = named();
     ASSERT_TRUE(call.done()) << call.error_message();
-    EXPECT_EQ(call.reply().getValue(), 1) << "executed once";
+    EXPECT_EQ(call.reply().getValue(), 1) << "the request must execute exactly once";
   }
 }
 

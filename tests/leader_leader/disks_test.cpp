@@ -1,4 +1,5 @@
-// Disks that are lost, that go back in time, and logs that do not reach back far enough.
+// Tests recovery from disk loss, disk rollback and log corruption, and catch-up by snapshot after
+// log compaction.
 #include "runtime/cluster/cluster_identity.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
@@ -8,9 +9,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// b's disk is as it was before it wrote 3 to 5, which a and c have. Its next entries are of a new
-// origin: the old one's next numbers are taken.
-TEST(LeaderLeaderDisks, ANodeWhoseDiskWasSetBackGetsWhatOthersHaveOfIt) {
+// Node b's disk is rolled back to before writes 3 to 5, which a and c have applied. Node b must
+// write under a new origin, because the next sequence numbers of the old origin are already in use.
+TEST(LeaderLeaderDisks, NodeRecoversOwnWritesFromPeersAfterDiskRollback) {
   for_each_seed(1, 20, [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(3, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
@@ -29,8 +30,9 @@ TEST(LeaderLeaderDisks, ANodeWhoseDiskWasSetBackGetsWhatOthersHaveOfIt) {
   });
 }
 
-// The same while b is cut off: what it writes now is not taken for its lost 3 to 5.
-TEST(LeaderLeaderDisks, ANodeWhoseDiskWasSetBackWritesUnderAnotherOrigin) {
+// Node b restarts after a disk rollback while isolated. The new writes of b must not reuse the dots
+// of writes 3 to 5, which the rollback removed from b's disk.
+TEST(LeaderLeaderDisks, NodeWritesUnderAnotherOriginAfterDiskRollback) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   for (int i = 1; i <= 2; ++i) add_now(cluster, "b", std::to_string(i));
@@ -48,9 +50,9 @@ TEST(LeaderLeaderDisks, ANodeWhoseDiskWasSetBackWritesUnderAnotherOrigin) {
   for (int i = 1; i <= 7; ++i) EXPECT_EQ(value_at(cluster, "c", std::to_string(i)), 1) << i;
 }
 
-// An empty directory takes no requests before it has what others have: its clients would read
-// nothing where there is something.
-TEST(LeaderLeaderDisks, AnEmptyNodeAnswersOnceItHasEverything) {
+// A node with an empty data directory serves no requests until the node has caught up with the
+// peers. Otherwise clients would see existing records as missing.
+TEST(LeaderLeaderDisks, EmptyNodeServesOnlyAfterCatchingUp) {
   for_each_seed(1, 20, [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(3, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
@@ -59,15 +61,16 @@ TEST(LeaderLeaderDisks, AnEmptyNodeAnswersOnceItHasEverything) {
     cluster.network().isolate({"c"});
     cluster.node("c").restart_empty();
     cluster.advance(5s);
-    EXPECT_FALSE(leads(cluster, "c")) << "it has nothing, and does not know it";
+    EXPECT_FALSE(leads(cluster, "c")) << "an empty node must not serve before catching up";
     cluster.network().heal();
     ASSERT_TRUE(all_lead(cluster));
     for (int i = 0; i < 10; ++i) EXPECT_EQ(value_at(cluster, "c", std::to_string(i)), 1) << i;
   });
 }
 
-// Many times more is written than logs keep: c, away meanwhile, then empty, gets the records.
-TEST(LeaderLeaderDisks, WhoWasAwayForLongerThanLogsReachGetsAllRecords) {
+// While c is down, the peers write far more than the change logs retain, so c must catch up from a
+// snapshot. Node c then restarts with an empty disk and needs a second snapshot.
+TEST(LeaderLeaderDisks, NodeBehindTheRetainedLogCatchesUpFromASnapshot) {
   for_each_seed(1, 3, [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(3, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
@@ -85,16 +88,16 @@ TEST(LeaderLeaderDisks, WhoWasAwayForLongerThanLogsReachGetsAllRecords) {
     ASSERT_TRUE(all_lead(cluster, 10s));
     ASSERT_TRUE(agree(cluster, 10s));
     clients.expect_all_at("c");
-    cluster.node("c").restart();  // from a log with records that were received
+    cluster.node("c").restart();  // Recovers from the installed snapshot.
     ASSERT_TRUE(all_lead(cluster));
     ASSERT_TRUE(agree(cluster));
     EXPECT_EQ(value_at(cluster, "c", "before"), 1);
   });
 }
 
-// The disk of an empty node is too small for the records: it takes no requests, and has everything
-// once there is space.
-TEST(LeaderLeaderDisks, ANodeWithoutSpaceForTheRecordsWaitsForIt) {
+// The disk of an empty node is too small for the snapshot. The node serves no requests, and catches
+// up once space is available.
+TEST(LeaderLeaderDisks, NodeWaitsForDiskSpaceToInstallASnapshot) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   writers clients{cluster, 10ms, 2000};
@@ -109,13 +112,12 @@ TEST(LeaderLeaderDisks, ANodeWithoutSpaceForTheRecordsWaitsForIt) {
   ASSERT_TRUE(all_lead(cluster, 20s));
   ASSERT_TRUE(agree(cluster, 10s));
   EXPECT_LT(cluster.node("c").disk().used_bytes(), 64u << 20)
-      << "the records were taken again and again";
+      << "disk usage suggests that the snapshot was stored repeatedly";
   clients.expect_all_at("c");
 }
 
-// d joins while everybody writes: it is in the others' configuration once they have been restarted,
-// one after another.
-TEST(LeaderLeaderDisks, AddedLeaderGetsEverythingAndLeads) {
+// Node d joins under write load. A rolling restart adds d to the configuration of a, b and c.
+TEST(LeaderLeaderDisks, AddedNodeCatchesUpAndAcceptsWrites) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
     auto options = leaders(3, seed);
     options.spares = 1;
@@ -139,9 +141,10 @@ TEST(LeaderLeaderDisks, AddedLeaderGetsEverythingAndLeads) {
   });
 }
 
-// {a} | {b, c}: a writes, restarts, and the cut heals. Nobody makes entries of its former start
-// any more: the others ask for them as soon as they hear of them.
-TEST(LeaderLeaderDisks, WhatAFormerStartWroteIsFetchedAtOnce) {
+// Node a writes while isolated and restarts, and then the network partition heals. The previous
+// incarnation of a produces no more entries, so the peers request the missing entries as soon as
+// the peers detect the gap.
+TEST(LeaderLeaderDisks, EntriesOfAPreviousIncarnationAreFetchedImmediately) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(3, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
@@ -154,14 +157,15 @@ TEST(LeaderLeaderDisks, WhatAFormerStartWroteIsFetchedAtOnce) {
   });
 }
 
-/// As if a volume of another cluster of the same name were mounted there.
+/// Overwrites the cluster id on the disk of `node`, as if a volume from another cluster with the
+/// same name had been mounted.
 void put_into_another_cluster(simulated_cluster& cluster, const std::string& node) {
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.node(node).disk()));
   ASSERT_TRUE(store_cluster_id(*disk, {7}));
 }
 
-// c has the data directory of another cluster. It answers nobody from that, whether it is started
-// after the others or before them.
+// Node c has the data directory of another cluster. Once c can reach a and b, c must not serve that
+// data, regardless of the order in which the nodes start.
 TEST(LeaderLeaderDisks, DataOfAnotherClusterIsNotServed) {
   for (const bool before : {false, true}) {
     simulated_cluster cluster{leaders(3, test_seed()), counter_service};
@@ -173,7 +177,7 @@ TEST(LeaderLeaderDisks, DataOfAnotherClusterIsNotServed) {
       for (const auto* node : {"a", "b"}) cluster.node(node).crash();
     cluster.node("c").start();
     cluster.advance(5s);
-    EXPECT_EQ(leads(cluster, "c"), before) << "alone it cannot know";
+    EXPECT_EQ(leads(cluster, "c"), before) << "c can detect the mismatch only if a peer is running";
     for (const auto* node : {"a", "b"}) cluster.node(node).start();
     cluster.advance(5s);
     EXPECT_FALSE(leads(cluster, "c"));
@@ -181,8 +185,9 @@ TEST(LeaderLeaderDisks, DataOfAnotherClusterIsNotServed) {
   }
 }
 
-// Of two nodes that refuse each other, either may be the wrong one: the one that is there goes on.
-TEST(LeaderLeaderDisks, ANodeOfAnotherClusterStopsNobody) {
+// When two nodes have different cluster ids, either node could be the foreign node. The node that
+// is already serving continues to serve.
+TEST(LeaderLeaderDisks, ForeignNodeDoesNotStopAServingNode) {
   simulated_cluster cluster{leaders(2, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(5s);
@@ -197,11 +202,12 @@ TEST(LeaderLeaderDisks, ANodeOfAnotherClusterStopsNobody) {
   EXPECT_FALSE(leads(cluster, "a"));
   cluster.node("b").crash();
   cluster.advance(15s);
-  EXPECT_TRUE(leads(cluster, "a")) << "nobody refuses it any more";
+  EXPECT_TRUE(leads(cluster, "a")) << "a must serve again once the foreign node is down";
 }
 
-// {a, b, c: damaged}: the old files are kept, and c goes on as one that lost its disk.
-TEST(LeaderLeaderDisks, ADamagedLogIsRebuiltFromTheOthers) {
+// The change log of c is corrupt. Node c sets the corrupt files aside and recovers as after a disk
+// loss.
+TEST(LeaderLeaderDisks, CorruptLogIsRebuiltFromPeers) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(3, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
@@ -217,8 +223,9 @@ TEST(LeaderLeaderDisks, ADamagedLogIsRebuiltFromTheOthers) {
   });
 }
 
-// {a, b} | {c}: what c wrote meanwhile is only in its log, and older entries there are damaged.
-TEST(LeaderLeaderDisks, WhatOnlyADamagedLogHadComesBack) {
+// Network partition {a, b} | {c}: the latest writes of c exist only in c's change log, in which
+// older entries are corrupt. Recovery must preserve the latest writes.
+TEST(LeaderLeaderDisks, UnreplicatedWritesAreRecoveredFromACorruptLog) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(3, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
@@ -230,7 +237,7 @@ TEST(LeaderLeaderDisks, WhatOnlyADamagedLogHadComesBack) {
     cluster.node("c").crash();
     damage_log(cluster, "c");
     cluster.network().heal();
-    if (seed % 2 == 0) cluster.node("b").crash();  // and comes later
+    if (seed % 2 == 0) cluster.node("b").crash();  // Node b restarts after c has recovered.
     cluster.node("c").start();
     ASSERT_TRUE(cluster.advance_until([&] { return leads(cluster, "c"); }, 5s));
     if (seed % 3 == 0) cluster.node("c").restart();
@@ -244,8 +251,9 @@ TEST(LeaderLeaderDisks, WhatOnlyADamagedLogHadComesBack) {
   });
 }
 
-// All are damaged: nobody can give the records, so nothing is given up before one has a sound log.
-TEST(LeaderLeaderDisks, DamagedLogsAreKeptWhileNobodyElseHasTheRecords) {
+// All change logs are corrupt, so no node can send a snapshot. No node sets a log aside until one
+// peer has an intact log again.
+TEST(LeaderLeaderDisks, CorruptLogsAreKeptUntilAPeerHasAnIntactLog) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   for (int i = 0; i < 20; ++i) add_now(cluster, "a", std::to_string(i));
@@ -267,8 +275,9 @@ TEST(LeaderLeaderDisks, DamagedLogsAreKeptWhileNobodyElseHasTheRecords) {
   EXPECT_EQ(value_at(cluster, "c", "7"), 1);
 }
 
-// A bus that errs: whatever is read is wrong somewhere, each time elsewhere.
-TEST(LeaderLeaderDisks, WhatIsOnlyReadWronglyIsNotGivenUp) {
+// Simulates a faulty bus: every read returns flipped bits at a different position, but the data on
+// disk is intact.
+TEST(LeaderLeaderDisks, TransientReadErrorsDoNotDiscardTheLog) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(3, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
@@ -285,8 +294,8 @@ TEST(LeaderLeaderDisks, WhatIsOnlyReadWronglyIsNotGivenUp) {
   });
 }
 
-// Nothing of what a giver has told may stay when it dies half way.
-TEST(LeaderLeaderDisks, AGiverMayDieWhileItGivesItsRecords) {
+// If the sender crashes during a snapshot transfer, the receiver must discard the partial snapshot.
+TEST(LeaderLeaderDisks, ReceiverSurvivesSenderCrashDuringSnapshotTransfer) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(2, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
@@ -297,7 +306,7 @@ TEST(LeaderLeaderDisks, AGiverMayDieWhileItGivesItsRecords) {
     cluster.advance(300ms + seed * 20ms);
     cluster.node("a").crash();
     cluster.advance(3s);
-    EXPECT_TRUE(leads(cluster, "b")) << "it has its own records and answers for them";
+    EXPECT_TRUE(leads(cluster, "b")) << "b must continue to serve from local state";
     cluster.node("a").start();
     cluster.advance(3s);
     clients.end();

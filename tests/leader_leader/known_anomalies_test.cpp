@@ -1,4 +1,5 @@
-// What broke other systems of which several nodes take writes, with the result that is right here.
+// Reproduces anomalies reported for other multi-writer systems, and checks that leader-leader
+// replication gives the correct result.
 #include "apps/kv/commands/commands.hpp"
 #include "messages/text.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
@@ -14,7 +15,8 @@ class OtherSystems : public testing::Test {
  protected:
   using words = std::vector<std::string>;
 
-  /// As a Redis client would see the answer; "unknown" or "rejected" without one.
+  /// Runs a command at `node` and returns the reply as text. Returns "rejected" if the handler
+  /// failed, and "unknown" if the request did not succeed for any other reason.
   std::string run(const std::string& node, const words& what) {
     auto call = cluster_.client_at(node).call<kv::Command, kv::Reply>([&](auto to) {
       auto list = to.initArguments(static_cast<unsigned>(what.size()));
@@ -29,7 +31,8 @@ class OtherSystems : public testing::Test {
     if (answer.isBulk()) return std::string{text_of(answer.getBulk())};
     return answer.isOk() ? "OK" : "another answer";
   }
-  /// Everywhere, and it stays so.
+  /// Waits for the replicas to converge, and checks that every node returns `value` for `key` two
+  /// seconds later.
   void expect(const std::string& key, const std::string& value) {
     ASSERT_TRUE(agree(cluster_, 10s));
     cluster_.advance(2s);
@@ -44,8 +47,9 @@ class OtherSystems : public testing::Test {
   simulated_cluster cluster_{leaders(3, test_seed()), kv::make_service};
 };
 
-// medic/cht-core #2157, CouchDB: the delete took one revision, and the other one was shown.
-TEST_F(OtherSystems, ADeleteTakesBothVersionsThatItSees) {
+// medic/cht-core #2157 (CouchDB): a delete removed only one of two conflicting revisions, and the
+// other revision became visible.
+TEST_F(OtherSystems, DeleteRemovesAllObservedSiblings) {
   cut_off("a");
   for (const auto* node : {"a", "b"}) ASSERT_EQ(run(node, {"SET", "k", node}), "OK");
   cluster_.network().heal();
@@ -54,9 +58,9 @@ TEST_F(OtherSystems, ADeleteTakesBothVersionsThatItSees) {
   expect("k", "nil");
 }
 
-// apache/couchdb #1418, #2139: what was created again after a delete did not reach the others. Here
-// c deletes what it knows meanwhile.
-TEST_F(OtherSystems, WhatIsMadeAgainIsThere) {
+// apache/couchdb #1418, #2139: a document that was recreated after a delete was not replicated. In
+// this test, the isolated node c also deletes the original version concurrently.
+TEST_F(OtherSystems, RecreatedKeySurvivesAConcurrentDelete) {
   ASSERT_EQ(run("a", {"SET", "k", "1"}), "OK");
   ASSERT_TRUE(agree(cluster_));
   cut_off("c");
@@ -70,9 +74,9 @@ TEST_F(OtherSystems, WhatIsMadeAgainIsThere) {
   expect("k", "4");
 }
 
-// yugabyte/yugabyte-db #32545: a compaction forgot when the newer value was written, and an older
-// one that came late replaced it for good.
-TEST_F(OtherSystems, AnOlderWriteThatComesLateLosesAlsoAfterSnapshots) {
+// yugabyte/yugabyte-db #32545: compaction dropped the timestamp of the newer value, so a delayed
+// older write replaced the newer value permanently.
+TEST_F(OtherSystems, DelayedOlderWriteLosesEvenAfterCompaction) {
   cut_off("c");
   ASSERT_EQ(run("c", {"SET", "k", "older"}), "OK");
   cluster_.advance(10ms);
@@ -85,9 +89,9 @@ TEST_F(OtherSystems, AnOlderWriteThatComesLateLosesAlsoAfterSnapshots) {
   expect("k", "newer");
 }
 
-// Yolean/kubernetes-mysql-cluster #38: nodes were up one after another, each alone, and the writes
-// of all but one were lost.
-TEST_F(OtherSystems, WhatEachNodeTookAloneIsThere) {
+// Yolean/kubernetes-mysql-cluster #38: the nodes ran one at a time, and the writes of all but one
+// node were lost.
+TEST_F(OtherSystems, WritesSurviveWhenNodesRunOneAtATime) {
   for (int round = 0; round < 3; ++round)
     for (const std::string node : {"a", "b", "c"}) {
       for (const auto& each : cluster_.nodes())
@@ -103,8 +107,9 @@ TEST_F(OtherSystems, WhatEachNodeTookAloneIsThere) {
   expect("all", "9");
 }
 
-// percona/galera #307: a node that was killed while it caught up went on behind a gap.
-TEST_F(OtherSystems, ANodeThatIsKilledWhileItCatchesUpLacksNothing) {
+// percona/galera #307: a node that was killed during catch-up resumed with a gap in the applied
+// writes.
+TEST_F(OtherSystems, NodeKilledDuringCatchUpMissesNoWrites) {
   const std::string long_value(1000, '.');
   cluster_.node("c").crash();
   for (int i = 0; i < 300; ++i)
@@ -119,8 +124,9 @@ TEST_F(OtherSystems, ANodeThatIsKilledWhileItCatchesUpLacksNothing) {
   expect("299", long_value);
 }
 
-// Redis Active-Active: what a FLUSHALL had not seen stays, and what it had seen is gone.
-TEST_F(OtherSystems, AFlushTakesOnlyWhatItHadSeen) {
+// Redis Active-Active: FLUSHALL removes only the writes that the flushing replica has observed.
+// Concurrent writes survive.
+TEST_F(OtherSystems, FlushRemovesOnlyObservedWrites) {
   for (const auto* key : {"old", "k"}) ASSERT_EQ(run("a", {"SET", key, "1"}), "OK");
   ASSERT_EQ(run("a", {"INCR", "n"}), "1");
   ASSERT_TRUE(agree(cluster_));

@@ -1,5 +1,6 @@
-// Few keys, changed at every node in all ways that kv has, under all kinds of faults: after every
-// event replicas that have applied the same entries are compared (cluster_checks).
+// Runs a random mix of kv commands on a few contended keys at every node, under all kinds of
+// faults. After every event, cluster_checks compares the replicas that have applied the same
+// entries.
 #include "apps/kv/commands/commands.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
 
@@ -56,7 +57,7 @@ class disorder {
   bool over_ = false;
 };
 
-TEST(LeaderLeaderSweep, KvIsTheSameEverywhereAfterAnyFault) {
+TEST(LeaderLeaderSweep, KvReplicasConvergeAfterAnyFault) {
   for (const auto how : {intensity::rough, intensity::brutal}) {
     auto options = leaders(3, 1);
     options.plan = fault_plan{{}, 10s, generator_options{.level = how, .length = 10s}};

@@ -1,4 +1,5 @@
-// Requests whose effect is gone since another leader wrote the same record unseen.
+// Tests the loss journal under leader-leader replication. The notation {a} | {b, c} describes a
+// network partition.
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
@@ -11,7 +12,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The counter's requests over a record that declares no merge.
+/// Returns a counter service whose record has no merge annotation, so concurrent additions
+/// conflict.
 service plain_counter() {
   service s{"counter"};
   s.on<counter::Add, counter::Total>(
@@ -34,13 +36,13 @@ std::vector<loss> losses_at(simulated_cluster& cluster, const std::string& node)
   std::vector<loss> all;
   const auto read = read_loss_files(
       *disk, "counter/leaders/losses",
-      {[&](loss what) { all.push_back(std::move(what)); }, [](const loss_update&) {}});
+      {[&](loss item) { all.push_back(std::move(item)); }, [](const loss_update&) {}});
   EXPECT_TRUE(read) << node;
   return all;
 }
 
-/// Of the loser's node, with the request as it was.
-void expect_one_of(simulated_cluster& cluster, const std::string& node, std::size_t count) {
+/// Expects `count` losses in the journal of `node`, each with the node's original request for x.
+void expect_losses(simulated_cluster& cluster, const std::string& node, std::size_t count) {
   const auto all = losses_at(cluster, node);
   ASSERT_EQ(all.size(), count) << node;
   for (const auto& each : all) {
@@ -51,9 +53,9 @@ void expect_one_of(simulated_cluster& cluster, const std::string& node, std::siz
   }
 }
 
-// {a} | {b, c}, both sides add to x: the older side's additions are noted at the node that took
-// them, each once, also when that node restarts.
-TEST(LeaderLeaderLosses, EachRequestThatIsLostIsNotedOnce) {
+// {a} | {b, c}, and both sides add to x. Node a wrote earlier, so a journals each of its additions
+// once, even across a restart.
+TEST(LeaderLeaderLosses, EachLostRequestIsListedOnce) {
   simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
   ASSERT_TRUE(all_lead(cluster));
   add_now(cluster, "a", "x", 100);
@@ -64,19 +66,19 @@ TEST(LeaderLeaderLosses, EachRequestThatIsLostIsNotedOnce) {
   cluster.advance(1s);
   for (int i = 0; i < 2; ++i) add_now(cluster, "b", "x", 10);
   cluster.advance(3s);
-  expect_one_of(cluster, "a", 0);
+  expect_losses(cluster, "a", 0);
   cluster.network().heal();
   ASSERT_TRUE(agree(cluster));
   EXPECT_EQ(value_at(cluster, "c", "x"), 120) << "b wrote last";
   cluster.advance(5s);
-  expect_one_of(cluster, "a", 3);
-  expect_one_of(cluster, "b", 0);
+  expect_losses(cluster, "a", 3);
+  expect_losses(cluster, "b", 0);
   cluster.node("a").restart();
   cluster.advance(5s);
-  expect_one_of(cluster, "a", 3);
+  expect_losses(cluster, "a", 3);
 }
 
-// The same where the record says that it merges: everything is added, and nothing is lost.
+// Concurrent additions to a CRDT counter are summed, so no write is lost.
 TEST(LeaderLeaderLosses, ACounterLosesNothing) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
@@ -90,11 +92,11 @@ TEST(LeaderLeaderLosses, ACounterLosesNothing) {
   ASSERT_TRUE(agree(cluster));
   for (const auto* node : {"a", "b", "c"}) EXPECT_EQ(value_at(cluster, node, "x"), 123);
   cluster.advance(5s);
-  for (const auto* node : {"a", "b", "c"}) expect_one_of(cluster, node, 0);
+  for (const auto* node : {"a", "b", "c"}) expect_losses(cluster, node, 0);
 }
 
-// {a} | {b}, and c is away: nobody knows yet what c has seen.
-TEST(LeaderLeaderLosses, ARecordIsListedAsContestedUntilAllAreThere) {
+// {a} | {b}, and c is down. The conflict cannot be decided, because c may have unknown writes.
+TEST(LeaderLeaderLosses, AConflictIsUnresolvedWhileANodeIsDown) {
   simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
   ASSERT_TRUE(all_lead(cluster));
   const auto listed = [&] {
@@ -123,9 +125,9 @@ TEST(LeaderLeaderLosses, ARecordIsListedAsContestedUntilAllAreThere) {
   EXPECT_EQ(listed().unresolved_count, 0u);
 }
 
-// {a, b} | {c}: a writes more than logs keep, so c gets all records. Of x c's requests have no
-// effect; of y a's, which no log has any more: only its version tells of it.
-TEST(LeaderLeaderLosses, AreListedThoughLogsDoNotReachBack) {
+// {a, b} | {c}. Node a writes more than the log retains, so c needs a snapshot. Node c loses three
+// writes to x. Node a loses a write to y, which is compacted and remains only as a sibling.
+TEST(LeaderLeaderLosses, LossesAreListedAfterLogCompaction) {
   simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().isolate({"c"});
@@ -139,32 +141,104 @@ TEST(LeaderLeaderLosses, AreListedThoughLogsDoNotReachBack) {
   cluster.network().heal();
   ASSERT_TRUE(agree(cluster, 20s));
   cluster.advance(5s);
-  expect_one_of(cluster, "c", 3);
-  expect_one_of(cluster, "b", 0);
+  expect_losses(cluster, "c", 3);
+  expect_losses(cluster, "b", 0);
   const auto of_a = losses_at(cluster, "a");
   ASSERT_EQ(of_a.size(), 1u);
   EXPECT_TRUE(of_a[0].keys.at(0).ends_with("y"));
   EXPECT_TRUE(of_a[0].body.empty());
 }
 
-/// {a, b} | {c}: c adds to x, and its log is damaged before others have that.
-void damage_what_c_alone_has(simulated_cluster& cluster, int additions) {
+/// Writes more at `node` than a log retains.
+void overflow_log(simulated_cluster& cluster, const std::string& node) {
+  for (int i = 0; i < 100; ++i) {
+    add_now(cluster, node, "filler" + std::string(8000, '.'));
+    cluster.advance(10ms);
+  }
+}
+
+// Node a returns after a long absence and writes x. Node b builds on that write before a has
+// installed a snapshot, so a never receives b's write as an entry of its own log.
+TEST(LeaderLeaderLosses, AWriteThatASnapshotBuildsOnIsNotListed) {
+  simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"a"});
+  overflow_log(cluster, "b");
+  add_now(cluster, "a", "x", 1);
+  cluster.network().heal();
+  while (value_at(cluster, "b", "x") == 0) cluster.advance(5ms);
+  add_now(cluster, "b", "x", 10);
+  ASSERT_TRUE(agree(cluster, 20s));
+  cluster.advance(5s);
+  EXPECT_EQ(value_at(cluster, "a", "x"), 11);
+  expect_losses(cluster, "a", 0);
+}
+
+// As above, but b's next write builds on b's own newer version. The snapshot has no trace of a's
+// writes.
+TEST(LeaderLeaderLosses, WritesThatASnapshotHasDiscardedAreListed) {
+  simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"a"});
+  for (const auto* name : {"x", "x", "marker"}) add_now(cluster, "a", name);
+  cluster.advance(1s);
+  add_now(cluster, "b", "x", 10);
+  overflow_log(cluster, "b");
+  cluster.network().heal();
+  while (value_at(cluster, "b", "marker") == 0) cluster.advance(5ms);
+  add_now(cluster, "b", "x", 10);
+  ASSERT_TRUE(agree(cluster, 20s));
+  cluster.advance(5s);
+  EXPECT_EQ(value_at(cluster, "a", "x"), 20);
+  expect_losses(cluster, "a", 2);
+}
+
+// The conflict stays unresolved while c is down. Meanwhile, the log is compacted.
+TEST(LeaderLeaderLosses, AnUnresolvedConflictSurvivesCompactionAndRestart) {
+  for (const bool overwritten : {false, true})
+    for (const bool restarted : {false, true}) {
+      SCOPED_TRACE(testing::Message{} << "overwritten " << overwritten << ", restarted "
+                                      << restarted);
+      simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+      ASSERT_TRUE(all_lead(cluster));
+      cluster.node("c").crash();
+      cluster.network().split({"a"}, {"b"});
+      add_now(cluster, "a", "x", 1);
+      cluster.advance(1s);
+      add_now(cluster, "b", "x", 10);
+      cluster.network().heal();
+      cluster.advance(2s);
+      for (int i = 0; overwritten && i < 3; ++i) add_now(cluster, "b", "x", 10);
+      overflow_log(cluster, "b");
+      cluster.advance(1s);
+      if (restarted) cluster.node("a").restart();
+      cluster.advance(2s);
+      cluster.node("c").start();
+      cluster.advance(10s);
+      expect_losses(cluster, "a", 1);
+      expect_losses(cluster, "b", 0);
+    }
+}
+
+/// Adds to x at the isolated node c, then corrupts c's log and heals the network.
+void damage_unreplicated_entries(simulated_cluster& cluster, int additions) {
   for (int i = 0; i < additions; ++i) add_now(cluster, "c", "x");
   cluster.node("c").crash();
   damage_log(cluster, "c");
   cluster.network().heal();
 }
 
-// Of c's twenty additions some of the first cannot be read, and all later ones build on them.
-TEST(LeaderLeaderLosses, WhatBuildsOnADamagedEntryIsListed) {
+// Some of the first additions are unreadable, and all later additions depend on the unreadable
+// entries.
+TEST(LeaderLeaderLosses, WritesThatDependOnADamagedEntryAreListed) {
   simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().isolate({"c"});
-  damage_what_c_alone_has(cluster, 20);
+  damage_unreplicated_entries(cluster, 20);
   cluster.node("b").crash();
   cluster.node("c").start();
   cluster.advance(5s);
-  expect_one_of(cluster, "c", 0);
+  expect_losses(cluster, "c", 0);
   cluster.node("b").start();
   cluster.advance(5s);
   const auto listed = losses_at(cluster, "c").size();
@@ -172,16 +246,16 @@ TEST(LeaderLeaderLosses, WhatBuildsOnADamagedEntryIsListed) {
   EXPECT_LT(listed, 20u);
   cluster.node("c").restart();
   cluster.advance(5s);
-  expect_one_of(cluster, "c", listed);
-  EXPECT_LT(value_at(cluster, "a", "x"), 5) << "what comes before the damage";
+  expect_losses(cluster, "c", listed);
+  EXPECT_LT(value_at(cluster, "a", "x"), 5) << "only the entries before the damage survive";
 }
 
-// The same while c's disk has no space for the loss journal: they are listed once it has.
-TEST(LeaderLeaderLosses, WhatCannotBeListedNowIsListedLater) {
+// The salvage cannot journal the losses while c's disk is full, and retries later.
+TEST(LeaderLeaderLosses, AFailedJournalWriteIsRetried) {
   simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().isolate({"c"});
-  damage_what_c_alone_has(cluster, 20);
+  damage_unreplicated_entries(cluster, 20);
   cluster.node("b").crash();
   cluster.node("c").start();
   cluster.advance(5s);
@@ -189,15 +263,15 @@ TEST(LeaderLeaderLosses, WhatCannotBeListedNowIsListedLater) {
   disk.capacity(disk.used_bytes());
   cluster.node("b").start();
   cluster.advance(5s);
-  expect_one_of(cluster, "c", 0);
+  expect_losses(cluster, "c", 0);
   disk.heal();
   cluster.advance(15s);
   EXPECT_GT(losses_at(cluster, "c").size(), 10u);
 }
 
-// c's additions come back when all others have had a's for long: whoever wrote last wins, and the
-// other one's requests are listed, each once.
-TEST(LeaderLeaderLosses, WhatComesBackLateIsComparedWithWhatEverybodyHas) {
+// The salvage recovers c's additions long after a's additions became stable. The later writer wins,
+// and the other writer journals each request once.
+TEST(LeaderLeaderLosses, SalvagedWritesConflictWithStableWrites) {
   for (const bool c_is_newer : {false, true}) {
     simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
     ASSERT_TRUE(all_lead(cluster));
@@ -210,20 +284,20 @@ TEST(LeaderLeaderLosses, WhatComesBackLateIsComparedWithWhatEverybodyHas) {
       cluster.advance(1s);
     };
     if (c_is_newer) a_writes();
-    damage_what_c_alone_has(cluster, 2);
+    damage_unreplicated_entries(cluster, 2);
     cluster.advance(1s);
     if (!c_is_newer) a_writes();
     cluster.node("c").start();
     ASSERT_TRUE(all_lead(cluster));
     cluster.advance(5s);
     EXPECT_EQ(value_at(cluster, "b", "x"), c_is_newer ? 2 : 30);
-    expect_one_of(cluster, "a", c_is_newer ? 3 : 0);
-    expect_one_of(cluster, "b", 0);
-    expect_one_of(cluster, "c", c_is_newer ? 0 : 2);
+    expect_losses(cluster, "a", c_is_newer ? 3 : 0);
+    expect_losses(cluster, "b", 0);
+    expect_losses(cluster, "c", c_is_newer ? 0 : 2);
   }
 }
 
-/// A request changes two records.
+/// Returns a service in which each request changes two records.
 service pairs() {
   service s{"counter"};
   s.on<counter::Add, counter::Total>(
@@ -233,8 +307,8 @@ service pairs() {
   return s;
 }
 
-// {a} | {b, c}: one request of a has lost both of its records.
-TEST(LeaderLeaderLosses, ARequestThatLostSeveralRecordsIsListedOnceWithAll) {
+// {a} | {b, c}. One request of node a loses both of its records.
+TEST(LeaderLeaderLosses, ARequestThatLostSeveralRecordsIsListedOnceWithAllKeys) {
   simulated_cluster cluster{leaders(3, test_seed()), pairs};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().isolate({"a"});
@@ -250,7 +324,7 @@ TEST(LeaderLeaderLosses, ARequestThatLostSeveralRecordsIsListedOnceWithAll) {
   EXPECT_EQ(all[0].keys.size(), 2u);
 }
 
-/// A request sets the title of an article, or its author if the amount is negative.
+/// Returns a service that sets the title of an article, or the author if the amount is negative.
 service articles() {
   service s{"counter"};
   s.on<counter::Add, counter::Total>(
@@ -265,7 +339,7 @@ service articles() {
   return s;
 }
 
-// {a} | {b, c}: both sides set the title, and a the author: that stays.
+// {a} | {b, c}. Both sides set the title. Only node a sets the author, so that write survives.
 TEST(LeaderLeaderLosses, AFieldThatIsLostIsListed) {
   simulated_cluster cluster{leaders(3, test_seed()), articles};
   ASSERT_TRUE(all_lead(cluster));
@@ -280,8 +354,8 @@ TEST(LeaderLeaderLosses, AFieldThatIsLostIsListed) {
   cluster.network().heal();
   ASSERT_TRUE(agree(cluster));
   cluster.advance(5s);
-  expect_one_of(cluster, "a", 1);
-  expect_one_of(cluster, "b", 0);
+  expect_losses(cluster, "a", 1);
+  expect_losses(cluster, "b", 0);
 }
 
 }  // namespace

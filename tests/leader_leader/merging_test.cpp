@@ -1,5 +1,5 @@
-// What two leaders wrote to one record without knowing of each other: merged by its schema, by a
-// function of the service, or shown in all versions.
+// Tests the resolution of concurrent writes to one record: by a CRDT type in the schema, by the
+// service's merge function, or by returning siblings.
 #include "apps/tags/tags_service.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
 
@@ -32,7 +32,8 @@ std::string tags_at(simulated_cluster& cluster, const std::string& node) {
   return all;
 }
 
-// {a} | {b, c}: both sides add tags, and b removes two, of which a sets one again meanwhile.
+// Network partition {a} | {b, c}: both sides add tags. Node b removes tags 2 and 3 while node a
+// concurrently adds tag 2 again. The concurrent add wins.
 TEST(LeaderLeaderMerging, SetsMergeElementByElement) {
   simulated_cluster cluster{leaders(3, test_seed()), tags_service};
   ASSERT_TRUE(all_lead(cluster));
@@ -49,8 +50,9 @@ TEST(LeaderLeaderMerging, SetsMergeElementByElement) {
   for (const auto* node : {"a", "b", "c"}) EXPECT_EQ(tags_at(cluster, node), "1245") << node;
 }
 
-/// Add writes the amount, and Get gives all versions as the digits of a number, the newest first.
-/// Both ask for all, so that who writes has settled what it saw.
+/// Returns a service in which Add stores the amount, and Get returns the siblings as the digits of
+/// one number, newest first. Both handlers read the siblings, so a write resolves the conflict
+/// among the siblings that the write has observed.
 service digits() {
   service s{"counter"};
   s.on<counter::Add, counter::Total>(
@@ -69,7 +71,8 @@ service digits() {
   return s;
 }
 
-/// {a} | {b, c}: a writes 1, then b writes 2.
+/// Creates a conflict: during the network partition {a} | {b, c}, node a writes 1 and then node b
+/// writes 2. Heals the partition and waits for the replicas to converge.
 void write_at_both_sides(simulated_cluster& cluster) {
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().isolate({"a"});
@@ -81,7 +84,7 @@ void write_at_both_sides(simulated_cluster& cluster) {
   ASSERT_TRUE(agree(cluster));
 }
 
-TEST(LeaderLeaderMerging, AllVersionsAreShownToWhoAsksUntilSomebodySettlesThem) {
+TEST(LeaderLeaderMerging, SiblingsAreReturnedUntilAWriteResolvesTheConflict) {
   auto options = leaders(3, test_seed());
   options.conflicts = conflict_policy::siblings;
   simulated_cluster cluster{options, digits};
@@ -92,7 +95,7 @@ TEST(LeaderLeaderMerging, AllVersionsAreShownToWhoAsksUntilSomebodySettlesThem) 
   for (const auto* node : {"a", "b", "c"}) EXPECT_EQ(value_at(cluster, node, "x"), 3) << node;
 }
 
-TEST(LeaderLeaderMerging, AFunctionOfTheServiceMergesAllVersions) {
+TEST(LeaderLeaderMerging, ServiceMergeFunctionCombinesAllSiblings) {
   const auto merged = [] {
     auto s = digits();
     s.merge<counter::Add>(

@@ -1,4 +1,5 @@
-// Clients that go on at another leader, and how old an answer may be.
+// Tests session guarantees for clients that switch leaders, staleness bounds, idle leaders and
+// malformed requests.
 #include "messages/frame.hpp"
 #include "runtime/caf/post.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
@@ -21,8 +22,9 @@ simulated_call<counter::Total> get(simulated_cluster& cluster, const std::string
       [&](counter::Get::Builder to) { to.setName(name); }, {.reads = how});
 }
 
-// {a} | {b, c}: a client has written at a, and read there what another one wrote.
-TEST(LeaderLeaderSessions, AClientThatMovesReadsWhatItHadSeen) {
+// Network partition {a} | {b, c}: a client writes one record at a and reads another client's write
+// at a. Reads at b and c with the client's session token must wait for both writes.
+TEST(LeaderLeaderSessions, ClientReadsObservedWritesAfterSwitchingLeaders) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(1s);
@@ -32,7 +34,7 @@ TEST(LeaderLeaderSessions, AClientThatMovesReadsWhatItHadSeen) {
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
   auto read = get(cluster, "a", "others", {.min_vector = wrote.session_token()});
   ASSERT_TRUE(cluster.advance_until([&] { return read.done(); }, 5s));
-  EXPECT_EQ(value_at(cluster, "b", "own"), 0) << "who has seen nothing waits for nothing";
+  EXPECT_EQ(value_at(cluster, "b", "own"), 0) << "a read without a session token must not wait";
   auto own = get(cluster, "b", "own", {.min_vector = read.session_token()});
   auto others = get(cluster, "c", "others",
                     {.mode = read_policy::kind::local, .min_vector = read.session_token()});
@@ -46,10 +48,10 @@ TEST(LeaderLeaderSessions, AClientThatMovesReadsWhatItHadSeen) {
   cluster.advance(2s);
   read = get(cluster, "a", "own", {});
   ASSERT_TRUE(cluster.advance_until([&] { return read.done(); }, 1s));
-  EXPECT_TRUE(read.session_token().empty()) << "everybody has it";
+  EXPECT_TRUE(read.session_token().empty()) << "the token must be empty once all writes are stable";
 }
 
-TEST(LeaderLeaderSessions, WhatDoesNotComeIsRefusedInTheEnd) {
+TEST(LeaderLeaderSessions, ReadIsRejectedWhenTheSessionBarrierTimesOut) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().split({"a"}, {"b", "c"});
@@ -63,9 +65,9 @@ TEST(LeaderLeaderSessions, WhatDoesNotComeIsRefusedInTheEnd) {
             "this replica has not yet received the writes that the client saw at another replica");
 }
 
-// Leaders that have nothing new tell each other so rarely that what one knows is too old for a read
-// with a bound: it asks them.
-TEST(LeaderLeaderSessions, AnIdleLeaderKnowsHowOldItsAnswerIs) {
+// Idle leaders exchange version vectors too rarely to satisfy a tight staleness bound, so a leader
+// queries the peers before serving a bounded read.
+TEST(LeaderLeaderSessions, IdleLeaderEnforcesTheStalenessBound) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(5s);
@@ -78,12 +80,13 @@ TEST(LeaderLeaderSessions, AnIdleLeaderKnowsHowOldItsAnswerIs) {
   cluster.advance(1s);
   read = get(cluster, "b", "x", recent);
   ASSERT_TRUE(cluster.advance_until([&] { return read.completed(); }, 5s));
-  EXPECT_EQ(read.outcome(), outcome_kind::rejected) << "it may be older than that";
+  EXPECT_EQ(read.outcome(), outcome_kind::rejected)
+      << "an isolated leader cannot guarantee the staleness bound";
 }
 
-// Each tells each other one what it has: 50 times a second while something is new, else once a
-// second.
-TEST(LeaderLeaderSessions, IdleLeadersHardlyTalk) {
+// Each leader sends a SyncStatus to each peer 50 times per second while there are new writes, and
+// once per second when idle.
+TEST(LeaderLeaderSessions, IdleLeadersSendFewStatusMessages) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   std::size_t told = 0;
@@ -97,22 +100,24 @@ TEST(LeaderLeaderSessions, IdleLeadersHardlyTalk) {
   EXPECT_LE(told, 3 * 6u);
   EXPECT_GE(told, 6u);
   add_now(cluster, "b", "x");
-  EXPECT_TRUE(agree(cluster, 100ms)) << "and yet nothing is late";
+  EXPECT_TRUE(agree(cluster, 100ms)) << "a write after an idle period must replicate promptly";
   cluster.network().set_observer({});
 }
 
-// Nobody has heard of c's death yet, as all were silent.
-TEST(LeaderLeaderSessions, IdleLeadersNoticeADeadOneAsQuickly) {
+// The leaders are idle when c crashes, so no missing message has revealed the crash before the
+// write starts.
+TEST(LeaderLeaderSessions, IdleLeadersDetectACrashedPeerPromptly) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(5s);
   cluster.node("c").crash();
   const auto wrote = add(cluster, "a", "x", 1, {.acknowledge = acknowledgement::all});
-  EXPECT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 600ms)) << "of those that live";
+  EXPECT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 600ms))
+      << "the write must wait only for live replicas";
 }
 
-/// An addition by somebody who gives along, in a field that this program does not know, what only a
-/// living connection can carry. Its handler does not look there; a copy of it fails.
+/// Builds an Add request with a capability pointer in an unknown field. A capability is valid only
+/// on a live RPC connection. The handler never reads the field, but copying the request fails.
 frame hostile_addition(const address& from, std::int64_t now_ms, std::uint64_t sequence,
                        std::uint64_t once) {
   const std::string mark(76, '.');
@@ -131,12 +136,12 @@ frame hostile_addition(const address& from, std::int64_t now_ms, std::uint64_t s
         body.getPointerSection()[1].setAs<capnp::Text>(mark.c_str());
       });
   std::vector<std::byte> made{sound.payload().begin(), sound.payload().end()};
-  const auto text_pointer = (mark.size() + 1) << 3 | 2;  // upper half: so many single bytes
+  const auto text_pointer = (mark.size() + 1) << 3 | 2;  // Upper half of a byte list pointer.
   for (std::size_t at = 0; at < made.size(); at += 8) {
     std::uint64_t word = 0;
     std::memcpy(&word, made.data() + at, 8);
     if (word >> 32 != text_pointer || word % 4 != 1) continue;
-    word = 3;  // the first capability
+    word = 3;  // A capability pointer with index 0.
     std::memcpy(made.data() + at, &word, 8);
   }
   frame hostile;
@@ -144,7 +149,7 @@ frame hostile_addition(const address& from, std::int64_t now_ms, std::uint64_t s
   return hostile;
 }
 
-TEST(LeaderLeaderSessions, ARequestThatCannotBeCopiedIsRefused) {
+TEST(LeaderLeaderSessions, RequestThatCannotBeCopiedIsRejected) {
   simulated_cluster cluster{leaders(2, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   std::size_t answers = 0;

@@ -1,5 +1,5 @@
-// Many seeds, all kinds of faults. After every event replicas that have applied the same entries
-// are compared (cluster_checks).
+// Runs the counter service with many seeds under all kinds of faults. After every event,
+// cluster_checks compares the replicas that have applied the same entries.
 #include "tests/leader_leader/cluster_fixture.hpp"
 
 namespace understudy {
@@ -14,7 +14,7 @@ cluster_options under(intensity how, std::map<fault_kind, std::uint32_t> weights
   return options;
 }
 
-TEST(LeaderLeaderSweep, KeepsWhatItAcknowledgedWhateverHappensToAllButDisks) {
+TEST(LeaderLeaderSweep, AcknowledgedWritesSurviveFaultsThatPreserveDisks) {
   const std::map<fault_kind, std::uint32_t> disks_stay{{fault_kind::replace, 0},
                                                        {fault_kind::restore_backup, 0},
                                                        {fault_kind::disk_rollback, 0},
@@ -26,13 +26,13 @@ TEST(LeaderLeaderSweep, KeepsWhatItAcknowledgedWhateverHappensToAllButDisks) {
     clients.end();
     cluster.run_liveness_phase();
     if (!all_lead(cluster)) cluster.world().fail("healed, and yet not everybody leads");
-    cluster.advance(6s);  // what was under way has an outcome
+    cluster.advance(6s);  // Lets the requests in flight complete or time out.
     EXPECT_TRUE(agree(cluster));
     clients.expect_all_at("a");
   });
 }
 
-TEST(LeaderLeaderSweep, IsTheSameEverywhereAfterAnyFault) {
+TEST(LeaderLeaderSweep, ReplicasConvergeAfterAnyFault) {
   for (const auto how : {intensity::rough, intensity::brutal})
     sweep(under(how, {}), 60, [](const cluster_options& with) {
       simulated_cluster cluster{with, counter_service};

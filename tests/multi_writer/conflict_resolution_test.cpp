@@ -1,4 +1,6 @@
+#include "actors/multi_writer/conflict_history.hpp"
 #include "actors/multi_writer/conflict_resolution.hpp"
+#include "actors/multi_writer/request_metadata.hpp"
 
 #include <gtest/gtest.h>
 
@@ -16,7 +18,7 @@ using crdt::change_kind;
 
 constexpr crdt::origin_id a{1}, b{2}, c{3};
 
-/// "number" of an origin, at a time, built on one, having seen those.
+/// Returns the write `id` with timestamp `at`, which read `base` and whose context covers `saw`.
 concurrent_write write(crdt::dot id, std::uint64_t at, crdt::dot base,
                        std::initializer_list<crdt::dot> saw, change_kind kind = change_kind::put) {
   concurrent_write made{id, {at}, "n", base, {}, kind};
@@ -24,88 +26,89 @@ concurrent_write write(crdt::dot id, std::uint64_t at, crdt::dot base,
   return made;
 }
 
-using places = std::vector<std::size_t>;
+using index_list = std::vector<std::size_t>;
 
-TEST(Contests, TheOlderOfTwoIsLost) {
+TEST(ConflictResolution, TheOlderOfTwoWritesIsLost) {
   const std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {})};
   EXPECT_EQ(resolve_conflict(all, 2).winner, 1u);
-  EXPECT_EQ(resolve_conflict(all, 2).lost, places{0});
+  EXPECT_EQ(resolve_conflict(all, 2).lost, index_list{0});
 }
 
-// a1 beside b1, and then a builds on b1. `losses` names b: a had seen its own write.
-TEST(Contests, AWriteIsLostToOneThatHadNotSeenIt) {
+// a1 and b1 are concurrent, and a2 builds on b1. The journal must name b1 as the cause, because a2
+// had seen a1.
+TEST(ConflictResolution, AWriteIsLostToOneThatHadNotSeenIt) {
   const std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {}),
                         write({a, 2}, 9, {b, 1}, {{a, 1}, {b, 1}})};
-  EXPECT_EQ(resolve_conflict(all, 3).lost, places{0});
-  EXPECT_EQ(resolve_conflict(all, 3).overwritten_by, places{1});
+  EXPECT_EQ(resolve_conflict(all, 3).lost, index_list{0});
+  EXPECT_EQ(resolve_conflict(all, 3).overwritten_by, index_list{1});
 }
 
-// a1 - a2 - a3 beside b1: all three are gone, not only the last.
-TEST(Contests, WhatTheLoserWasBuiltOnIsLostToo) {
+// The chain a1, a2, a3 is concurrent with b1. All three writes are lost, not only a3.
+TEST(ConflictResolution, TheAncestorsOfALostWriteAreLostToo) {
   const std::vector all{write({a, 1}, 1, {}, {}), write({a, 2}, 2, {a, 1}, {{a, 1}}),
                         write({a, 3}, 3, {a, 2}, {{a, 2}}), write({b, 1}, 9, {}, {})};
-  EXPECT_EQ(resolve_conflict(all, 4).lost, (places{0, 1, 2}));
+  EXPECT_EQ(resolve_conflict(all, 4).lost, (index_list{0, 1, 2}));
 }
 
-// c has seen both and was shown b's: a's has no effect on what c wrote.
-TEST(Contests, WhoSettlesAConflictKeepsWhatItWasShown) {
+// c1 has seen both siblings but read only b1, so a1 has no effect.
+TEST(ConflictResolution, AWriteKeepsOnlyTheSiblingThatItRead) {
   const std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {}),
                         write({c, 1}, 8, {b, 1}, {{a, 1}, {b, 1}})};
-  EXPECT_EQ(resolve_conflict(all, 3).lost, places{0});
+  EXPECT_EQ(resolve_conflict(all, 3).lost, index_list{0});
 }
 
-// What was written after an erase is built on it, and so on what it erased.
-TEST(Contests, WritingAgainAfterAnEraseLosesNothing) {
+// A write after a delete descends from the delete, and thereby from the deleted write.
+TEST(ConflictResolution, WritingAgainAfterAnEraseLosesNothing) {
   const std::vector all{write({a, 1}, 1, {}, {}),
                         write({a, 2}, 2, {a, 1}, {{a, 1}}, change_kind::erase),
                         write({a, 3}, 3, {}, {{a, 2}})};
   EXPECT_TRUE(resolve_conflict(all, 3).lost.empty());
 }
 
-TEST(Contests, AnEraseIsLostOnlyIfTheRecordIsStillThere) {
+TEST(ConflictResolution, AnEraseIsLostOnlyIfTheRecordIsStillThere) {
   const auto first = write({a, 1}, 1, {}, {});
   const auto erase = write({b, 1}, 9, {a, 1}, {{a, 1}}, change_kind::erase);
   EXPECT_EQ(resolve_conflict({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}})}, 3).lost,
-            places{1});
+            index_list{1});
   EXPECT_TRUE(
       resolve_conflict({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}}, change_kind::erase)}, 3)
           .lost.empty());
 }
 
-// c was shown both, as versions or merged: it kept what it wanted of each.
-TEST(Contests, WhoWasShownAllVersionsIsBuiltOnAll) {
+// c1 read both siblings, separately or merged, so neither sibling is lost.
+TEST(ConflictResolution, AWriteThatReadAllSiblingsKeepsAll) {
   std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {}),
                   write({c, 1}, 8, {b, 1}, {{a, 1}, {b, 1}})};
   all.back().resolves_siblings = true;
   EXPECT_TRUE(resolve_conflict(all, 3).lost.empty());
 }
 
-// A replay of what somebody saw and erased would bring it back.
-TEST(Contests, WhatWasSeenAndErasedIsNotLost) {
+// Replaying a write that a delete has seen would resurrect the record.
+TEST(ConflictResolution, AWriteThatADeleteHasSeenIsNotLost) {
   const std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {}),
                         write({c, 1}, 8, {b, 1}, {{a, 1}, {b, 1}}, change_kind::erase)};
   EXPECT_TRUE(resolve_conflict(all, 3).lost.empty());
 }
 
-TEST(Contests, NothingIsDecidedWhileAWriteMayComeThatHasNotSeenIt) {
+TEST(ConflictResolution, OnlyCausallyStableWritesAreDecided) {
   const std::vector all{write({a, 1}, 1, {}, {}), write({b, 1}, 2, {}, {}),
                         write({a, 2}, 3, {b, 1}, {{a, 1}, {b, 1}}),
                         write({b, 2}, 4, {b, 1}, {{b, 1}})};
-  crdt::version_vector everywhere;
-  everywhere.advance_to({a, 1});
-  EXPECT_EQ(count_stable(all, everywhere), 0u) << "b1 has not seen a1";
-  everywhere.advance_to({b, 1});
-  EXPECT_EQ(count_stable(all, everywhere), 0u) << "b2 has not seen a1 and may be shown";
-  everywhere.advance_to({a, 2});
-  EXPECT_EQ(count_stable(all, everywhere), 0u);
-  everywhere.advance_to({b, 2});
-  EXPECT_EQ(count_stable(all, everywhere), 4u);
-  everywhere = {};
-  everywhere.advance_to({a, 1});
-  EXPECT_EQ(count_stable({all[0], write({b, 1}, 2, {a, 1}, {{a, 1}})}, everywhere), 1u);
+  crdt::version_vector stable;
+  stable.advance_to({a, 1});
+  EXPECT_EQ(count_stable(all, stable), 0u) << "b1 has not seen a1";
+  stable.advance_to({b, 1});
+  EXPECT_EQ(count_stable(all, stable), 0u) << "b2 has not seen a1 and may still win";
+  stable.advance_to({a, 2});
+  EXPECT_EQ(count_stable(all, stable), 0u);
+  stable.advance_to({b, 2});
+  EXPECT_EQ(count_stable(all, stable), 4u);
+  stable = {};
+  stable.advance_to({a, 1});
+  EXPECT_EQ(count_stable({all[0], write({b, 1}, 2, {a, 1}, {{a, 1}})}, stable), 1u);
 }
 
-concurrent_write of_part(concurrent_write whole, const std::string& part) {
+concurrent_write for_field(concurrent_write whole, const std::string& part) {
   whole.path = part;
   whole.resolves_siblings = true;
   return whole;
@@ -117,32 +120,33 @@ std::vector<std::size_t> lost_in(const std::vector<concurrent_write>& all) {
   return lost;
 }
 
-// Both changed the title; only the first changed the author.
-TEST(Contests, OfARecordWithFieldsEachHasItsOwnWinner) {
+// Each field has its own winner, so writes to different fields do not conflict.
+TEST(ConflictResolution, EachFieldHasItsOwnWinner) {
   const auto a1 = write({a, 1}, 5, {}, {});
   const auto b1 = write({b, 1}, 7, {}, {});
-  EXPECT_EQ(lost_in({of_part(a1, "title"), of_part(b1, "title")}), places{0});
-  EXPECT_EQ(lost_in({of_part(a1, "author"), of_part(b1, "title")}), places{});
-  EXPECT_EQ(lost_in({of_part(a1, "author"), of_part(a1, "title"), of_part(b1, "title")}), places{1})
-      << "told once, for the part that is gone";
-  EXPECT_EQ(lost_in({of_part(a1, "title"), write({b, 1}, 7, {}, {})}), places{0})
+  EXPECT_EQ(lost_in({for_field(a1, "title"), for_field(b1, "title")}), index_list{0});
+  EXPECT_EQ(lost_in({for_field(a1, "author"), for_field(b1, "title")}), index_list{});
+  EXPECT_EQ(lost_in({for_field(a1, "author"), for_field(a1, "title"), for_field(b1, "title")}),
+            index_list{1})
+      << "reported once, for the lost field";
+  EXPECT_EQ(lost_in({for_field(a1, "title"), write({b, 1}, 7, {}, {})}), index_list{0})
       << "the whole record was written again";
 }
 
-// -- against the rule as it reads, whatever it costs
+// -- comparison with a brute-force reference implementation
 
 bool newer(const concurrent_write& one, const concurrent_write& other) {
   return std::tie(one.timestamp, one.node, one.id.origin) >
          std::tie(other.timestamp, other.node, other.id.origin);
 }
 
-class by_the_rule {
+class reference_model {
  public:
-  explicit by_the_rule(const std::vector<concurrent_write>& all) : all_(all) {}
+  explicit reference_model(const std::vector<concurrent_write>& all) : all_(all) {}
 
-  std::size_t decided(const crdt::version_vector& everywhere) const {
+  std::size_t decided(const crdt::version_vector& stable) const {
     for (auto count = all_.size();; --count)
-      if (is_decided(count, everywhere)) return count;
+      if (is_decided(count, stable)) return count;
   }
   std::size_t shown() const {
     const auto living = living_among([](const concurrent_write&) { return true; });
@@ -151,11 +155,11 @@ class by_the_rule {
       return newer(all_[other], all_[one]);
     });
   }
-  places lost() const {
+  index_list lost() const {
     const auto last = shown();
     std::vector<bool> line(all_.size());
     follow(last, line);
-    places lost;
+    index_list lost;
     for (std::size_t i = 0; i < all_.size(); ++i) {
       bool erased = false;
       for (std::size_t j = 0; j < all_.size(); ++j)
@@ -166,7 +170,7 @@ class by_the_rule {
     }
     return lost;
   }
-  /// What a handler is shown that has seen those.
+  /// Returns the version that a handler reads at a replica that has applied `seen`.
   crdt::dot base_for(const crdt::version_vector& seen) const {
     std::optional<std::size_t> best;
     for (const auto each :
@@ -177,19 +181,19 @@ class by_the_rule {
 
  private:
   template <class F>
-  places living_among(F counts) const {
-    places living;
+  index_list living_among(F counts) const {
+    index_list living;
     for (std::size_t i = 0; i < all_.size(); ++i) {
-      const auto replaces = [&](const concurrent_write& other) {
+      const auto reindex_list = [&](const concurrent_write& other) {
         return counts(other) && other.has_seen(all_[i]);
       };
-      if (counts(all_[i]) && std::ranges::none_of(all_, replaces)) living.push_back(i);
+      if (counts(all_[i]) && std::ranges::none_of(all_, reindex_list)) living.push_back(i);
     }
     return living;
   }
-  bool is_decided(std::size_t count, const crdt::version_vector& everywhere) const {
+  bool is_decided(std::size_t count, const crdt::version_vector& stable) const {
     for (std::size_t i = 0; i < count; ++i) {
-      if (!everywhere.covers(all_[i].id)) return false;
+      if (!stable.covers(all_[i].id)) return false;
       for (auto j = count; j < all_.size(); ++j)
         if (!all_[j].has_seen(all_[i])) return false;
     }
@@ -211,7 +215,7 @@ class by_the_rule {
   const std::vector<concurrent_write>& all_;
 };
 
-/// Writes of three leaders, each of which has seen some of the others'.
+/// Returns random writes of three replicas that synchronize at random moments.
 std::vector<concurrent_write> random_writes(std::mt19937_64& random) {
   std::vector<concurrent_write> all;
   std::map<crdt::origin_id, crdt::version_vector> seen;
@@ -221,7 +225,7 @@ std::vector<concurrent_write> random_writes(std::mt19937_64& random) {
     if (random() % 3 == 0) seen[by].merge(seen[one_of_three()]);
     const crdt::dot id{by, seen[by][by] + 1};
     concurrent_write made{id, {all.size() + 1}, std::to_string(by.value), {}, seen[by]};
-    made.base = by_the_rule{all}.base_for(made.context);
+    made.base = reference_model{all}.base_for(made.context);
     const auto dice = random() % 10;
     made.kind = dice < 7 ? change_kind::put : dice < 9 ? change_kind::erase : change_kind::clear;
     made.resolves_siblings = random() % 8 == 0;
@@ -231,20 +235,56 @@ std::vector<concurrent_write> random_writes(std::mt19937_64& random) {
   return all;
 }
 
-TEST(Contests, AreDecidedAsTheRuleSays) {
+TEST(ConflictResolution, MatchesTheReferenceImplementation) {
   std::mt19937_64 random{1};
   for (int run = 0; run < 5000 && !testing::Test::HasFailure(); ++run) {
     SCOPED_TRACE(run);
     const auto all = random_writes(random);
-    const by_the_rule rule{all};
+    const reference_model rule{all};
     const auto outcome = resolve_conflict(all, all.size());
     EXPECT_EQ(outcome.winner, rule.shown());
     EXPECT_EQ(outcome.lost, rule.lost());
-    crdt::version_vector everywhere;
+    crdt::version_vector stable;
     for (const auto& each : all)
-      if (random() % 2 == 0) everywhere.advance_to(each.id);
-    EXPECT_EQ(count_stable(all, everywhere), rule.decided(everywhere));
+      if (random() % 2 == 0) stable.advance_to(each.id);
+    EXPECT_EQ(count_stable(all, stable), rule.decided(stable));
   }
+}
+
+// Removes a random prefix of the writes, as log compaction does, and passes the remaining history
+// through a checkpoint. A write that the lineage of the winner contains must never be reported.
+TEST(ConflictHistory, AGapNeverMakesASurvivingWriteLost) {
+  std::mt19937_64 random{1};
+  std::size_t reported = 0;
+  for (int run = 0; run < 5000 && !testing::Test::HasFailure(); ++run) {
+    SCOPED_TRACE(run);
+    auto all = random_writes(random);
+    const auto compacted = random() % (all.size() + 1);
+    crdt::version_vector applied;
+    conflict_history original;
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      all[i].metadata = encode(request_metadata{{1}, {i}});
+      applied.advance_to(all[i].id);
+      if (i < compacted)
+        original.add_gap(applied);
+      else
+        original.add_write(all[i]);
+    }
+    std::string checkpoint;
+    original.encode(checkpoint);
+    std::string_view input{checkpoint};
+    conflict_history history;
+    ASSERT_TRUE(history.merge_encoded(input, applied) && input.empty());
+    const reference_model model{all};
+    const auto decision = history.decide(applied, model.base_for(applied));
+    EXPECT_EQ(decision.incomplete, compacted > 0);
+    EXPECT_TRUE(history.is_resolved());
+    const auto lost = model.lost();
+    for (const auto& each : decision.lost)
+      EXPECT_EQ(std::ranges::count(lost, each.write.timestamp.value - 1), 1);
+    if (compacted > 0) reported += decision.lost.size();
+  }
+  EXPECT_GT(reported, 1000u);
 }
 
 }  // namespace

@@ -26,9 +26,6 @@ const std::map<std::string, std::size_t> oversized_classes{
     {"runtime/simulation/world", 31},
 };
 
-/// This folder is split into components in the leaderless redesign.
-constexpr std::string_view awaiting_split = "actors/multi_writer/";
-
 struct class_size {
   std::set<std::string> public_methods;
   std::set<std::string> source_files;  ///< The .cpp files that define member functions.
@@ -83,9 +80,7 @@ void add_member_functions(const source_file& file, class_sizes& classes) {
 }
 
 class_sizes measure_classes(const std::vector<source_file>& files) {
-  const auto is_product = [](const source_file& file) {
-    return file.cpp() && !file.in("tests/") && !file.in(awaiting_split);
-  };
+  const auto is_product = [](const source_file& file) { return file.cpp() && !file.in("tests/"); };
   class_sizes classes;
   for (const auto& file : files)
     if (is_product(file)) add_class_definitions(file, classes);

@@ -45,10 +45,6 @@ constexpr double vague_percent_max = 2.5;
 /// A folder with fewer words of prose is too small for a meaningful rate.
 constexpr std::size_t folder_words_min = 200;
 
-/// Folders whose comments are rewritten together with their code, in the leaderless redesign.
-constexpr std::array<std::string_view, 3> awaiting_rewrite{
-    "actors/leader_leader", "actors/leaderless", "actors/multi_writer"};
-
 /// Splits prose and identifiers, in snake_case or CamelCase, into lowercase words.
 std::vector<std::string> words_of(std::string_view text) {
   std::vector<std::string> words;
@@ -160,7 +156,7 @@ TEST(VaguePronouns, AreRareInEveryFolder) {
   ASSERT_GT(folders["docs"].total, folder_words_min);
 
   for (const auto& [folder, counts] : folders) {
-    if (counts.total < folder_words_min || std::ranges::count(awaiting_rewrite, folder)) continue;
+    if (counts.total < folder_words_min) continue;
     EXPECT_LE(counts.vague_percent(), vague_percent_max)
         << folder << ": repeat the noun instead of a pronoun (CONTRIBUTING.md)";
   }

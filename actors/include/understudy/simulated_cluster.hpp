@@ -77,6 +77,10 @@ struct cluster_options {
   std::uint32_t replicas = 0;
   /// Leaderless only: true selects `coordinator = "client"`.
   bool clients_coordinate = false;
+  /// The default acknowledgement level of the first service. nullopt selects the pattern's default.
+  std::optional<acknowledgement> acknowledge = {};
+  /// Leaderless only: the default read level. If unset, `async` implies local reads.
+  read_policy reads = {};
   /// The number of witnesses, which vote but store no records. The last initial nodes are the
   /// witnesses. Must be less than half of `nodes`.
   std::size_t witnesses = 0;
@@ -154,7 +158,7 @@ class simulated_cluster {
 
   /// Returns the name of the running node that leads `partition` in the highest epoch, or an empty
   /// string if there is no leader. With leader-leader or leaderless replication, returns the first
-  /// node that accepts writes; in a leaderless service, that node executes all requests.
+  /// node that accepts writes.
   std::string leader(std::uint32_t partition = 0) const;
   /// Returns the leader of the highest epoch so far, even if that node is down. Returns nullopt
   /// before the first election.

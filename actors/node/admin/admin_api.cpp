@@ -98,6 +98,15 @@ result<submit_options> parse_submit_options(const http_request& request) {
   return options;
 }
 
+/// In a leaderless service, `reads` selects R, and the request may still write. The default is this
+/// node's configured level, even if the request is forwarded to a node with another setting.
+void adapt_to_leaderless(submit_options& options, const read_policy& configured) {
+  options.read_only = false;
+  if (options.reads.mode != read_policy::kind::configured) return;
+  options.reads.mode = configured.mode;
+  options.reads.staleness = configured.staleness;
+}
+
 /// Returns the response headers for the read-your-writes token, the staleness of the reply and the
 /// ETag.
 http_headers headers_of(const call_outcome& outcome) {
@@ -282,9 +291,8 @@ void admin_api::handle_call(std::string_view target, const http_request& request
       settings->replication == replication_pattern::leader_leader)
     return reject(400, "reads: every node leads " + name +
                            ", so another leader may have a newer write; omit this parameter");
-  // In a leaderless service, `reads` selects R, and the request may still write.
   if (settings != nullptr && settings->replication == replication_pattern::leaderless)
-    (*options).read_only = false;
+    adapt_to_leaderless(*options, settings->reads);
   execute(name, *type, request.body, *options, reply);
 }
 

@@ -40,7 +40,6 @@ struct execute_request {
   std::function<void(call_outcome)> callback;
   submit_options options = {};
 };
-};
 
 actor_key gateway_key(const std::string& service);
 

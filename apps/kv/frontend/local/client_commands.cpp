@@ -170,7 +170,7 @@ constexpr std::string_view client_help_lines[] = {
     "ACKNOWLEDGE [SERVICE|ASYNC|QUORUM|ALL]",
     "    Sets how many replicas must store a write of this connection before the reply: the "
     "service's",
-    "    default, the executing replica only, a majority, or all replicas.",
+    "    default, one replica, a majority, or all replicas.",
     "GETNAME",
     "    Returns the name of this connection.",
     "ID",

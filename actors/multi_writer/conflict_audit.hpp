@@ -1,0 +1,49 @@
+#pragma once
+/// Searches a log for conflicts that the record store has not reported. Pure: no actor, no I/O.
+///
+/// The record store reports a conflict when it applies a concurrent entry. After a restart or a
+/// snapshot transfer, the effect of such an entry may have arrived inside a snapshot instead. The
+/// audit therefore follows each record from its first undecided local write, and suspects the
+/// record unless every later write was built on the previous write. A false suspicion is harmless.
+
+#include "runtime/crdt/records.hpp"
+
+#include <set>
+#include <string>
+#include <unordered_map>
+
+namespace understudy::multi_writer {
+
+class conflict_audit {
+ public:
+  static constexpr std::size_t followed_keys_max = 1'000'000;
+
+  /// `resolved` covers the writes whose conflicts are already decided. `node` is the local node.
+  conflict_audit(const crdt::record_store& records, crdt::version_vector resolved, std::string node)
+      : records_(records), resolved_(std::move(resolved)), node_(std::move(node)) {}
+
+  /// Examines the next entry of the log.
+  void add_entry(const crdt::entry& next);
+  /// Records that a peer's snapshot was installed at this point of the log.
+  void add_snapshot() { has_snapshot_ = has_snapshot_ || !last_writes_.empty(); }
+  /// Ends the audit, and returns the keys of the suspected records.
+  std::set<std::string> finish();
+  /// Returns true if some records were not followed because of `followed_keys_max`.
+  bool is_incomplete() const { return incomplete_; }
+
+ private:
+  struct last_write {
+    crdt::dot id;
+    bool is_put = false;
+  };
+
+  const crdt::record_store& records_;
+  crdt::version_vector resolved_;
+  std::string node_;
+  std::unordered_map<std::string, last_write> last_writes_;
+  std::set<std::string> suspects_;
+  bool has_snapshot_ = false;
+  bool incomplete_ = false;
+};
+
+}  // namespace understudy::multi_writer

@@ -1,139 +1,189 @@
 #pragma once
-/// Clusters of the tutorial's service that nobody leads, and clients that read what they wrote.
+/// Simulated leaderless clusters, and clients of the counter service.
+///
+/// With one partition and a replication factor of 3, nodes a, b and c are the replicas, in this
+/// order of preference. Further nodes run only a coordinator, and normally forward to node a.
 
-#include "tests/leader_leader/cluster_fixture.hpp"
+#include <understudy/testing.hpp>
 
-#include <array>
+#include "actors/node/program.hpp"
+#include "apps/counter/counter_service.hpp"
+#include "tests/testkit/simulated_kv.hpp"
+
+#include <gmock/gmock.h>
+
+#include <algorithm>
 #include <cstdlib>
-#include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
-namespace understudy {
+#include "apps/counter/counter.capnp.h"
 
-/// All tests hold whoever coordinates. UNDERSTUDY_COORDINATOR=client: the clients do.
-inline bool clients_coordinate() {
-  const char* how = std::getenv("UNDERSTUDY_COORDINATOR");
-  return how != nullptr && std::string_view{how} == "client";
+namespace understudy::leaderless {
+
+using counter_call = simulated_call<counter::Total>;
+
+/// The request options for R = W = 1.
+inline const submit_options one_replica{.acknowledge = acknowledgement::async,
+                                        .reads = {read_policy::kind::local}};
+
+/// Returns the options of a leaderless cluster with quorum reads and writes. The environment
+/// variable UNDERSTUDY_COORDINATOR=client selects client-side coordination.
+inline cluster_options leaderless_options(std::size_t nodes, std::uint64_t seed = test_seed(),
+                                          std::uint32_t replicas = 3) {
+  const char* coordinator = std::getenv("UNDERSTUDY_COORDINATOR");
+  return {
+      .nodes = nodes,
+      .seed = seed,
+      .replication = replication_pattern::leaderless,
+      .replicas = replicas,
+      .clients_coordinate = coordinator != nullptr && coordinator == std::string_view{"client"}};
 }
 
-inline cluster_options owners(std::size_t nodes, std::uint64_t seed, std::uint32_t replicas = 3) {
-  return {.nodes = nodes,
-          .seed = seed,
-          .replication = replication_pattern::leaderless,
-          .replicas = replicas,
-          .clients_coordinate = clients_coordinate()};
+/// Returns a cluster whose service has the settings `acknowledge` and `reads`.
+inline simulated_cluster make_cluster(const cluster_options& options, service (*make_service)(),
+                                      acknowledgement acknowledge, const read_policy& reads = {}) {
+  const auto name = make_service().name();
+  auto config = simulated_config(name, options);
+  config.services.front().acknowledge = acknowledge;
+  config.services.front().reads = reads;
+  const auto program = [name, make_service, config](caf::actor_system& system,
+                                                    const node_ptr& node) {
+    return make_program({.name = name, .services = {make_service()}}, config)(system, node);
+  };
+  return {options, node_program{program}, name};
 }
 
-/// The first three nodes own the only partition.
-inline bool owners_begin(simulated_cluster& cluster, duration limit = std::chrono::seconds{5}) {
-  return cluster.advance_until(
-      [&] {
-        return std::ranges::all_of(std::array{"a", "b", "c"},
-                                   [&](const char* node) { return leads(cluster, node); });
-      },
-      limit);
+/// Returns true if a replica on `node` accepts requests.
+inline bool is_serving(simulated_cluster& cluster, const std::string& node) {
+  return std::ranges::any_of(cluster.node(node).replicas(),
+                             [](const auto* each) { return each->view().role == "leader"; });
 }
 
-/// Whether an event has said that.
-inline bool told(simulated_cluster& cluster, const std::string& text) {
+/// Waits until the first `replicas` nodes accept requests, and all coordinators have learned so.
+inline bool wait_until_serving(simulated_cluster& cluster, std::ptrdiff_t replicas = 3,
+                               duration limit = std::chrono::seconds{5}) {
+  const auto all_serve = [&] {
+    return std::all_of(cluster.nodes().begin(), cluster.nodes().begin() + replicas,
+                       [&](const auto& node) { return is_serving(cluster, node); });
+  };
+  if (!cluster.advance_until(all_serve, limit)) return false;
+  cluster.advance(std::chrono::milliseconds{100});
+  return true;
+}
+
+/// Waits until all replicas have the same entries and records.
+inline testing::AssertionResult converges(simulated_cluster& cluster) {
+  if (cluster.advance_until([&] { return cluster.replicas_agree(); }, std::chrono::seconds{10}))
+    return testing::AssertionSuccess();
+  return testing::AssertionFailure() << cluster.describe_divergence();
+}
+
+/// Returns true if a recent log message of any node contains `text`.
+inline bool was_logged(simulated_cluster& cluster, const std::string& text) {
   return cluster.world().timeline().text(2000).find(text) != std::string::npos;
 }
 
-/// Asks again while the outcome is unknown: so ends what was on its way to an owner that
-/// died.
-inline void add_at_last(simulated_cluster& cluster, const std::string& node,
-                        const std::string& name) {
-  for (int tries = 0; tries < 10; ++tries) {
-    auto call = add(cluster, node, name);
-    ASSERT_TRUE(cluster.advance_until([&] { return call.completed(); }, std::chrono::seconds{10}));
-    if (call.done()) return;
-    ASSERT_EQ(call.outcome(), outcome_kind::unknown) << node << ": " << call.error_message();
-  }
-  FAIL() << node << " finds no owner";
+/// Waits for the outcome of `call`, and returns `call`.
+template <class Reply>
+simulated_call<Reply> finish(simulated_cluster& cluster, simulated_call<Reply> call) {
+  EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, std::chrono::seconds{10}));
+  return call;
 }
 
-/// Writes at every node, each time under a new name, and reads each name at one node after another,
-/// whatever became of its write. What was acknowledged, or read once, has to be seen by every read
-/// that is asked later.
-class readers_of_writes {
+/// Returns a request that adds `amount` to the counter `name`.
+inline simulated_client::request_builder add_request(const std::string& name,
+                                                     std::int64_t amount = 1) {
+  return [name, amount](message::Request::Builder request) {
+    request.setType(capnp::typeId<counter::Add>());
+    auto body = request.getBody().initAs<counter::Add>();
+    body.setName(name);
+    body.setAmount(amount);
+  };
+}
+
+/// Submits an increment of the counter `name` at `node`, without advancing time.
+inline counter_call begin_add(simulated_cluster& cluster, const std::string& node,
+                              const std::string& name, const submit_options& options = {}) {
+  return cluster.client_at(node).call_any<counter::Total>(add_request(name), options);
+}
+
+/// Submits a read of the counter `name` at `node`, without advancing time.
+inline counter_call begin_get(simulated_cluster& cluster, const std::string& node,
+                              const std::string& name, const read_policy& reads = {}) {
+  return cluster.client_at(node).call<counter::Get, counter::Total>(
+      [&](counter::Get::Builder request) { request.setName(name); },
+      {.reads = reads, .read_only = true});
+}
+
+/// Waits for `call` and returns the counter's value. Fails the test and returns -1 unless the call
+/// is done.
+inline std::int64_t value_of(simulated_cluster& cluster, const counter_call& call) {
+  EXPECT_TRUE(finish(cluster, call).done()) << call.error_message();
+  return call.done() ? call.reply().getValue() : -1;
+}
+
+/// Increments the counter `name` at `node`, and returns the new value as value_of() does.
+inline std::int64_t add(simulated_cluster& cluster, const std::string& node,
+                        const std::string& name, const submit_options& options = {}) {
+  SCOPED_TRACE("add at " + node);
+  return value_of(cluster, begin_add(cluster, node, name, options));
+}
+
+/// Reads the counter `name` at `node`, and returns the value as value_of() does.
+inline std::int64_t get(simulated_cluster& cluster, const std::string& node,
+                        const std::string& name, const read_policy& reads = {}) {
+  SCOPED_TRACE("get at " + node);
+  return value_of(cluster, begin_get(cluster, node, name, reads));
+}
+
+/// Waits for `call`, and returns the outcome as "done", "rejected: TEXT" or "unknown: TEXT".
+template <class Reply>
+std::string outcome_of(simulated_cluster& cluster, const simulated_call<Reply>& call) {
+  if (finish(cluster, call).done()) return "done";
+  return (call.outcome() == outcome_kind::rejected ? "rejected: " : "unknown: ") +
+         call.error_message();
+}
+
+/// Increments the counter "x" every 5 ms at each of the given nodes, and counts the outcomes.
+class increment_load {
  public:
-  explicit readers_of_writes(simulated_cluster& cluster) : cluster_(cluster) {
-    cluster.run_every(std::chrono::milliseconds{20}, [this] {
-      look();
-      for (const auto& node : cluster_.nodes())
-        if (!over_ && cluster_.node(node).running()) write(node);
-      return !over_ || !written_.empty();
+  increment_load(simulated_cluster& cluster, std::vector<std::string> nodes) : cluster_(cluster) {
+    cluster.run_every(std::chrono::milliseconds{5}, [this, nodes = std::move(nodes)] {
+      if (stopped_) return false;
+      for (const auto& node : nodes) calls_.push_back(begin_add(cluster_, node, "x"));
+      return true;
     });
   }
-  void end() { over_ = true; }
-  std::size_t acknowledged() const { return acknowledged_; }
-  std::size_t seen() const { return seen_; }
-  /// Reads of what was executed twice.
-  std::size_t twice() const { return twice_; }
 
-  /// Reads that missed what they had to see.
-  const std::vector<std::string>& missed() const { return missed_; }
+  /// Stops the load and waits for all outcomes.
+  void stop() {
+    stopped_ = true;
+    for (const auto& each : calls_) finish(cluster_, each);
+  }
+  std::int64_t count(outcome_kind kind) const {
+    return std::ranges::count(calls_, kind, &counter_call::outcome);
+  }
+  /// Returns the error message of the first call that is not done, or an empty string.
+  std::string first_error() const {
+    const auto failed = std::ranges::find_if_not(calls_, &counter_call::done);
+    return failed == calls_.end() ? "" : failed->error_message();
+  }
+  /// Expects that the counter at `node` has every acknowledged increment exactly once, every
+  /// unknown increment at most once, and no rejected increment.
+  void expect_total_at(const std::string& node) {
+    const auto total = get(cluster_, node, "x");
+    EXPECT_GT(count(outcome_kind::done), 0);
+    EXPECT_GE(total, count(outcome_kind::done));
+    EXPECT_LE(total, count(outcome_kind::done) + count(outcome_kind::unknown));
+  }
 
  private:
-  using total = simulated_call<counter::Total>;
-  struct written {
-    std::string name;
-    total write;
-    std::size_t next;  ///< node to read at
-    std::optional<total> read = {};
-    std::string read_at = {};
-    bool certain = false;     ///< acknowledged, or read
-    bool has_to_see = false;  ///< the present read
-    unsigned reads = 0;
-  };
-  void write(const std::string& node) {
-    const auto name = node + std::to_string(names_);
-    written_.push_back({name, add(cluster_, node, name), names_++});
-  }
-  void look() {
-    for (auto& each : written_) {
-      if (!each.write.completed()) continue;
-      if (each.reads == 0 && each.write.done()) {
-        each.certain = true;
-        ++acknowledged_;
-      }
-      if (each.read && each.read->completed()) take(each);
-      if (!each.read) read(each);
-    }
-    std::erase_if(written_, [](const written& each) { return each.reads > 8; });
-  }
-  void read(written& what) {
-    ++what.reads;
-    what.read_at = cluster_.nodes()[what.next++ % cluster_.nodes().size()];
-    if (!cluster_.node(what.read_at).running()) return;
-    what.has_to_see = what.certain;
-    what.read = cluster_.client_at(what.read_at)
-                    .call<counter::Get, counter::Total>(
-                        [&](counter::Get::Builder to) { to.setName(what.name); });
-  }
-  void take(written& what) {
-    const auto read = *std::exchange(what.read, std::nullopt);
-    if (!read.done()) return;
-    // Two owners may have executed it, during a cut: then it was added twice.
-    const auto value = read.reply().getValue();
-    const bool there = value > 0;
-    if (there) ++seen_;
-    if (value > 1) ++twice_;
-    if (what.has_to_see && !there) missed_.push_back(what.name + " at " + what.read_at);
-
-    what.certain = what.certain || there;
-  }
-
   simulated_cluster& cluster_;
-  std::size_t names_ = 0;
-  std::size_t acknowledged_ = 0;
-  std::size_t seen_ = 0;
-  std::size_t twice_ = 0;
-
-  std::vector<written> written_;
-  std::vector<std::string> missed_;
-  bool over_ = false;
+  std::vector<counter_call> calls_;
+  bool stopped_ = false;
 };
 
-}  // namespace understudy
+}  // namespace understudy::leaderless

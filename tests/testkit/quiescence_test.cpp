@@ -182,6 +182,7 @@ TEST_F(QuiescentGroups, QuiesceOnlyAfterAllFollowersKnowTheCommitIndex) {
   auto added = add(leader, 2, {.acknowledge = acknowledgement::async});
   cluster_.advance(3s);
   EXPECT_TRUE(added.done()) << added.error_message();
+  EXPECT_GT(heartbeats_during(1s), 0u);
   for (const auto& name : cluster_.nodes()) cluster_.node(name).disk().unhang();
   cluster_.advance(3s);
   EXPECT_EQ(cluster_.describe_divergence(), "");

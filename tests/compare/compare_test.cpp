@@ -19,7 +19,8 @@ using testing::HasSubstr;
 constexpr auto async = "leader-follower async, active-active";
 constexpr auto quorum = "leader-follower quorum, active-active";
 constexpr auto leader_leader = "leader-leader, active-active";
-constexpr auto leaderless_async = "leaderless async, active-active";
+constexpr auto leaderless_local = "leaderless R=W=1, active-active";
+constexpr auto leaderless_clients = "leaderless by clients, active-active";
 constexpr auto leaderless_quorum = "leaderless quorum, active-active";
 
 workload load_of_counters(const std::string& named = "counter-") {
@@ -129,19 +130,33 @@ TEST(Compare, ReportsNoLostWritesForMergedRecords) {
   EXPECT_EQ(table[leader_leader].lost + table[leader_leader].duplicated, 0u);
 }
 
-// The executing replica is partitioned with a third of the clients. Without a majority, that
-// replica sends no replies, so no read is stale. The other clients continue with the next replica.
-TEST(Compare, LeaderlessIsAvailableOnlyOnTheMajoritySide) {
+// One replica is partitioned with a third of the clients. That replica has no quorum, so it serves
+// no stale reads. The clients of the other two replicas continue.
+TEST(Compare, LeaderlessQuorumsAreAvailableOnlyOnTheMajoritySide) {
   auto split = counters({leader_fault(fault_kind::partition, 2s)});
-  split.name_filters = {"leaderless"};
+  split.name_filters = {leaderless_quorum, leaderless_clients};
   const auto table = run(split);
-  for (const auto* strategy : {leaderless_async, leaderless_quorum}) {
+  for (const auto* strategy : {leaderless_quorum, leaderless_clients}) {
     EXPECT_GT(table[strategy].longest_outage, 1500ms) << strategy;
     EXPECT_GT(table[strategy].answered, table[strategy].requests / 2) << strategy;
-    EXPECT_EQ(table[strategy].lost + table[strategy].stale_reads + table[strategy].duplicated, 0u)
-        << strategy;
+    EXPECT_EQ(table[strategy].lost, 0u) << strategy;
+    EXPECT_EQ(table[strategy].stale_reads, 0u) << strategy;
+    EXPECT_EQ(table[strategy].duplicated, 0u) << strategy;
   }
-  EXPECT_LT(table[leaderless_async].percentile(0.5), table[leaderless_quorum].percentile(0.5));
+}
+
+// With R = W = 1, both sides of the partition answer all requests. The price is stale reads and
+// conflicts. Additions merge, so no write is lost.
+TEST(Compare, LeaderlessWithoutQuorumsIsAvailableOnBothSides) {
+  auto split = counters({leader_fault(fault_kind::partition, 2s)});
+  split.name_filters = {leaderless_local, leaderless_quorum};
+  const auto table = run(split);
+  const auto& local = table[leaderless_local];
+  EXPECT_EQ(local.answered, local.requests);
+  EXPECT_GT(local.conflicts, 0u);
+  EXPECT_GT(local.stale_reads, 0u);
+  EXPECT_EQ(local.lost + local.duplicated, 0u);
+  EXPECT_LT(local.percentile(0.5), table[leaderless_quorum].percentile(0.5));
 }
 
 // Every node stores the name of a counter, and each write sends the name to two other nodes.

@@ -27,8 +27,8 @@ constexpr std::array<replication_option, 8> replication_options{{
      replication_pattern::leader_follower, acknowledgement::all},
     {"leader-leader", "every node acknowledges writes locally and replicates them asynchronously",
      replication_pattern::leader_leader, acknowledgement::async},
-    {"leaderless async",
-     "quorum reads, W=1: a write is acknowledged once one replica has stored it",
+    // Without a `reads` setting, `acknowledge = "async"` selects local reads.
+    {"leaderless R=W=1", "local reads, and a write is acknowledged once one replica has stored it",
      replication_pattern::leaderless, acknowledgement::async},
     {"leaderless quorum",
      "quorum reads and writes: a write is acknowledged once a majority has stored it",

@@ -162,10 +162,7 @@ std::optional<role_report> understudy_system::decode_status(std::size_t,
   role_report found;
   for (const auto each : status.asReader().getServices()) {
     const std::string_view name = each.getName().cStr();
-    // The timeline shows the executing replica of a leaderless service as the leader.
-    const bool executes =
-        each.getRole() == "replica" && each.getLeader() == status.asReader().getNode();
-    if (name == service_.name()) found.role = executes ? "leader" : each.getRole().cStr();
+    if (name == service_.name()) found.role = each.getRole().cStr();
     if (name != group) continue;
     found.leader = index_of(each.getLeader().cStr());
     found.epoch = each.getEpoch();

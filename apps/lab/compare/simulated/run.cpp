@@ -107,12 +107,14 @@ bool is_partitioned(simulated_cluster& cluster, std::size_t node) {
   return !can_send || !can_receive;
 }
 
-std::string role_of(simulated_cluster& cluster, std::size_t node) {
+std::string role_of(simulated_cluster& cluster, const combination& combo, std::size_t node) {
   const auto& host = cluster.node(cluster.nodes()[node]);
   if (!host.running()) return "down";
   if (host.paused()) return "hung";
   std::string role = "ready";
   for (const auto* replica : host.replicas()) role = replica->view().role;
+  // The simulator calls every replica that accepts writes a leader.
+  if (combo.replication == replication_pattern::leaderless && role == "leader") role = "replica";
   return is_partitioned(cluster, node) ? role + ", partitioned" : role;
 }
 
@@ -140,9 +142,9 @@ run_record run_simulated(const experiment& spec, const combination& combo, const
   run_record record;
   const auto started_at = cluster.now();
   const auto roles = std::make_shared<role_log>(spec.nodes);
-  cluster.run_every(10ms, [&cluster, started_at, roles] {
+  cluster.run_every(10ms, [&cluster, combo, started_at, roles] {
     for (std::size_t i = 0; i < cluster.nodes().size(); ++i)
-      roles->record(i, role_of(cluster, i), cluster.now() - started_at);
+      roles->record(i, role_of(cluster, combo, i), cluster.now() - started_at);
     return true;
   });
   testbed.clients().start();

@@ -3,6 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "actors/client/service_client.hpp"
+#include "runtime/crdt/version_vector.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <caf/send.hpp>
@@ -10,6 +11,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -92,8 +94,9 @@ class ServiceClient : public testing::Test {
       opened.setSession(session);
     });
   }
-  std::uint64_t submit(std::size_t count = 1) {
-    const auto first = client_->submit(count, [](std::size_t, message::Request::Builder) {});
+  std::uint64_t submit(std::size_t count = 1, const submit_options& options = {}) {
+    const auto first = client_->submit(
+        count, [](std::size_t, message::Request::Builder) {}, 16, options);
     test_node_.run();
     return first.value;
   }
@@ -107,46 +110,75 @@ class ServiceClient : public testing::Test {
       reply.setReason(reason);
     });
   }
-  void set_leader(const std::string& leader, const std::vector<std::string>& replica_names = {}) {
+  void set_leader(const std::string& leader) {
     deliver<message::LeaderChanged>([&](message::LeaderChanged::Builder changed) {
       changed.setLeader(leader.empty() ? 0 : node_id_of(leader).value);
-      // A change of executor among replicas is not a failure.
-      changed.setGraceful(!replica_names.empty());
-      auto all = changed.initReplicas(static_cast<unsigned>(replica_names.size()));
-      for (unsigned i = 0; i < all.size(); ++i) all.set(i, node_id_of(replica_names[i]).value);
     });
   }
-  /// Acknowledges that `replica_name` has stored the request's log entry on disk. The write quorum
-  /// is 2.
-  void send_ack(const std::string& replica_name, std::uint64_t sequence, std::uint64_t entry) {
+  /// Announces the routing of a leaderless service. All replicas have the given incarnation.
+  void set_routing(const std::string& executor, const std::vector<std::string>& running,
+                   bool client_coordinates = true, std::uint64_t incarnation = 1) {
+    deliver<message::LeaderChanged>([&](message::LeaderChanged::Builder changed) {
+      const auto fill = [&](message::ReplicaId::Builder replica, const std::string& name) {
+        replica.setNode(node_id_of(name).value);
+        replica.setIncarnation(incarnation);
+      };
+      changed.setGraceful(true);
+      auto routing = changed.initRouting();
+      routing.setClientCoordinates(client_coordinates);
+      routing.setUnavailable(running.empty());
+      if (!executor.empty()) fill(routing.initExecutor(), executor);
+      auto replicas = routing.initReplicas(static_cast<unsigned>(running.size()));
+      for (unsigned i = 0; i < replicas.size(); ++i) fill(replicas[i], running[i]);
+    });
+  }
+  /// Sends a reply from b that is final once two replicas have stored `entry`.
+  void send_held_reply(std::uint64_t sequence, std::uint64_t entry) {
     deliver<message::ReplyBatch>(
         [&](message::ReplyBatch::Builder batch) {
           batch.setSession(70);
           batch.setAcksRequired(2);
-          auto reply = batch.initReplies(1)[0];
-          reply.setSequence(sequence);
-          reply.setEntryId(entry);
+          batch.setEntryOrigin(origin);
+          batch.setEntryNumber(entry);
+          batch.initReplies(1)[0].setSequence(sequence);
         },
-        replica_name);
+        "b");
   }
-  /// Returns the messages sent to other nodes since the previous call. For example, "c: b executes
+  /// Acknowledges that `replica` has stored all entries up to `entry`.
+  void send_ack(const std::string& replica, std::uint64_t entry, std::uint64_t incarnation = 1) {
+    crdt::version_vector durable;
+    durable.advance_to({{origin}, entry});
+    std::string bytes;
+    durable.encode(bytes);
+    deliver<message::WriteAck>(
+        [&](message::WriteAck::Builder ack) {
+          ack.setIncarnation(incarnation);
+          ack.setDurableVector(kj::arrayPtr(bytes.data(), bytes.size()).asBytes());
+        },
+        replica);
+  }
+  /// Returns the batches sent to other nodes since the previous call. For example, "c: b executes
   /// 1" is a batch sent to c that names b as the executor of request 1.
   std::vector<std::string> sent_to_others() {
     std::vector<std::string> found;
-    for (const auto& [to, f] : std::exchange(test_node_.network().sent, {})) {
-      opened_frame opened{f};
-      auto text = test_node_.node()->name_of(to) + ": ";
-      if (f.type() == capnp::typeId<message::SubmitBatch>()) {
-        const auto batch = opened.body<message::SubmitBatch>();
-        text += test_node_.node()->name_of({batch.getExecutor()}) + " executes";
-        for (auto each : batch.getRequests()) text += " " + std::to_string(each.getSequence());
-      } else if (f.type() == capnp::typeId<message::ExecuteStandby>()) {
-        text +=
-            "execute " + std::to_string(opened.body<message::ExecuteStandby>().getFirstSequence());
-      }
-      found.push_back(text);
-    }
+    for (const auto& [to, each] : std::exchange(test_node_.network().sent, {}))
+      found.push_back(test_node_.node()->name_of(to) + ": " + describe_batch(each));
     return found;
+  }
+  /// Returns the distinct batches sent to the local node since the previous call.
+  std::set<std::string> sent_locally() {
+    std::set<std::string> found;
+    for (const auto& each : std::exchange(frames_, {}))
+      if (each.type() == capnp::typeId<message::SubmitBatch>()) found.insert(describe_batch(each));
+    return found;
+  }
+  std::string describe_batch(const frame& encoded) {
+    opened_frame opened{encoded};
+    const auto batch = opened.body<message::SubmitBatch>();
+    const node_id executor{batch.getExecutor().getNode()};
+    auto text = (executor.is_none() ? "any" : test_node_.node()->name_of(executor)) + " executes";
+    for (auto each : batch.getRequests()) text += " " + std::to_string(each.getSequence());
+    return text;
   }
   std::size_t batches_sent() const {
     return static_cast<std::size_t>(std::count_if(frames_.begin(), frames_.end(), [](auto& f) {
@@ -167,6 +199,8 @@ class ServiceClient : public testing::Test {
     sequences.erase(std::unique(sequences.begin(), sequences.end()), sequences.end());
     return sequences;
   }
+
+  static constexpr std::uint64_t origin = 9;  ///< The origin of all acknowledged entries.
 
   manual_node test_node_;
   std::vector<frame> frames_;
@@ -256,62 +290,97 @@ TEST_F(ServiceClient, DoesNotSendPoisonRequestToThirdLeader) {
   EXPECT_EQ(sent_in_session(70), (std::vector{request, next}));
 }
 
-using texts = std::vector<std::string>;
+// -- Leaderless replication. The client runs on node a.
 
-// Leaderless replication with coordinator = "client". The client runs on node a, which is also a
-// replica.
+using texts = std::vector<std::string>;
+using text_set = std::set<std::string>;
+
+TEST_F(ServiceClient, SendsOnlyToTheLocalCoordinatorByDefault) {
+  open(70);
+  set_routing("b", {"b", "c"}, /*client_coordinates=*/false);
+  submit();
+  EXPECT_EQ(sent_locally(), text_set{"b executes 1"});
+  EXPECT_EQ(sent_to_others(), texts{});
+}
+
 TEST_F(ServiceClient, SendsToAllReplicasAndWaitsForWriteQuorum) {
   open(70);
-  set_leader("b", {"a", "b", "c"});
+  set_routing("b", {"a", "b", "c"});
   const auto request = submit();
   EXPECT_EQ(sent_to_others(), (texts{"b: b executes 1", "c: b executes 1"}));
-  EXPECT_EQ(batches_sent(), 1u) << "one batch to the local replica";
-  send_ack("b", request, 50);
-  EXPECT_TRUE(completed_.empty());
-  send_ack("a", request, 50);
+  EXPECT_EQ(sent_locally(), text_set{"b executes 1"});
+  send_held_reply(request, 50);
+  for (int i = 0; i < 2; ++i) send_ack("b", 50);
+  EXPECT_TRUE(completed_.empty()) << "a replica counts once";
+  send_ack("a", 49);
+  EXPECT_TRUE(completed_.empty()) << "a has stored only earlier entries";
+  send_ack("c", 50, /*incarnation=*/2);
+  EXPECT_TRUE(completed_.empty()) << "that incarnation of c is not known to be running";
+  send_ack("a", 51);
   EXPECT_EQ(completed_, (outcomes{{request, outcome_kind::done}}));
 }
 
-TEST_F(ServiceClient, AsksNextExecutorToExecuteItsStandbyCopy) {
+TEST_F(ServiceClient, CountsAcknowledgementsThatOvertakeTheReply) {
   open(70);
-  set_leader("b", {"a", "b", "c"});
-  test_node_.advance(std::chrono::milliseconds{1});
+  set_routing("b", {"a", "b", "c"});
+  const auto request = submit();
+  for (const auto* replica : {"a", "c"}) send_ack(replica, 50);
+  EXPECT_TRUE(completed_.empty());
+  send_held_reply(request, 50);
+  EXPECT_EQ(completed_, (outcomes{{request, outcome_kind::done}}));
+}
+
+// Node c may have lost its disk since the acknowledgement.
+TEST_F(ServiceClient, ForgetsAcknowledgementsOfFailedReplicas) {
+  open(70);
+  set_routing("b", {"a", "b", "c"});
+  const auto request = submit();
+  send_held_reply(request, 50);
+  send_ack("c", 50);
+  set_routing("b", {"a", "b"});
+  send_ack("b", 50);
+  EXPECT_TRUE(completed_.empty());
+  test_node_.advance(std::chrono::seconds{6});
+  EXPECT_EQ(completed_, (outcomes{{request, outcome_kind::unknown}}));
+}
+
+TEST_F(ServiceClient, RetriesWritesOnlyAtTheOriginalReplica) {
+  open(70);
+  set_routing("b", {"b", "c"});
   submit();
-  (void)sent_to_others();
-  set_leader("c", {"a", "c"});
-  EXPECT_EQ(sent_to_others(), texts{"c: execute 1"});
+  (void)sent_locally();
+  set_routing("c", {"b", "c"});
+  submit();
+  test_node_.advance(std::chrono::seconds{2});
+  EXPECT_EQ(sent_locally(), (text_set{"b executes 1", "c executes 2"}));
+}
+
+TEST_F(ServiceClient, ReportsWritesAsUnknownAndRetriesReadsWhenTheReplicaFails) {
+  open(70);
+  set_routing("b", {"b", "c"});
+  const auto write = submit();
+  submit(1, {.read_only = true});
+  (void)sent_locally();
+  set_routing("c", {"c"});
+  EXPECT_EQ(completed_, (outcomes{{write, outcome_kind::unknown}}));
+  EXPECT_EQ(sent_locally(), text_set{"any executes 2"});
+}
+
+TEST_F(ServiceClient, ReportsWritesAsUnknownWhenTheReplicaRestarts) {
+  open(70);
+  set_routing("b", {"b", "c"});
+  const auto write = submit();
+  set_routing("b", {"b", "c"}, /*client_coordinates=*/true, /*incarnation=*/2);
+  EXPECT_EQ(completed_, (outcomes{{write, outcome_kind::unknown}}));
+}
+
+TEST_F(ServiceClient, RejectsWritesWhenNoReplicaIsReachable) {
+  open(70);
+  set_routing("", {});
+  const auto write = submit();
   test_node_.advance(std::chrono::seconds{1});
-  EXPECT_EQ(sent_to_others().front(), "c: c executes 1") << "an unanswered request must be resent";
-}
-
-// Node b was the original executor of the request, so b keeps no standby copy.
-TEST_F(ServiceClient, ResendsFullRequestToOriginalExecutor) {
-  open(70);
-  set_leader("b", {"a", "b", "c"});
-  test_node_.advance(std::chrono::milliseconds{1});
-  submit();
-  set_leader("c", {"a", "b", "c"});
-  (void)sent_to_others();
-  set_leader("b", {"a", "b", "c"});
-  EXPECT_EQ(sent_to_others(), (texts{"b: b executes 1", "c: b executes 1"}));
-}
-
-// Node c was not serving when request 1 was sent, and so has no standby copy. The standby copy of
-// the second batch contains request 2, which the caller already knows as rejected. The client must
-// resend requests 1 and 3 in full.
-TEST_F(ServiceClient, ResendsInFullWhenStandbyCopyIsMissingOrStale) {
-  open(70);
-  set_leader("b", {"a", "b"});
-  test_node_.advance(std::chrono::milliseconds{1});
-  submit();
-  set_leader("b", {"a", "b", "c"});
-  test_node_.advance(std::chrono::milliseconds{1});
-  const auto rejected_request = submit(2);
-  send_reply(70, rejected_request, message::Outcome::REJECTED, message::Reason::DISK_FULL);
-  ASSERT_EQ(completed_, (outcomes{{rejected_request, outcome_kind::rejected}}));
-  (void)sent_to_others();
-  set_leader("c", {"a", "c"});
-  EXPECT_EQ(sent_to_others(), (texts{"c: c executes 1", "c: c executes 3"}));
+  EXPECT_EQ(completed_, (outcomes{{write, outcome_kind::rejected}}));
+  EXPECT_EQ(batches_sent(), 0u);
 }
 
 }  // namespace

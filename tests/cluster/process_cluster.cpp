@@ -1,5 +1,6 @@
 #include "tests/cluster/process_cluster.hpp"
 
+#include <algorithm>
 #include <arpa/inet.h>
 #include <cstdio>
 #include <cstdlib>
@@ -196,8 +197,12 @@ std::string process_cluster::wait_for_leader(std::chrono::milliseconds limit) co
   return leader;
 }
 
-std::string process_cluster::wait_for_first_replica() const {
-  return eventually([this] { return wait_for_leader() == nodes_.front(); }) ? nodes_.front() : "";
+bool process_cluster::wait_until_ready() const {
+  return eventually([this] {
+    return std::ranges::all_of(pids_, [this](const auto& each) {
+      return http_get(each.first, "/readyz").find(" 200 ") != std::string::npos;
+    });
+  });
 }
 
 std::string process_cluster::http_get(const std::string& node, const std::string& path) const {

@@ -55,10 +55,8 @@ class process_cluster {
 
   /// Returns the running node that a majority of the nodes reports as leader, or "" on timeout.
   std::string wait_for_leader(std::chrono::milliseconds limit = std::chrono::seconds{30}) const;
-  /// For leaderless replication: waits until the first node executes the requests, and returns that
-  /// node, or "" on timeout. Right after startup, wait_for_leader() may return a replica that
-  /// executes requests only briefly.
-  std::string wait_for_first_replica() const;
+  /// Waits until /readyz succeeds on all running nodes. Returns false on timeout.
+  bool wait_until_ready() const;
   struct command_result {
     int code;
     std::string output;

@@ -227,6 +227,9 @@ TEST(ConfigError, RejectsKeysThatConflictWithOrRequireLeaderless) {
   EXPECT_EQ(error("witnesses = [\"a\"]\n"),
             "demo.toml:5: service.kv.witnesses: replication = \"leaderless\" has no elections; "
             "remove this key");
+  EXPECT_EQ(error("read_lease = true\n"),
+            "demo.toml:5: service.kv.read_lease: needs replication = \"leader-follower\"; remove "
+            "this key");
   EXPECT_EQ(after_cluster("replicas = 3\n"),
             "demo.toml:4: service.kv.replicas: needs replication = \"leaderless\"; otherwise every "
             "node stores all partitions; remove this key");

@@ -168,4 +168,21 @@ TEST(Config, ParsesLeaderlessReplicasAndCoordinator) {
   EXPECT_FALSE(parse_with("3")) << "there are two nodes";
 }
 
+TEST(Config, DerivesLeaderlessReadLevelFromAcknowledge) {
+  using level = understudy::read_policy::kind;
+  const auto level_with = [](const std::string& lines) {
+    auto config = understudy::parse_config(
+        "[cluster]\nname = \"demo\"\n[service.kv]\nreplication = \"leaderless\"\n" + lines +
+            "[[node]]\nname = \"a\"\naddress = \"127.0.0.1:7101\"\nadmin = \"127.0.0.1:8101\"\n"
+            "data = \"a\"\n",
+        "demo.toml", kv_schema);
+    EXPECT_TRUE(config) << config.error().text;
+    return config ? config->services.front().reads.mode : level::configured;
+  };
+  EXPECT_EQ(level_with(""), level::linearizable);
+  EXPECT_EQ(level_with("acknowledge = \"all\"\n"), level::linearizable);
+  EXPECT_EQ(level_with("acknowledge = \"async\"\n"), level::local);
+  EXPECT_EQ(level_with("acknowledge = \"async\"\nreads = \"quorum\"\n"), level::linearizable);
+}
+
 }  // namespace

@@ -114,7 +114,7 @@ std::optional<std::string> list_history::check_key(
   for (const auto* o : done) {
     if (!std::equal(o->seen.begin(), o->seen.end(), longest.begin()))
       return key + ": two requests saw different orders";
-    if (o->reads.mode != read_policy::kind::linearizable) continue;
+    if (!o->reads.allows_writes()) continue;
     const bool appended = !o->seen.empty() && o->seen.back() == o->item;
     if (o->conditional && !appended) {
       if (o->seen.size() % 2 == 0)
@@ -131,7 +131,7 @@ std::optional<std::string> list_history::check_key(
   const auto answered = done;
   std::vector<const operation*> stale;
   std::erase_if(done, [&](const operation* o) {
-    if (o->reads.mode == read_policy::kind::linearizable) return false;
+    if (o->reads.allows_writes()) return false;
     stale.push_back(o);
     return true;
   });

@@ -62,8 +62,8 @@ TEST(StalenessBound, ServesReadAccordingToPolicy) {
 }
 
 TEST(ReadPolicy, ParsesAndFormatsText) {
-  EXPECT_EQ(parse_read_policy("linearizable"), read_policy{});
-  EXPECT_EQ(parse_read_policy("quorum"), read_policy{});
+  EXPECT_EQ(parse_read_policy("linearizable"), (read_policy{.mode = kind::linearizable}));
+  EXPECT_EQ(parse_read_policy("quorum"), (read_policy{.mode = kind::linearizable}));
   EXPECT_EQ(parse_read_policy("all"), (read_policy{.mode = kind::all}));
   EXPECT_EQ(parse_read_policy("local"), (read_policy{.mode = kind::local}));
   EXPECT_EQ(parse_read_policy("50ms"), within(50ms));

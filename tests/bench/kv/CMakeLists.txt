@@ -12,9 +12,10 @@ understudy_benchmark(kv_failover_bench
   SOURCES failover_bench.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
   LINK ${HIREDIS_LIBRARY} Threads::Threads)
 understudy_benchmark(kv_leaderless_bench
-  SOURCES leaderless_bench.cpp client_quorum_load.cpp etcd_members.cpp load_series.cpp closed_loop.cpp
+  SOURCES leaderless_bench.cpp client_quorum_load.cpp etcd_members.cpp closed_loop.cpp
           ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp ${PROJECT_SOURCE_DIR}/tests/kv/redis_process.cpp
-  LINK ${HIREDIS_LIBRARY} Threads::Threads)
+          ${PROJECT_SOURCE_DIR}/tests/support/network_namespaces.cpp
+  LINK ${HIREDIS_LIBRARY} GTest::gtest Threads::Threads)
 understudy_benchmark(kv_stall_bench
   SOURCES stall_bench.cpp closed_loop.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
   LINK Threads::Threads)

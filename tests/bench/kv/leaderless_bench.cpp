@@ -1,35 +1,44 @@
-// Compares leaderless replication with leader-follower replication and with baselines in the same
-// run. Each system runs as three processes on loopback.
+// Measures the throughput and the availability of leaderless replication with three processes.
 //
-// Usage: kv_leaderless_bench [gaps|rates]... [ROUNDS=6] [PROFILE=local]
+// Usage: kv_leaderless_bench [rates|gaps|throttle]... [ROUNDS] [baselines]
 //
-//   gaps   The longest time between two successful writes when the node that executes the requests
-//          is killed or paused (SIGSTOP). One client at each other node writes continuously. Covers
-//          leaderless, leaderless with client coordination, leader-follower and etcd. "from" is the
-//          start of the worst gap relative to the fault. A gap that starts long before or after the
-//          fault has another cause, such as the disk that the nodes share.
-//   rates  The throughput of SETs and GETs with majority quorums and synced disks. The baselines
-//          are leader-follower and, for SETs, three independent Redis servers whose client writes
-//          to all and waits for two. Prints the medians of the rounds, each with new processes.
+//   rates      SET and GET throughput of 64 clients that are spread over all nodes. Compares
+//              leaderless quorums with leader-follower, and R = W = 1 with leader-leader. Prints
+//              the medians of the rounds (default 5, 10 s each), each with new processes.
+//   gaps       The longest time between two successful writes at the other two nodes when one node
+//              is killed or paused (SIGSTOP). Prints the median of the rounds (default 9, 9 s each)
+//              for each node. "from" is the start of the worst gap relative to the fault. A gap
+//              that starts long before or after the fault has another cause, such as the shared
+//              disk.
+//   throttle   The write rate at the other two nodes before and while the link of one node is
+//              limited to 1 Mbit/s. Prints the median of the rounds (default 3, 20 s each) for each
+//              node. Requires root, because the nodes run in network namespaces.
+//   baselines  Adds client coordination, leader-follower and etcd to `gaps`. Adds three independent
+//              Redis servers, whose client writes to all and waits for two, to `rates`.
 //
-// Without arguments, both measurements run. A round takes about a minute.
+// Without a subcommand, all three run. All clusters use the profile `lan` and sync their disks.
 #include "tests/bench/kv/client_quorum_load.hpp"
+#include "tests/bench/kv/closed_loop.hpp"
 #include "tests/bench/kv/etcd_members.hpp"
-#include "tests/bench/kv/load_series.hpp"
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 #include "tests/kv/redis_process.hpp"
 #include "tests/live/temporary_directory.hpp"
+#include "tests/support/network_namespaces.hpp"
 
 #include <algorithm>
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <functional>
+#include <future>
 #include <map>
 #include <memory>
+#include <set>
 #include <signal.h>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <vector>
@@ -40,22 +49,42 @@ using namespace std::chrono_literals;
 using clock_type = std::chrono::steady_clock;
 using understudy::test::process_cluster;
 
-int rounds = 6;
-std::string profile = "local";
+using understudy::bench::load_options;
+using understudy::test::netns_guard;
+using understudy::test::network_namespaces;
+
+const std::vector<std::string> node_names{"a", "b", "c"};
+
+/// A named configuration of the kv service.
+struct setup {
+  std::string name;
+  std::string service;
+};
+const setup quorum{"leaderless quorum", "replication = \"leaderless\"\n"};
+const setup no_quorum{"leaderless R=W=1", quorum.service + "acknowledge = \"async\"\n"};
+const setup by_clients{"leaderless by clients", quorum.service + "coordinator = \"client\"\n"};
+const setup leader_follower{"leader-follower", "replication = \"leader-follower\"\n"};
+const setup leader_leader{"leader-leader", "replication = \"leader-leader\"\n"};
 
 double median(std::vector<double> all) {
   std::ranges::sort(all);
   return all.empty() ? 0 : (all[(all.size() - 1) / 2] + all[all.size() / 2]) / 2;
 }
 
-/// Starts a cluster. The value "clients" selects leaderless replication with client coordination.
-std::unique_ptr<process_cluster> start_kv(const std::string& replication) {
-  const auto settings =
-      replication == "clients" ? "leaderless\"\ncoordinator = \"client" : replication;
-  auto cluster = std::make_unique<process_cluster>(
-      std::vector<std::string>{"a", "b", "c"}, "",
-      "acknowledge = \"quorum\"\nreplication = \"" + settings + "\"\n", profile);
+void wait_for_writes(const process_cluster& cluster, const std::string& node) {
+  const auto accepts_write = [&] {
+    understudy::test::redis_client client{cluster.redis_port(node), 10'000};
+    return client.run({"SET", "up", node}).text == "OK";
+  };
+  if (!understudy::test::eventually(accepts_write))
+    throw std::runtime_error{node + " accepts no writes:\n" + cluster.output(node)};
+}
+
+std::unique_ptr<process_cluster> start_kv(const setup& chosen) {
+  auto cluster = std::make_unique<process_cluster>(node_names, "", chosen.service, "lan");
   cluster->start_all();
+  (void)cluster->wait_until_ready();
+  for (const auto& node : node_names) wait_for_writes(*cluster, node);
   return cluster;
 }
 
@@ -101,7 +130,7 @@ gap_result worst_of(const std::vector<writer>& clients, const std::function<void
     std::vector<std::jthread> threads;
     for (std::size_t i = 0; i < all.size(); ++i)
       threads.emplace_back([&, i] { all[i] = write_until_stopped(clients[i], stop); });
-    std::this_thread::sleep_for(500ms);
+    std::this_thread::sleep_for(200ms);
     fault_at = clock_type::now();
     fault();
     std::this_thread::sleep_for(after);
@@ -121,42 +150,57 @@ void print_gaps(const std::string& name, int signal, const std::vector<gap_resul
     gaps.push_back(each.gap_ms);
     failed += each.failed;
   }
-  if (gaps.empty()) return (void)std::printf("%s: no node executes requests\n", name.c_str());
+  if (gaps.empty()) return (void)std::printf("%s: not measured\n", name.c_str());
   const auto worst = std::ranges::max(all, {}, &gap_result::gap_ms);
   std::printf(
-      "%-15s %-8s gap: median %6.1f ms, worst %6.1f ms of %zu (from %+.0f ms); %d requests "
+      "%-25s %-8s gap: median %6.1f ms, worst %6.1f ms of %zu (from %+.0f ms); %d requests "
       "failed\n",
       name.c_str(), signal == SIGKILL ? "kill -9" : "SIGSTOP", median(gaps), worst.gap_ms,
       gaps.size(), worst.began_ms, failed);
   std::fflush(stdout);
 }
 
-std::vector<gap_result> kv_gaps(const std::string& replication, int signal) {
-  const auto cluster = start_kv(replication);
+/// Fails `victim` for longer than the failure detector needs, and then restores the node.
+gap_result kv_gap(process_cluster& cluster, const std::string& victim, int signal) {
+  std::vector<writer> clients;
+  for (const auto& node : node_names)
+    if (node != victim)
+      clients.push_back([node, client = std::make_shared<understudy::test::redis_client>(
+                                   cluster.redis_port(node), 10'000)] {
+        return client->run({"SET", "key-" + node, "value"}).text == "OK";
+      });
+  const bool kill = signal == SIGKILL;
+  const auto result = worst_of(
+      clients, [&] { kill ? cluster.kill_hard(victim) : cluster.signal(victim, signal); },
+      kill ? 600ms : 1200ms);
+  kill ? cluster.start(victim) : cluster.signal(victim, SIGCONT);
+  (void)cluster.wait_until_ready();
+  wait_for_writes(cluster, victim);
+  std::this_thread::sleep_for(200ms);
+  return result;
+}
+
+void measure_leaderless_gaps(const setup& chosen, int signal, int rounds) {
+  const auto cluster = start_kv(chosen);
+  std::map<std::string, std::vector<gap_result>> by_victim;
+  for (int i = 0; i < rounds; ++i)
+    for (const auto& victim : node_names)
+      by_victim[victim].push_back(kv_gap(*cluster, victim, signal));
+  for (const auto& [victim, all] : by_victim) print_gaps(chosen.name + ", " + victim, signal, all);
+}
+
+std::vector<gap_result> leader_gaps(int signal, int rounds) {
+  const auto cluster = start_kv(leader_follower);
   std::vector<gap_result> all;
   for (int i = 0; i < rounds; ++i) {
-    const auto victim = replication == "leader-follower" ? cluster->wait_for_leader()
-                                                         : cluster->wait_for_first_replica();
+    const auto victim = cluster->wait_for_leader();
     if (victim.empty()) return {};
-    std::this_thread::sleep_for(500ms);
-    std::vector<writer> clients;
-    for (const auto& node : cluster->nodes())
-      if (node != victim)
-        clients.push_back([client = std::make_shared<understudy::test::redis_client>(
-                               cluster->redis_port(node), 10'000)] {
-          return client->run({"SET", "key", "value"}).text == "OK";
-        });
-    const bool kill = signal == SIGKILL;
-    all.push_back(worst_of(
-        clients, [&] { kill ? cluster->kill_hard(victim) : cluster->signal(victim, signal); },
-        1500ms));
-    kill ? cluster->start(victim) : cluster->signal(victim, SIGCONT);
-    std::this_thread::sleep_for(1s);
+    all.push_back(kv_gap(*cluster, victim, signal));
   }
   return all;
 }
 
-std::vector<gap_result> etcd_gaps(int signal) {
+std::vector<gap_result> etcd_gaps(int signal, int rounds) {
   auto members = understudy::bench::etcd_members::start();
   std::vector<gap_result> all;
   for (int i = 0; members && i < rounds; ++i) {
@@ -180,118 +224,200 @@ std::vector<gap_result> etcd_gaps(int signal) {
   return all;
 }
 
-void measure_gaps() {
+void measure_gaps(int rounds, bool baselines) {
   for (const int signal : {SIGKILL, SIGSTOP}) {
-    for (const auto* replication : {"leaderless", "clients", "leader-follower"})
-      print_gaps(replication, signal, kv_gaps(replication, signal));
-    print_gaps("etcd", signal, etcd_gaps(signal));
+    measure_leaderless_gaps(quorum, signal, rounds);
+    if (!baselines) continue;
+    measure_leaderless_gaps(by_clients, signal, rounds);
+    print_gaps("leader-follower, leader", signal, leader_gaps(signal, rounds));
+    print_gaps("etcd, leader", signal, etcd_gaps(signal, rounds));
   }
 }
 
 // -- rates
 
-struct load {
-  std::string shape;
-  bool read;
+/// A running system under load.
+struct contender {
+  std::string name;
+  std::vector<std::uint16_t> ports;
+  std::function<understudy::bench::load_result(const load_options&)> run =
+      understudy::bench::run_load;
 };
-const std::vector<load> loads{{"1", false},     {"16", false}, {"64", false},  {"256", false},
-                              {"50x16", false}, {"50", true},  {"50x16", true}};
 
+/// Maps "SET leader-leader" and similar names to the requests per second of each round.
 using rates = std::map<std::string, std::vector<double>>;
 
-struct contender {
-  std::vector<std::uint16_t> ports;  ///< Empty if the system is not installed.
-  understudy::bench::load_runner run;
-  rates& results;
-  bool reads = true;
-};
-
-/// Runs each load on all contenders in short alternating turns, because the speed of the machine
-/// varies within seconds.
-void run_loads(std::vector<const contender*> all) {
-  constexpr int turns = 4;
-  for (const auto& each : loads) {
-    understudy::bench::load_options options{.ports = {}, .seconds = 0.4, .read = each.read};
-    const auto name = understudy::bench::parse_shape(each.shape, options);
-    std::map<const contender*, double> sums;
-    for (int turn = 0; turn < turns; ++turn) {
-      for (const auto* one : all) {
-        options.ports = one->ports;
-        if (!options.ports.empty() && (one->reads || !each.read))
-          sums[one] += one->run(options).per_second;
-      }
-      std::swap(all[0], all[1]);
-    }
-    for (const auto& [one, sum] : sums) one->results[name].push_back(sum / turns);
-  }
+/// Returns the requests per second, and prints a warning if any request failed.
+double rate_of(const understudy::bench::load_result& result) {
+  if (result.errors > 0)
+    std::printf("%s requests failed: %s\n", std::to_string(result.errors).c_str(),
+                result.first_error.c_str());
+  return result.per_second;
 }
 
-void run_round(rates& leaderless, rates& follower, rates& redis) {
-  const auto leaderless_cluster = start_kv("leaderless");
-  const contender first{
-      {leaderless_cluster->redis_port(leaderless_cluster->wait_for_first_replica())},
-      understudy::bench::run_load,
-      leaderless};
-  const auto leader_follower_cluster = start_kv("leader-follower");
-  const contender second{
-      {leader_follower_cluster->redis_port(leader_follower_cluster->wait_for_leader())},
-      understudy::bench::run_load,
-      follower};
+/// Runs the load on all contenders in short alternating turns, because the speed of the machine
+/// varies within seconds.
+void run_turns(std::vector<contender> all, bool read, rates& results) {
+  constexpr int turns = 2;
+  std::map<std::string, double> sums;
+  for (int turn = 0; turn < turns; ++turn) {
+    for (const auto& each : all)
+      sums[each.name] +=
+          rate_of(each.run({.ports = each.ports, .connections = 64, .seconds = 0.5, .read = read}));
+    std::ranges::reverse(all);
+  }
+  for (const auto& [name, sum] : sums)
+    results[(read ? "GET " : "SET ") + name].push_back(sum / turns);
+}
+
+void run_round(const setup& own, const setup& baseline, bool with_redis, rates& results) {
+  std::vector<std::unique_ptr<process_cluster>> clusters;
+  std::vector<contender> all;
+  for (const auto& each : {own, baseline}) {
+    clusters.push_back(start_kv(each));
+    all.push_back({each.name, {}});
+    for (const auto& node : node_names)
+      all.back().ports.push_back(clusters.back()->redis_port(node));
+  }
   const understudy::test::temporary_directory files;
   std::vector<std::unique_ptr<kv::test::redis_process>> servers;
-  contender third{{}, understudy::bench::run_client_quorum_load, redis, false};
-  for (const auto* name : {"/1", "/2", "/3"}) {
-    std::filesystem::create_directory(files.path() + name);
+  contender redis{"3 x Redis", {}, understudy::bench::run_client_quorum_load};
+  for (std::size_t i = 0; with_redis && i < node_names.size(); ++i) {
+    const auto directory = files.path() + "/" + node_names[i];
+    std::filesystem::create_directory(directory);
     // Disable AOF rewrites, which would continue during the turns of the other contenders.
-    servers.push_back(kv::test::redis_process::start({"--dir", files.path() + name, "--appendonly",
-                                                      "yes", "--appendfsync", "always",
-                                                      "--auto-aof-rewrite-percentage", "0"}));
-    if (servers.back()) third.ports.push_back(servers.back()->port());
+    servers.push_back(
+        kv::test::redis_process::start({"--dir", directory, "--appendonly", "yes", "--appendfsync",
+                                        "always", "--auto-aof-rewrite-percentage", "0"}));
+    if (servers.back()) redis.ports.push_back(servers.back()->port());
   }
-  if (third.ports.size() < servers.size()) third.ports.clear();
-  run_loads({&first, &second, &third});
+  auto writers = all;
+  if (redis.ports.size() == node_names.size()) writers.push_back(redis);
+  run_turns(writers, /*read=*/false, results);
+  run_turns(all, /*read=*/true, results);
 }
 
-/// Prints the median, the minimum and the maximum of the per-round ratios.
-void print_ratio(const std::vector<double>& own, const std::vector<double>& other,
-                 const char* baseline_name) {
-  if (other.size() != own.size()) return;
+/// Prints the medians of both rates, and the median, minimum and maximum of the per-round ratios.
+void print_ratio(const std::string& name, const std::vector<double>& measured,
+                 const std::string& baseline_name, const std::vector<double>& baseline) {
+  if (baseline.size() != measured.size()) return;
   std::vector<double> all;
-  for (std::size_t i = 0; i < own.size(); ++i) all.push_back(own[i] / other[i]);
-  std::printf("   %.2f (%.2f to %.2f) of %s", median(all), std::ranges::min(all),
-              std::ranges::max(all), baseline_name);
+  for (std::size_t i = 0; i < measured.size(); ++i) all.push_back(measured[i] / baseline[i]);
+  std::printf("%-22s %7.0f/s   %-16s %7.0f/s   ratio %.2f (%.2f to %.2f)\n", name.c_str(),
+              median(measured), baseline_name.c_str(), median(baseline), median(all),
+              std::ranges::min(all), std::ranges::max(all));
+  std::fflush(stdout);
 }
 
-void measure_rates() {
-  rates leaderless;
-  rates follower;
-  rates redis;
-  for (int i = 0; i < rounds; ++i) run_round(leaderless, follower, redis);
-  std::printf("%-34s %10s %15s %10s\n", "", "leaderless", "leader-follower", "3 x Redis");
-  for (const auto& [name, measured] : leaderless) {
-    std::printf("%-34s %8.0f/s %13.0f/s %8.0f/s", name.c_str(), median(measured),
-                median(follower[name]), median(redis[name]));
-    print_ratio(measured, follower[name], "leader-follower");
-    print_ratio(measured, redis[name], "Redis");
-    std::printf("\n");
+void measure_rates(int rounds, bool baselines) {
+  rates results;
+  for (int i = 0; i < rounds; ++i) {
+    run_round(quorum, leader_follower, baselines, results);
+    run_round(no_quorum, leader_leader, false, results);
+  }
+  const auto print = [&](const std::string& command, const setup& own, const std::string& other) {
+    print_ratio(command + own.name, results[command + own.name], other, results[command + other]);
+  };
+  for (const auto* command : {"SET ", "GET "}) {
+    print(command, quorum, leader_follower.name);
+    print(command, quorum, "3 x Redis");
+    print(command, no_quorum, leader_leader.name);
+  }
+}
+
+// -- throttle
+
+/// Starts each node in its own namespace. Only the links between the nodes cross the bridge.
+void start_in_namespaces(process_cluster& cluster, const network_namespaces& network) {
+  std::string text;
+  std::getline(std::ifstream{cluster.config_file()}, text, '\0');
+  const auto replace = [&](const std::string& from, const std::string& to) {
+    text.replace(text.find(from), from.size(), to);
+  };
+  replace("[cluster]\n", "[cluster]\ninsecure = true\n");
+  for (std::size_t i = 1; i <= node_names.size(); ++i)
+    replace("address = \"127.0.0.1", "address = \"10.77.0." + std::to_string(i));
+  std::ofstream{cluster.config_file()} << text;
+  for (const auto& node : node_names) {
+    const netns_guard in_namespace{network, node};
+    cluster.start(node);
+  }
+  for (const auto& node : node_names) {
+    const netns_guard in_namespace{network, node};
+    wait_for_writes(cluster, node);
+  }
+}
+
+/// Limits both directions of the node's link to 1 Mbit/s.
+void throttle(const network_namespaces& network, const std::string& node) {
+  const std::map<std::string, std::string> devices{{node, "e0"}, {"switch", "e0" + node}};
+  for (const auto& [host, device] : devices) {
+    std::string output;
+    if (understudy::test::run_command(
+            {"tc", "-n", network.namespace_of(host), "qdisc", "add", "dev", device, "root", "tbf",
+             "rate", "1mbit", "burst", "16k", "latency", "200ms"},
+            &output) != 0)
+      throw std::runtime_error{"tc failed: " + output};
+  }
+}
+
+/// Returns the total rate of SETs at all nodes except `victim`. Each node has four clients.
+double write_rate(const process_cluster& cluster, const network_namespaces& network,
+                  const std::string& victim, double seconds) {
+  std::vector<std::future<double>> loads;
+  for (const auto& node : node_names)
+    if (node != victim)
+      loads.push_back(std::async(std::launch::async, [&, node] {
+        const netns_guard in_namespace{network, node};
+        return rate_of(understudy::bench::run_load({.ports = {cluster.redis_port(node)},
+                                                    .connections = 4,
+                                                    .seconds = seconds,
+                                                    .value_bytes = 2000,
+                                                    .keys = 10'000}));
+      }));
+  double sum = 0;
+  for (auto& each : loads) sum += each.get();
+  return sum;
+}
+
+void measure_throttle(int rounds) {
+  if (const auto reason = understudy::test::netns_skip_reason(); !reason.empty())
+    return (void)std::printf("throttle: %s\n", reason.c_str());
+  for (const auto& victim : node_names) {
+    std::vector<double> before;
+    std::vector<double> throttled;
+    for (int i = 0; i < rounds; ++i) {
+      const network_namespaces network{node_names};
+      process_cluster cluster{node_names, "", quorum.service, "lan"};
+      start_in_namespaces(cluster, network);
+      before.push_back(write_rate(cluster, network, victim, 2));
+      throttle(network, victim);
+      throttled.push_back(write_rate(cluster, network, victim, 4));
+    }
+    print_ratio("SET, " + victim + " at 1 Mbit/s", throttled, "before", before);
   }
 }
 
 }  // namespace
 
-int main(int argc, char** argv) {
-  bool gaps = false;
-  bool rate = false;
+int main(int argc, char** argv) try {
+  std::set<std::string> words;
+  int rounds = 0;
   for (int i = 1; i < argc; ++i) {
     const std::string word = argv[i];
-    if (word == "gaps" || word == "rates")
-      (word == "gaps" ? gaps : rate) = true;
-    else if (std::atoi(argv[i]) > 0)
-      rounds = std::atoi(argv[i]);
-    else
-      profile = word;
+    if (word == "rates" || word == "gaps" || word == "throttle" || word == "baselines")
+      words.insert(word);
+    else if (rounds = std::atoi(argv[i]); rounds <= 0)
+      throw std::runtime_error{
+          "usage: kv_leaderless_bench [rates|gaps|throttle]... [ROUNDS] [baselines]"};
   }
-  if (gaps || !rate) measure_gaps();
-  if (rate || !gaps) measure_rates();
+  const bool baselines = words.erase("baselines") > 0;
+  const auto selected = [&](const char* word) { return words.empty() || words.contains(word); };
+  if (selected("rates")) measure_rates(rounds > 0 ? rounds : 5, baselines);
+  if (selected("gaps")) measure_gaps(rounds > 0 ? rounds : 9, baselines);
+  if (selected("throttle")) measure_throttle(rounds > 0 ? rounds : 3);
   return 0;
+} catch (const std::exception& error) {
+  std::fprintf(stderr, "%s\n", error.what());
+  return 1;
 }

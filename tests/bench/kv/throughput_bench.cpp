@@ -79,16 +79,11 @@ std::unique_ptr<understudy::test::process_cluster> start_cluster(bench_options& 
                                  : "");
 
   cluster->start_all();
-  const auto first = bench.leaders      ? cluster->nodes().front()
-                     : bench.leaderless ? cluster->wait_for_first_replica()
-                                        : cluster->wait_for_leader();
-  for (const auto& node : cluster->nodes()) {
-    if (bench.leaders)  // Each leader becomes ready independently.
-      understudy::test::eventually([&] {
-        return cluster->http_get(node, "/readyz").find("\"ready\"") != std::string::npos;
-      });
+  (void)cluster->wait_until_ready();
+  const auto first =
+      bench.leaders || bench.leaderless ? cluster->nodes().front() : cluster->wait_for_leader();
+  for (const auto& node : cluster->nodes())
     if (node == first || bench.everywhere) bench.load.ports.push_back(cluster->redis_port(node));
-  }
   return cluster;
 }
 

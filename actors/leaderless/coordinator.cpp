@@ -141,10 +141,11 @@ class coordinator final : public node_actor {
       client_acks_.subscribe(from.reply_address(), multi_writer::reply_deadline(node(), batch, 0),
                              state_.progress);
     if (batch.getReadOnly()) {
-      // A read may run anywhere, and more than once.
+      // A read may run anywhere, and more than once. A replica with a full disk gets no new
+      // entries.
       const bool runs_here = from.node != node().id ||
                              notice_.routing->executor.node == node().id ||
-                             levels_for(batch).reads == 1;
+                             (levels_for(batch).reads == 1 && !state_.progress.disk_full);
       if (runs_here && is_serving()) return admit(request, batch, from);
       return forward(notice_.routing->executor.node, request, from);
     }

@@ -24,7 +24,7 @@ void read_quorum::update(const multi_writer::replication_progress& progress, tim
     if (reported.answered_round > answers.received_round) {
       answers.received_round = reported.answered_round;
       if (answers.pending.size() == pending_answers_max) answers.pending.pop_back();
-      answers.pending.push_back({reported.answered_round, reported.durable, now});
+      answers.pending.push_back({reported.answered_round, reported.answer, now});
     }
     while (!answers.pending.empty() && (progress.applied.covers(answers.pending.front().durable) ||
                                         mutant(bug::quorum_reply_before_entries))) {

@@ -33,7 +33,8 @@ anti_entropy::anti_entropy(node_actor& self, const group& replica_group, store& 
       peers_(self.node(), replica_group, local_store, history_),
       causal_buffer_(local_store, replica_group.limits.causal_buffer_bytes) {
   for (const auto& each : peers_.all())
-    channels_.push_back({each, {self, replica_group, local_store, peers_, history_, each}});
+    channels_.push_back(
+        {each, {self, replica_group, local_store, peers_, history_, urgency_, each}});
 }
 
 replication_progress anti_entropy::progress() const {
@@ -170,8 +171,8 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
     source.wanted.merge(remote.applied_vector);
     source.awaited.merge(remote.applied_vector);
   }
+  source.wanted.merge(remote.answer_vector);
   if (remote.acked_round > acked_before) {
-    source.wanted.merge(remote.durable_vector);
     source.rounds_in_flight =
         remote.acked_round >= source.sent_round ? 0 : std::max(source.rounds_in_flight, 1u) - 1;
     send_round(source);
@@ -326,27 +327,22 @@ void anti_entropy::on_durable() {
 
 // -- Sending local entries
 
-void anti_entropy::allow_on_full_disks(log_index last) {
-  for (auto& each : channels_) each.entries.allow_on_full_disk(last);
-}
-
 void anti_entropy::flush() {
   store_.flush_batch();
   const crdt::dot newest{store_.origin(), store_.records().applied()[store_.origin()]};
   const bool wrote = std::exchange(flushed_entry_, newest) != newest;
-  if (std::exchange(acks_requested_, awaited_index_) == awaited_index_) {
+  if (std::exchange(acks_requested_, urgency_.awaited) == urgency_.awaited) {
     if (wrote && !should_linger()) send_local_entries();
     return;
   }
-  for (auto& each : channels_) each.entries.request_ack(awaited_index_);
   send_local_entries();
   // The acknowledgement of a local entry covers all earlier records of the log. Without a new local
   // entry at the awaited position, a status must carry the request.
   const auto& directory = store_.log().directory();
-  const bool carried = wrote && awaited_index_ >= directory.first() &&
-                       directory.at(awaited_index_).last_dot() == newest;
-  if (carried || awaited_index_ <= peers_.majority_index()) return;
-  announced_index_ = awaited_index_;
+  const bool carried = wrote && urgency_.awaited >= directory.first() &&
+                       directory.at(urgency_.awaited).last_dot() == newest;
+  if (carried || urgency_.awaited <= peers_.majority_index()) return;
+  announced_index_ = urgency_.awaited;
   for (auto& each : channels_) send_status(each);
 }
 

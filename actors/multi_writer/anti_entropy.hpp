@@ -52,9 +52,9 @@ class anti_entropy {
   /// Starts a heartbeat and a round, so that the staleness drops to about one round trip.
   void refresh_staleness();
   /// Makes the next flush() obtain prompt acknowledgements for the log up to `index`.
-  void await_durability(log_index index) { awaited_index_ = std::max(awaited_index_, index); }
+  void await_durability(log_index index) { urgency_.awaited = std::max(urgency_.awaited, index); }
   /// Lets peers with a full disk receive the log up to `last`, which is a delete.
-  void allow_on_full_disks(log_index last);
+  void allow_on_full_disks(log_index last) { urgency_.last_delete = last; }
   /// Appends the store's pending batch to the log, and replicates the new local entries.
   void flush();
 
@@ -109,9 +109,9 @@ class anti_entropy {
   std::uint64_t last_active_heartbeat_ = 0;
   std::uint64_t round_ = 0;
 
-  crdt::dot flushed_entry_;   ///< The newest local entry at the last flush().
-  log_index awaited_index_;   ///< See await_durability().
-  log_index acks_requested_;  ///< The value of `awaited_index_` at the last flush().
+  crdt::dot flushed_entry_;  ///< The newest local entry at the last flush().
+  entry_sender::urgency urgency_;
+  log_index acks_requested_;  ///< The value of `urgency_.awaited` at the last flush().
   /// Statuses set awaitsDurability until the log is durable on a majority up to this index.
   log_index announced_index_;
   time_point linger_window_start_{};

@@ -3,7 +3,6 @@
 #include "actors/multi_writer/request_metadata.hpp"
 
 #include <algorithm>
-#include <set>
 #include <span>
 #include <utility>
 
@@ -142,18 +141,9 @@ void conflict_history::append_lost_siblings(const lineage& known,
 /// Converts `lost` to requests. An `overwritten_by` beyond `writes_` stands for an unknown write.
 std::vector<conflict_history::lost_request> conflict_history::to_requests(
     const std::vector<lost_write>& lost) const {
-  if (lost.empty()) return {};
-  std::vector<bool> is_lost(writes_.size());
-  for (const auto& each : lost) is_lost[each.index] = true;
-  // A client may have sent one request to several replicas.
-  std::set<std::pair<session_id, request_sequence>> surviving;
-  for (std::size_t i = 0; i < writes_.size(); ++i)
-    if (const auto request = is_lost[i] ? std::nullopt : decode_metadata(writes_[i].metadata))
-      surviving.emplace(request->session, request->sequence);
   std::vector<lost_request> requests;
   for (const auto& each : lost) {
-    const auto request = decode_metadata(writes_[each.index].metadata);
-    if (!request || surviving.contains({request->session, request->sequence})) continue;
+    if (writes_[each.index].metadata.empty()) continue;  // A remote write, or a periodic task.
     requests.push_back({writes_[each.index], each.overwritten_by < writes_.size()
                                                  ? writes_[each.overwritten_by].node
                                                  : std::string{}});

@@ -187,12 +187,6 @@ std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& wr
   std::set<std::string_view> paths;
   for (std::size_t i = 0; i < count; ++i) paths.insert(writes[i].path);
   std::vector<lost_write> lost;
-  if (paths.size() == 1) {
-    const auto outcome = resolve_conflict(writes, count);
-    for (std::size_t i = 0; i < outcome.lost.size(); ++i)
-      lost.push_back({outcome.lost[i], outcome.overwritten_by[i]});
-    return lost;
-  }
   std::set<crdt::dot> reported;
   for (const auto path : paths) {
     std::vector<concurrent_write> subset;

@@ -16,10 +16,6 @@ constexpr std::size_t entries_frame_bytes = 1u << 20;
 
 }  // namespace
 
-void entry_sender::send_local() {
-  send_missing(local_);
-}
-
 /// A peer with a large backlog already receives each reachable origin's entries from that origin.
 /// Relaying these entries would only double the traffic.
 void entry_sender::relay_on_request() {
@@ -54,7 +50,7 @@ entry_sender::action entry_sender::action_for(const stream& flow, log_index inde
 /// Returns the last log index that `flow` may send now.
 log_index entry_sender::send_limit(const stream& flow) const {
   const auto last = store_.log().last_index();
-  if (to_.disk_full) return std::min(full_disk_limit_, last);
+  if (to_.disk_full) return std::min(urgency_.last_delete, last);
   if (&flow == &local_) return last;
   const auto* old = history_.find(history_.number() + 1 - relay_after_heartbeats);
   return old == nullptr ? requested_index_ : std::max(requested_index_, old->last_index);
@@ -103,7 +99,7 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
   const auto fill = [&](message::EntryBatches::Builder entries) {
     auto list = entries.initBatches(static_cast<unsigned>(chosen.size()));
     for (unsigned i = 0; i < list.size(); ++i) list.set(i, data_of(*chosen[i]->bytes));
-    entries.setAckRequested(chosen.front()->index <= ack_index_);
+    entries.setAckRequested(chosen.front()->index <= urgency_.awaited);
     entries.setFreesSpace(to_.disk_full);
     entries.setIncarnation(peers_.incarnation());
   };

@@ -23,26 +23,30 @@ class entry_sender {
  public:
   static constexpr std::uint64_t relay_after_heartbeats = 25;
 
+  /// The log positions that need special treatment. Shared by the senders of one replica.
+  struct urgency {
+    log_index awaited;      ///< Peers should acknowledge the entries up to here without delay.
+    log_index last_delete;  ///< Peers with a full disk still receive the entries up to here.
+  };
+
   /// Creates the sender for the peer `to`, an element of `peers`. The sender must not be moved.
   entry_sender(node_actor& self, const group& replica_group, store& local_store,
-               const peer_table& peers, const heartbeat_history& history, const peer_state& to)
+               const peer_table& peers, const heartbeat_history& history, const urgency& urgent,
+               const peer_state& to)
       : self_(self),
         group_(replica_group),
         store_(local_store),
         peers_(peers),
         history_(history),
+        urgency_(urgent),
         to_(to) {}
 
   /// Sends the local entries that the window allows.
-  void send_local();
+  void send_local() { send_missing(local_); }
   /// Sends the entries of other origins that are due and that the window allows.
   void send_relayed() { send_missing(relay_); }
-  /// Makes the peer acknowledge the entries up to `index` without waiting for a heartbeat.
-  void request_ack(log_index index) { ack_index_ = index; }
   /// Handles the peer's request for missing entries: the whole log becomes due for relaying.
   void relay_on_request();
-  /// Allows the entries up to `last`, which is a delete, even if the peer's disk is full.
-  void allow_on_full_disk(log_index last) { full_disk_limit_ = last; }
   /// Releases the window space of the entries that the peer has reported as durable.
   void on_status();
   /// Retransmits overdue entries and sends due entries. Call on each heartbeat.
@@ -85,11 +89,10 @@ class entry_sender {
   store& store_;
   const peer_table& peers_;
   const heartbeat_history& history_;
+  const urgency& urgency_;
   const peer_state& to_;
   stream local_;
   stream relay_;
-  log_index ack_index_;
-  log_index full_disk_limit_;
   log_index requested_index_;   ///< The end of the log at the peer's last request.
   bool large_backlog_ = false;  ///< True if the peer then lacked more than one window.
 };

@@ -8,9 +8,9 @@
 /// A retry under an idempotency key can arrive at any replica. The table therefore learns such
 /// replies from the applied entries (request_metadata.hpp), and keeps the most recent replies.
 ///
-/// Invariant: every evicted request has a timestamp of at most evicted_until(), and a request is
+/// Invariant: every evicted request has a timestamp of at most `evicted_until_`, and a request is
 /// first sent before its entry gets a timestamp. An unknown request that was first sent after
-/// evicted_until() has therefore not been executed. Older unknown requests are rejected.
+/// `evicted_until_` has therefore not been executed. Older unknown requests are rejected.
 
 #include "actors/multi_writer/request_metadata.hpp"
 #include "actors/replica/reply_cache.hpp"
@@ -66,7 +66,6 @@ class executed_requests {
   /// Returns null if no entry with this key is known.
   const outcome* find_by_idempotency_key(std::uint64_t idempotency_key) const;
 
-  crdt::hlc_timestamp evicted_until() const { return evicted_until_; }
   std::size_t sessions() const { return sessions_.size(); }
   std::size_t bytes() const { return bytes_; }
 

@@ -1,6 +1,6 @@
 #pragma once
 /// Recovers the writes that exist only in a corrupted log. Such a log is quarantined, and the
-/// replica is rebuilt from its peers (store::open_empty()), which may lack the last writes. Runs
+/// replica is rebuilt from its peers, which may lack the last writes. Runs
 /// inside the replica's actor.
 ///
 /// The salvage reads the quarantined segments on the executor and applies the missing entries as if
@@ -9,9 +9,7 @@
 /// entry's request goes into the loss journal. A marker file records completion. The salvage is
 /// idempotent, and restarts after an interruption or a failed journal write.
 ///
-/// Leaderless replicas apply no entries, because another replica may have executed the requests
-/// again. Such replicas only journal the requests that this disk alone had acknowledged. Snapshot
-/// chunks are not read, so writes that exist only in the corrupted log's snapshot are not
+/// Snapshot chunks are not read, so writes that exist only in the corrupted log's snapshot are not
 /// recovered.
 
 #include <understudy/actor.hpp>

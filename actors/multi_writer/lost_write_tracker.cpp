@@ -51,12 +51,6 @@ status write_checkpoint(disk& storage, const std::string& directory, const std::
   return replace_file(storage, path, checksum + body);
 }
 
-/// Returns the metadata of `source` without the request's body, which only the writer's node needs.
-std::string request_id_of(const crdt::entry& source) {
-  const auto request = decode_metadata(source.metadata);
-  return request ? encode({request->session, request->sequence}) : std::string{};
-}
-
 }  // namespace
 
 lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_group,
@@ -267,7 +261,7 @@ void lost_write_tracker::collect_writes(const crdt::entry& source, log_index ind
       conflict.history.add_write(
           {source.id, source.timestamp, std::string{source.node}, change.base, source.context,
            effect.kind, resolves_siblings, std::move(effect.path),
-           source.node == self_.node().name ? expand_metadata(source) : request_id_of(source)});
+           source.node == self_.node().name ? expand_metadata(source) : std::string{}});
     }
   };
   for (const auto& change : source.changes) {

@@ -111,8 +111,10 @@ void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader sta
   // The peer has now discarded the acknowledgements of this replica's earlier incarnations.
   if (!remote.first_contact_vector) remote.first_contact_vector = remote.durable_vector;
   // An answer counts only after both replicas have checked each other for a disk rollback.
-  if (remote.serving && knows_vector && !remote.rolled_back && !remote.reports_rollback)
-    remote.answered_round = std::max(remote.answered_round, status.getAckedRound());
+  const bool trusted = knows_vector && !remote.rolled_back && !remote.reports_rollback;
+  if (!trusted || !remote.serving || status.getAckedRound() <= remote.answered_round) return;
+  remote.answered_round = status.getAckedRound();
+  remote.answer_vector = remote.durable_vector;
 }
 
 void peer_table::update_times(peer_state& remote) const {
@@ -243,6 +245,7 @@ std::vector<peer_progress> peer_table::progress() const {
                    .disk_full = each.disk_full,
                    .reserve_exhausted = each.reserve_exhausted,
                    .answered_round = each.answered_round,
+                   .answer = each.answer_vector,
                    .durable = each.durable_vector});
   return all;
 }

@@ -43,6 +43,7 @@ struct peer_state {
   /// When the peer's complete vector arrived. Until then, the vectors hold only deltas.
   std::optional<time_point> vector_known_since = {};
   crdt::version_vector durable_vector = {};
+  crdt::version_vector answer_vector = {};    ///< The durable vector at `answered_round`.
   crdt::version_vector applied_vector = {};   ///< Also covers the peer's unsynced entries.
   crdt::version_vector previous_vector = {};  ///< The durable vectors of earlier incarnations.
   /// The durable vector when the peer first acknowledged the local incarnation.

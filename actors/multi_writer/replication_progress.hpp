@@ -20,9 +20,9 @@ struct peer_progress {
   bool counts_for_writes = false;  ///< True if the peer is reachable and initialized.
   bool disk_full = false;
   bool reserve_exhausted = false;  ///< True if the disk has no room even for deletes.
-  /// The latest round of status queries that the peer has answered while serving. `durable` is at
-  /// least the peer's vector at the time of that answer.
+  /// The latest round of status queries that the peer has answered while serving.
   std::uint64_t answered_round = 0;
+  crdt::version_vector answer = {};  ///< The durable vector in the answer to that round.
   crdt::version_vector durable = {};
 };
 

@@ -149,7 +149,9 @@ executed_batch request_executor::execute(message::SubmitBatch::Reader requests, 
   if (const auto unstable = batch.token.difference(stable); !unstable.empty())
     unstable.encode(token);
   reply_batch_header header{batch.session(), {}, options.staleness, token};
-  if (options.required.counted_by_client && !result.written.none())
+  // Replicas send no WriteAck for an old entry, so the node counts the copies of a repeated reply.
+  if (batch.repeated) result.required.counted_by_client = false;
+  if (result.required.counted_by_client && !result.written.none())
     header.awaited = {options.required.copies, result.written.origin.value, result.written.number};
   result.replies = encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)},
                                   from, {}, header, replies, group_.limits.frame_bytes / 4);

@@ -58,7 +58,12 @@ void write_quorum::report_unknown(const executed_batch& batch,
     const auto held = opened.body<message::ReplyBatch>();
     std::vector<request_reply> replies;
     for (const auto reply : held.getReplies())
-      replies.push_back({{reply.getSequence()}, outcome, message::Reason::TIMED_OUT, text, {}});
+      replies.push_back({.sequence = {reply.getSequence()},
+                         .outcome = outcome,
+                         .reason = message::Reason::TIMED_OUT,
+                         .text = text,
+                         .body = {},
+                         .is_final = batch.written.none()});
     for (const auto& reply :
          encode_replies(each.head().from, {batch.client, each.head().to, {}}, {},
                         {{held.getSession()}, {}, {}}, replies, each.size()))

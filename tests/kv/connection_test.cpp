@@ -164,6 +164,12 @@ TEST(Connection, RepliesImmediatelyToARejectedCommand) {
   EXPECT_FALSE(c.protocol.busy());
 }
 
+TEST(Connection, AStaleReadDoesNotOvertakeAPipelinedTransaction) {
+  connection_driver c;
+  c.receive("CLIENT READS 50ms\r\nMULTI\r\nSET k 1\r\nEXEC\r\nGET k\r\n");
+  EXPECT_EQ(c.advance().size(), 1u);
+}
+
 // Commands that are pipelined after a rejected setting were intended for a different database,
 // durability or read mode.
 TEST(Connection, ExecutesNothingAfterARejectedSetting) {

@@ -324,17 +324,16 @@ TEST(LeaderLeaderLosses, ARequestThatLostSeveralRecordsIsListedOnceWithAllKeys) 
   EXPECT_EQ(all[0].keys.size(), 2u);
 }
 
-/// Returns a service that sets the title of an article, or the author if the amount is negative.
+/// Returns a service that sets the title of an article, or the author if the amount is negative. An
+/// amount of 0 sets both fields.
 service articles() {
   service s{"counter"};
   s.on<counter::Add, counter::Total>(
       [](counter::Add::Reader add) { return add.getName(); },
       [](record<merges::Article>& kept, counter::Add::Reader add, counter::Total::Builder) {
         const auto text = std::to_string(add.getAmount());
-        if (add.getAmount() < 0)
-          kept.edit().setAuthor(text);
-        else
-          kept.edit().setTitle(text);
+        if (add.getAmount() <= 0) kept.edit().setAuthor(text);
+        if (add.getAmount() >= 0) kept.edit().setTitle(text);
       });
   return s;
 }
@@ -356,6 +355,21 @@ TEST(LeaderLeaderLosses, AFieldThatIsLostIsListed) {
   cluster.advance(5s);
   expect_losses(cluster, "a", 1);
   expect_losses(cluster, "b", 0);
+}
+
+TEST(LeaderLeaderLosses, ARequestThatSetSeveralFieldsAndLostOneIsListed) {
+  simulated_cluster cluster{leaders(3, test_seed()), articles};
+  ASSERT_TRUE(all_lead(cluster));
+  add_now(cluster, "a", "x", 1);
+  ASSERT_TRUE(agree(cluster));
+  cluster.network().isolate({"a"});
+  add_now(cluster, "a", "x", 0);
+  cluster.advance(1s);
+  add_now(cluster, "b", "x", 3);
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster));
+  cluster.advance(5s);
+  expect_losses(cluster, "a", 1);
 }
 
 }  // namespace

@@ -120,6 +120,18 @@ TEST(LeaderlessLevels, AQuorumReadWaitsUntilAMajorityHasStoredTheVersion) {
   EXPECT_EQ(value_of(cluster, read), 1);
 }
 
+TEST(LeaderlessLevels, AReadWhoseVersionNeverReachesAMajorityIsRejected) {
+  simulated_cluster cluster{leaderless_options(3), counter_service};
+  ASSERT_TRUE(wait_until_serving(cluster));
+  for (const auto* node : {"b", "c"}) cluster.node(node).disk().hang();
+  add(cluster, "a", "x", one_replica);
+  // The client does not declare the request as read-only, and retries the request several times.
+  const auto read = cluster.client_at("a").call<counter::Get, counter::Total>(
+      [](counter::Get::Builder request) { request.setName("x"); });
+  EXPECT_EQ(outcome_of(cluster, read),
+            "rejected: too few replicas have stored the data that the request read");
+}
+
 TEST(LeaderlessLevels, TooFewReachableReplicasGiveARejectionWithTheNumbers) {
   simulated_cluster cluster{leaderless_options(3), counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
@@ -188,6 +200,17 @@ duration forwarded_write_latency(bool clients_coordinate) {
 TEST(LeaderlessClientCoordinator, SavesOneHop) {
   const auto saved = forwarded_write_latency(false) - forwarded_write_latency(true);
   EXPECT_NEAR(static_cast<double>(saved / 1ms), 10, 3);
+}
+
+TEST(LeaderlessClientCoordinator, RepeatsTheReplyOfAnOldIdempotencyKeyWithoutDelay) {
+  auto options = leaderless_options(3);
+  options.clients_coordinate = true;
+  simulated_cluster cluster{options, counter_service};
+  ASSERT_TRUE(wait_until_serving(cluster));
+  EXPECT_EQ(add(cluster, "a", "x", {.idempotency_key = 7}), 1);
+  cluster.advance(1s);
+  const auto retry = begin_add(cluster, "b", "x", {.idempotency_key = 7});
+  EXPECT_TRUE(cluster.advance_until([&] { return retry.done(); }, 50ms));
 }
 
 TEST(LeaderlessClientCoordinator, WaitsForTheWriteQuorum) {

@@ -48,7 +48,7 @@ TEST_F(ReadQuorum, CountsAnAnswerForEarlierRoundsButNotForLaterRounds) {
 
 TEST_F(ReadQuorum, CountsAnAnswerOnceTheNamedEntriesAreApplied) {
   progress_.peers[0].answered_round = 1;
-  progress_.peers[0].durable.advance_to(first_entry);
+  progress_.peers[0].answer.advance_to(first_entry);
   EXPECT_EQ(confirmed(1), 1u);
   EXPECT_EQ(quorum_.peers_ahead_since(start_time), 0u);
   EXPECT_EQ(quorum_.peers_ahead_since(start_time + 1ms), 1u);
@@ -60,7 +60,7 @@ TEST_F(ReadQuorum, CountsAnAnswerOnceTheNamedEntriesAreApplied) {
 
 TEST_F(ReadQuorum, DropsThePendingAnswersOfARestartedPeer) {
   progress_.peers[0].answered_round = 1;
-  progress_.peers[0].durable.advance_to(first_entry);
+  progress_.peers[0].answer.advance_to(first_entry);
   EXPECT_EQ(confirmed(1), 1u);
   progress_.peers[0] = {.node = {2}, .incarnation = 2, .reachable = true, .answered_round = 2};
   EXPECT_EQ(confirmed(2), 2u);

@@ -97,18 +97,17 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
     (void)submit_command({.may_be_large = may_have_large_reply(spec),
                           .read_only = (spec.flags & command::readonly) != 0},
                          submit);
-    // The batch ends where a later command could overtake this command: a read from the local
-    // replica could overtake a write at the leader, and any command could overtake a scan.
-    // In a leaderless service, all commands take the same path, unless a staleness bound applies.
-    const bool bounded = session_.reads.mode == understudy::read_policy::kind::bounded;
-    return (session_.reads.allows_writes() || (server.leaderless && !bounded)) &&
-           (spec.flags & (command::full_scan | command::partial_scan)) == 0;
+    // Any later command could overtake a scan.
+    if ((spec.flags & (command::full_scan | command::partial_scan)) != 0) return false;
   } else if (spec.name == "exec") {
     execute_transaction(submit);
   } else {
     return dispatch_local(spec, server);
   }
-  return true;
+  // The batch ends if a read from the local replica could overtake a write at the leader. In a
+  // leaderless service, all commands take the same path, unless a staleness bound applies.
+  const bool bounded = session_.reads.mode == understudy::read_policy::kind::bounded;
+  return !busy() || session_.reads.allows_writes() || (server.leaderless && !bounded);
 }
 
 /// Ends the batch if the command changes the submit options while commands are in flight, because

@@ -64,6 +64,7 @@ request_view::resolved_record request_view::resolve_cells(std::string_view key) 
   if (plan->uses_cells)
     return {aligned_copy(materialize(*plan, records_.cells_of(key))), {{}, true}};
   const single_value_record record{*plan, records_, key, now_ms()};
+  if (const auto stored = record.view()) return {*stored, {record.version_id()}};
   return {aligned_copy(record.read()), {record.version_id()}};
 }
 

@@ -26,10 +26,15 @@ std::int64_t to_expiry(std::int64_t deadline_ms) {
   return deadline_ms == never ? 0 : deadline_ms;
 }
 
-/// Returns the deadline of a serialized record, which must be 8-byte aligned.
+bool is_aligned(std::string_view record) {
+  return reinterpret_cast<std::uintptr_t>(record.data()) % sizeof(capnp::word) == 0;
+}
+
+/// Returns the deadline of a serialized record. Copies the record only if it is not aligned.
 std::int64_t deadline_of(const merge_plan& plan, std::string_view record) {
   if (!plan.expiry_field) return never;
-  record_message message{record};
+  const std::string copy{is_aligned(record) ? std::string_view{} : record};
+  record_message message{copy.empty() ? record : copy};
   return to_deadline(message.as(plan.type).get(*plan.expiry_field).as<std::int64_t>());
 }
 
@@ -83,7 +88,7 @@ std::vector<value_version> single_value_record::load_versions() const {
   if (const auto* originals = cells_.find({}))
     for (const auto& each : originals->siblings) {
       const auto writer = records_.info_of(each.tag);
-      const auto deadline_ms = deadline_of(plan_, std::string{each.value});
+      const auto deadline_ms = deadline_of(plan_, each.value);
       versions.push_back(
           {writer.id, each.timestamp, writer.node, deadline_ms, deadline_ms, each.value});
     }
@@ -115,6 +120,15 @@ void single_value_record::drop_ended_contributions() {
       return true;
     });
   if (!ended_.empty()) cells_.drop_empty();
+}
+
+std::optional<std::string_view> single_value_record::view() const {
+  const bool unchanged = winner_ && deadline_ms_ == winner_->deadline_ms &&
+                         std::ranges::all_of(cells_.items(), [](const cell& each) {
+                           return each.contributions.empty();
+                         });
+  if (!unchanged || !is_aligned(winner_->record)) return std::nullopt;
+  return winner_->record;
 }
 
 std::string single_value_record::read() const {

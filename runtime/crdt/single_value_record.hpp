@@ -34,6 +34,9 @@ class single_value_record {
 
   /// Returns the serialized record that handlers read. The record must exist.
   std::string read() const;
+  /// Returns the same bytes as read() without copying, if the store holds these bytes 8-byte
+  /// aligned. Otherwise returns nullopt.
+  std::optional<std::string_view> view() const;
   /// Returns the id of the write that stored the value, or none if there were only increments.
   dot version_id() const { return winner_ ? winner_->id : dot{}; }
   /// Returns true if the record is an expired counter that must not be erased yet, because another

@@ -376,6 +376,8 @@ std::string service_client::describe_timeout(const pending_batch& batch) const {
   if (batch.attempts.is_poison())
     text += "; " + std::to_string(attempt_history::leader_crashes_max) +
             " nodes failed while holding the request, so it was not sent to another node";
+  if (coordinator_.routing() && batch.read_only && !no_leader_reason_.empty())
+    text += "; " + no_leader_reason_;
   if (const auto quorum = coordinator_.describe_quorum(batch.first_pending()); !quorum.empty())
     text += "; " + quorum;
   return text;

@@ -111,7 +111,9 @@ class coordinator final : public node_actor {
       // A node without a replica rejects requests once its last replica has been gone for a while.
       routing.unavailable = !replica_ && routing.replicas.empty() &&
                             now() - last_routed_at_ >= 2 * node().timing.heartbeat_timeout;
-      next.reason = replica_ ? state_.waiting_reason : unavailable_text(0);
+      next.reason =
+          replica_ ? state_.waiting_reason
+                   : "0 of " + std::to_string(group_.replicas.size()) + " replicas are serving";
     } else {
       last_routed_at_ = now();
     }
@@ -376,28 +378,23 @@ class coordinator final : public node_actor {
 
   void send_status(const understudy::sender& to) {
     const auto executor = notice_.routing->executor.node;
-    if (replica_) {
-      const auto levels = service_levels();
-      const auto available = availability_.available();
-      const bool rejects =
-          executor == node().id && available < std::max(levels.reads, levels.writes);
-      return post(replica_, report_status{to, executor, rejects ? unavailable_text(available) : "",
-                                          available >= levels.writes &&
-                                              availability_.check_write(levels.writes, false)});
-    }
+    const auto [reads, writes] = service_levels();
+    const auto needed = std::max(reads, writes);
+    const auto available = replica_ ? availability_.available() : notice_.routing->replicas.size();
+    const bool rejects = available < needed && (!replica_ || executor == node().id);
+    const auto reason =
+        rejects ? quorum_unavailable_text(needed, group_.replicas.size(), available) : "";
+    if (replica_)
+      return post(replica_,
+                  report_status{to, executor, reason,
+                                available >= writes && availability_.check_write(writes, false)});
     const auto fill = [&](message::ServiceStatus::Builder status) {
       multi_writer::fill_settings(status, node(), group_);
       status.setRole("proxy");
-      executor.is_none() ? status.setReason(notice_.reason)
-                         : status.setLeader(node().name_of(executor));
+      if (rejects || executor.is_none()) return status.setReason(rejects ? reason : notice_.reason);
+      status.setLeader(node().name_of(executor));
     };
     (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 64);
-  }
-
-  std::string unavailable_text(std::size_t reachable) const {
-    const auto levels = service_levels();
-    return quorum_unavailable_text(std::max(levels.reads, levels.writes), group_.replicas.size(),
-                                   reachable);
   }
 
   bool is_serving() const { return state_.serving && !is_stopping(); }

@@ -391,9 +391,13 @@ TEST(NodeWithoutReplica, ForwardsRequestsAndRepeatsNoWrite) {
   const auto count = std::stoi(client.run({"GET", "n"}).text);
   EXPECT_GE(count, clients.done());
   EXPECT_LE(count, clients.done() + clients.unknown());
-  for (const auto* node : {"b", "c"}) cluster.kill_hard(node);
-  const std::string rejected =
-      "TRYAGAIN 2 of 3 replicas needed, 0 reachable; the command was not executed";
+  cluster.kill_hard("b");
+  EXPECT_TRUE(eventually([&] {
+    return cluster.http_get("d", "/readyz").find("2 of 3 replicas needed, 1 reachable") !=
+           std::string::npos;
+  }));
+  cluster.kill_hard("c");
+  const std::string rejected = "TRYAGAIN 0 of 3 replicas are serving; the command was not executed";
   EXPECT_TRUE(eventually([&] {
     return client.run({"INCR", "n"}).text == rejected;
   })) << client.run({"INCR", "n"}).text;

@@ -39,6 +39,8 @@ bool can_share_batch(const understudy::submit_options& x, const understudy::subm
 std::string error_reply_for(const understudy::outcome& outcome, bool read_only) {
   const bool timed_out =
       outcome.kind == understudy::outcome_kind::unknown || outcome.reason == Reason::TIMED_OUT;
+  if (timed_out && read_only && outcome.reason == Reason::UNREACHABLE)
+    return "TRYAGAIN the command failed and changed nothing (" + outcome.text + ")";
   if (timed_out && read_only)
     return "TRYAGAIN the command timed out and changed nothing (" + outcome.text + ")";
   if (outcome.kind == understudy::outcome_kind::unknown)

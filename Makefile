@@ -51,7 +51,7 @@ build: deps
 $(PROGRAMS):
 	@cmake/install-packages.sh $(RUN_PACKAGES)
 	@[ -e $(BUILD)/build.ninja ] || { $(call configure,OFF); }
-	@[ -e $(BUILD)/bin/$@ ] || echo "building $@: about 4 minutes on two cores if it is the first program"
+	@[ -e $(BUILD)/bin/$@ ] || echo "building $@: about 6 minutes on two cores if it is the first program"
 	@cmake --build $(BUILD) -j $(JOBS) --target $@
 
 run: kv

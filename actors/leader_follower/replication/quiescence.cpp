@@ -32,8 +32,9 @@ bool is_idle(leader_actor* self) {
   const auto& s = self->state;
   const auto& store = self->store();
   const bool nothing_pending =
-      s.batch->empty() && s.pending_replies.empty() && s.snapshot_transfers.empty() &&
-      !s.transfer && !s.conf_changes.pending && !s.conf_changes.self_removed && !s.rounds.requested;
+      s.batch->empty() && (s.pending_replies.empty() || mutant(bug::quiesces_with_uncommitted)) &&
+      s.snapshot_transfers.empty() && !s.transfer && !s.conf_changes.pending &&
+      !s.conf_changes.self_removed && !s.rounds.requested;
   const auto& preferred = s.balance.preferred;
   const bool rebalancing =
       !preferred.is_none() && preferred != self->node().id && store.pinned_epoch != self->epoch();

@@ -181,6 +181,11 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
   }
   siblings_.write(record_change.key, record_cells);
   if (conflicts == nullptr || !is_consistent()) return;
+  if (std::ranges::all_of(record_cells.items(),
+                          [](const cell& each) { return each.siblings.empty(); }))
+    return;
+  // The write has freed the bytes that the cells refer to.
+  record_cells = siblings_.read_cells(record_change.key);
   if (auto concurrent = find_cell_conflict(record_cells, writer_entry, tag)) {
     concurrent->key = record_change.key;
     conflicts->push_back(std::move(*concurrent));

@@ -26,15 +26,10 @@ std::int64_t to_expiry(std::int64_t deadline_ms) {
   return deadline_ms == never ? 0 : deadline_ms;
 }
 
-bool is_aligned(std::string_view record) {
-  return reinterpret_cast<std::uintptr_t>(record.data()) % sizeof(capnp::word) == 0;
-}
-
-/// Returns the deadline of a serialized record. Copies the record only if it is not aligned.
+/// Returns the deadline of a serialized record, which must be 8-byte aligned.
 std::int64_t deadline_of(const merge_plan& plan, std::string_view record) {
   if (!plan.expiry_field) return never;
-  const std::string copy{is_aligned(record) ? std::string_view{} : record};
-  record_message message{copy.empty() ? record : copy};
+  record_message message{record};
   return to_deadline(message.as(plan.type).get(*plan.expiry_field).as<std::int64_t>());
 }
 
@@ -68,6 +63,8 @@ single_value_record::single_value_record(const merge_plan& plan, const record_st
       records_(records),
       now_ms_(now_ms),
       cells_(records.cells_of(key)),
+      is_aligned_(cells_.items().size() == 1 && cells_.items().front().id.empty() &&
+                  cells_.items().front().contributions.empty()),
       deadline_ms_(std::numeric_limits<std::int64_t>::min()),
       alive_at_ms_(never) {
   choose_winner(load_versions());
@@ -88,7 +85,8 @@ std::vector<value_version> single_value_record::load_versions() const {
   if (const auto* originals = cells_.find({}))
     for (const auto& each : originals->siblings) {
       const auto writer = records_.info_of(each.tag);
-      const auto deadline_ms = deadline_of(plan_, each.value);
+      const auto deadline_ms = is_aligned_ ? deadline_of(plan_, each.value)
+                                           : deadline_of(plan_, std::string{each.value});
       versions.push_back(
           {writer.id, each.timestamp, writer.node, deadline_ms, deadline_ms, each.value});
     }
@@ -123,11 +121,7 @@ void single_value_record::drop_ended_contributions() {
 }
 
 std::optional<std::string_view> single_value_record::view() const {
-  const bool unchanged = winner_ && deadline_ms_ == winner_->deadline_ms &&
-                         std::ranges::all_of(cells_.items(), [](const cell& each) {
-                           return each.contributions.empty();
-                         });
-  if (!unchanged || !is_aligned(winner_->record)) return std::nullopt;
+  if (!is_aligned_ || !winner_) return std::nullopt;
   return winner_->record;
 }
 

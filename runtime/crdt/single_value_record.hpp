@@ -69,6 +69,8 @@ class single_value_record {
   const record_store& records_;
   std::int64_t now_ms_;
   cell_map cells_;  ///< The record's cells, without the ended contributions.
+  /// True if the record has only whole versions, which the store keeps 8-byte aligned.
+  bool is_aligned_;
   std::vector<ended_contribution> ended_;
   std::optional<value_version> winner_;
   std::int64_t deadline_ms_;  ///< See value_version::deadline_ms.

@@ -2,7 +2,7 @@
 
 #include "actors/leader_leader/session_barrier.hpp"
 #include "actors/multi_writer/reporting.hpp"
-#include "actors/multi_writer/write_quorum.hpp"
+#include "actors/multi_writer/requests/write_quorum.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/periodic_tasks.hpp"
 

@@ -8,7 +8,7 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/multi_writer/replication_progress.hpp"
+#include "actors/multi_writer/replication/replication_progress.hpp"
 
 #include <map>
 

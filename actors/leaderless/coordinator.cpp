@@ -19,7 +19,7 @@
 #include "actors/leaderless/replica.hpp"
 #include "actors/leaderless/replica_tracker.hpp"
 #include "actors/multi_writer/reporting.hpp"
-#include "actors/multi_writer/write_quorum.hpp"
+#include "actors/multi_writer/requests/write_quorum.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"

@@ -1,6 +1,6 @@
 #include "actors/leaderless/quorum_availability.hpp"
 
-#include "actors/multi_writer/request_executor.hpp"
+#include "actors/multi_writer/requests/request_executor.hpp"
 
 #include <algorithm>
 

@@ -5,7 +5,7 @@
 /// A replica that has just become unavailable, or is just starting, is still expected for a grace
 /// period. Requests wait during that period, so a restart or a short outage causes no errors.
 
-#include "actors/multi_writer/replication_progress.hpp"
+#include "actors/multi_writer/replication/replication_progress.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <functional>

@@ -9,7 +9,7 @@
 /// Source: ABD (Attiya, Bar-Noy, Dolev 1995), with one version vector per partition instead of one
 /// version per record.
 
-#include "actors/multi_writer/replication_progress.hpp"
+#include "actors/multi_writer/replication/replication_progress.hpp"
 
 #include <deque>
 #include <vector>

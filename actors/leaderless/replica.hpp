@@ -10,8 +10,8 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/multi_writer/replication_progress.hpp"
-#include "actors/multi_writer/request_executor.hpp"
+#include "actors/multi_writer/replication/replication_progress.hpp"
+#include "actors/multi_writer/requests/request_executor.hpp"
 
 #include <string>
 

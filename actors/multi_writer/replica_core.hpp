@@ -10,12 +10,12 @@
 ///
 /// Receives SyncStatus, EntryBatches, RecordsSnapshotRequest and RecordsSnapshotChunk from peers.
 
-#include "actors/multi_writer/anti_entropy.hpp"
-#include "actors/multi_writer/log_compactor.hpp"
-#include "actors/multi_writer/lost_write_tracker.hpp"
+#include "actors/multi_writer/conflicts/lost_write_tracker.hpp"
 #include "actors/multi_writer/replica_inspection.hpp"
-#include "actors/multi_writer/request_executor.hpp"
-#include "actors/multi_writer/snapshot_transfer.hpp"
+#include "actors/multi_writer/replication/anti_entropy.hpp"
+#include "actors/multi_writer/replication/snapshot_transfer.hpp"
+#include "actors/multi_writer/requests/request_executor.hpp"
+#include "actors/multi_writer/storage/log_compactor.hpp"
 
 #include <functional>
 #include <memory>

@@ -3,7 +3,7 @@
 /// invariants after every event and compares the records of replicas that have applied the same
 /// entries.
 
-#include "actors/multi_writer/store.hpp"
+#include "actors/multi_writer/storage/store.hpp"
 #include "runtime/node/inspection.hpp"
 
 #include <functional>

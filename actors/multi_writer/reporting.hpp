@@ -3,7 +3,7 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/multi_writer/peer_table.hpp"
+#include "actors/multi_writer/replication/peer_table.hpp"
 
 #include <cstddef>
 #include <string>

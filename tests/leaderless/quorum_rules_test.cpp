@@ -2,7 +2,7 @@
 #include "actors/leaderless/quorum_availability.hpp"
 #include "actors/leaderless/quorum_levels.hpp"
 #include "actors/leaderless/read_quorum.hpp"
-#include "actors/multi_writer/write_quorum.hpp"
+#include "actors/multi_writer/requests/write_quorum.hpp"
 #include "actors/replica/replies.hpp"
 #include "tests/leaderless/cluster_fixture.hpp"
 

@@ -1,6 +1,6 @@
-#include "actors/multi_writer/conflict_history.hpp"
-#include "actors/multi_writer/conflict_resolution.hpp"
-#include "actors/multi_writer/request_metadata.hpp"
+#include "actors/multi_writer/conflicts/conflict_history.hpp"
+#include "actors/multi_writer/conflicts/conflict_resolution.hpp"
+#include "actors/multi_writer/requests/request_metadata.hpp"
 
 #include <gtest/gtest.h>
 

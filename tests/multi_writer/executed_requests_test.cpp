@@ -1,6 +1,6 @@
 // Tests the request metadata of entries and the deduplication of requests.
-#include "actors/multi_writer/executed_requests.hpp"
-#include "actors/multi_writer/request_metadata.hpp"
+#include "actors/multi_writer/requests/executed_requests.hpp"
+#include "actors/multi_writer/requests/request_metadata.hpp"
 
 #include <gtest/gtest.h>
 

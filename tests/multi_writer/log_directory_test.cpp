@@ -1,4 +1,4 @@
-#include "actors/multi_writer/log_directory.hpp"
+#include "actors/multi_writer/storage/log_directory.hpp"
 
 #include <gtest/gtest.h>
 

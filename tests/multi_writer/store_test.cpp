@@ -1,7 +1,7 @@
 // Tests a replica's store on a simulated disk. The test decides when disk jobs run.
-#include "actors/multi_writer/log_compactor.hpp"
-#include "actors/multi_writer/peer_table.hpp"
-#include "actors/multi_writer/store.hpp"
+#include "actors/multi_writer/replication/peer_table.hpp"
+#include "actors/multi_writer/storage/log_compactor.hpp"
+#include "actors/multi_writer/storage/store.hpp"
 #include "messages/text.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/log/log_harness.hpp"

@@ -1,0 +1,313 @@
+#include "actors/multi_writer/requests/request_executor.hpp"
+
+#include "actors/multi_writer/requests/tracking_view.hpp"
+#include "actors/replica/transfer_time.hpp"
+#include "messages/flat_copy.hpp"
+#include "messages/text.hpp"
+#include "runtime/mutants.hpp"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+using request_state = executed_requests::request_state;
+
+/// An upper bound for the part of an entry that is neither a change nor a reply.
+constexpr std::size_t entry_overhead_bytes = 4096;
+constexpr unsigned prefetch_window = 32;
+
+/// Turns `reply` into a rejection. Returns no entry.
+crdt::dot reject(request_reply& reply, rejection reason) {
+  reply.outcome = message::Outcome::REJECTED;
+  reply.reason = reason.reason;
+  reply.text = std::move(reason.text);
+  return {};
+}
+
+/// Replaces the contents of `into` with the request's body as a stream message.
+void copy_body(message::Request::Reader request, std::string& into) {
+  into.clear();
+  in_place_builder body{into, request.getBody().targetSize().wordCount + 1};
+  body.getRoot<capnp::AnyPointer>().set(request.getBody());
+  body.finish();
+}
+
+/// Hashes a request independently of its memory layout.
+std::uint64_t request_fingerprint(message::Request::Reader request) {
+  std::string bytes;
+  copy_body(request, bytes);
+  return XXH3_64bits_withSeed(bytes.data(), bytes.size(), request.getType());
+}
+
+/// Returns true if a retry may execute the request again. `view` is the handler's view.
+bool is_repeatable(const tracking_view& view, const message::Request::Reader& request) {
+  return !view.has_changes() && view.is_read_only() &&
+         (!request.getCacheReply() || mutant(bug::pipelined_read_not_logged));
+}
+
+/// Prefetches the records of the next requests, starting at `first`, to overlap cache misses.
+void prefetch_records(const service& target, const store& local_store,
+                      capnp::List<message::Request>::Reader requests, unsigned first) {
+  constexpr unsigned requests_min = 8;
+  const auto last = std::min(first + prefetch_window, requests.size());
+  if (last - first < requests_min) return;
+  std::vector<std::uint64_t> hashes;
+  hashes.reserve(last - first);
+  for (auto i = first; i < last; ++i) {
+    const auto request = requests[i];
+    if (request.getKeyHash() != 0) {
+      hashes.push_back(request.getKeyHash());
+      continue;
+    }
+    const auto* type = target.find(request.getType());
+    if (type == nullptr || !type->keys_of) continue;
+    try {
+      for (const auto& key : type->keys_of(request.getBody()).keys) hashes.push_back(key_hash(key));
+    } catch (...) {  // The handler reports the malformed request.
+    }
+  }
+  local_store.records().prefetch(hashes);
+}
+
+}  // namespace
+
+time_point reply_deadline(const node_context& node, message::SubmitBatch::Reader batch,
+                          std::size_t bytes) {
+  const std::chrono::milliseconds requested{batch.getTimeoutMillis()};
+  const auto timeout = requested.count() > 0 ? requested : node.timing.request_timeout;
+  return node.ports.clock->now() + timeout * 9 / 10 + transfer_time(bytes);
+}
+
+rejection disk_full_rejection(std::string_view disks, bool deletes_work) {
+  return {message::Reason::DISK_FULL,
+          "no space left on " + std::string{disks} +
+              (deletes_work ? ", free some space: reads and deletes still work"
+                            : ", not even for deletes: free some space. Reads still work")};
+}
+
+/// The state of one batch during its execution.
+struct request_executor::batch_context {
+  message::SubmitBatch::Reader requests;
+  const execute_options& options;
+  tracking_view view;
+  /// The session token: a replica that has these entries can give the same replies.
+  crdt::version_vector token;
+  executed_batch result;
+  std::optional<rejection> reject_all = {};
+  bool repeated = false;  ///< True if a reply was taken from an earlier attempt.
+
+  session_id session() const { return {requests.getSession()}; }
+};
+
+/// Holds the time still while the clock is set back by a small amount, so that expired records stay
+/// expired. Accepts a larger step, because the earlier time was then wrong.
+void request_executor::advance_time() {
+  const auto wall_ms = node_.cluster_time_ms();
+  if (now_ms_ <= wall_ms || now_ms_ - wall_ms > clock_skew_max_ms) now_ms_ = wall_ms;
+}
+
+executed_batch request_executor::execute(message::SubmitBatch::Reader requests, const sender& from,
+                                         const execute_options& options,
+                                         const crdt::version_vector& stable) {
+  advance_time();
+  auto client_vector = text_of(requests.getMinVector());
+  batch_context batch{requests,
+                      options,
+                      {store_, now_ms_, group_},
+                      crdt::version_vector::decode(client_vector).value_or(crdt::version_vector{}),
+                      {.client = from.node, .required = options.required}};
+  batch.reject_all = check_batch(batch);
+  store_.clock().observe({requests.getFirstSentAt()});
+  store_.requests().advance(batch.session(), {requests.getFirstPending()});
+
+  auto& result = batch.result;
+  const auto list = requests.getRequests();
+  std::vector<request_reply> replies;
+  replies.reserve(list.size());
+  for (unsigned i = 0; i < list.size(); ++i) {
+    if (i % prefetch_window == 0) prefetch_records(group_.service, store_, list, i);
+    auto& reply = replies.emplace_back();
+    reply.sequence = {list[i].getSequence()};
+    const auto entry = execute_once(batch, list[i], reply);
+    if (reply.sequence.is_none()) replies.pop_back();
+    batch.token.advance_to(entry);  // An entry's context covers all versions that its handler saw.
+    if (!entry.none() && (entry.origin != result.written.origin || entry > result.written))
+      result.written = entry;
+  }
+  if (replies.empty()) return result;
+  if (!result.written.none()) result.write_index = store_.latest_index();
+  // A majority that stores a new entry also stores all versions that the batch has read.
+  if (!result.written.none() && !batch.repeated && options.required.copies >= group_.majority())
+    result.read_index = {};
+
+  std::string token;
+  if (const auto unstable = batch.token.difference(stable); !unstable.empty())
+    unstable.encode(token);
+  reply_batch_header header{batch.session(), {}, options.staleness, token};
+  // Replicas send no WriteAck for an old entry, so the node counts the copies of a repeated reply.
+  if (batch.repeated) result.required.counted_by_client = false;
+  if (result.required.counted_by_client && !result.written.none())
+    header.awaited = {options.required.copies, result.written.origin.value, result.written.number};
+  result.replies = encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)},
+                                  from, {}, header, replies, group_.limits.frame_bytes / 4);
+  for (const auto& each : result.replies) result.bytes += each.size();
+  produced_reply_bytes_ += result.bytes;
+  return result;
+}
+
+/// Returns the reason to reject all fresh requests of `batch`, or nullopt.
+std::optional<rejection> request_executor::check_batch(const batch_context& batch) const {
+  if (batch.options.reject_all) return batch.options.reject_all;
+  if (batch.requests.getMinIndex() != 0)
+    return rejection{message::Reason::MALFORMED,
+                     "after: this service has no numeric log index; send the Understudy-Index "
+                     "header of an earlier reply"};
+  if (produced_reply_bytes_ - batch.options.released_reply_bytes >
+      group_.limits.pending_request_bytes)
+    return rejection{message::Reason::OVERLOADED,
+                     "too many replies are waiting for the disk, try again"};
+  return std::nullopt;
+}
+
+/// Deduplicates the request. Clears `reply.sequence` if the client no longer needs a reply.
+crdt::dot request_executor::execute_once(batch_context& batch, const request_reader& request,
+                                         request_reply& reply) {
+  if (batch.options.read_only)
+    return batch.reject_all ? reject(reply, *batch.reject_all)
+                            : run_handler(batch, request, 0, reply);
+  auto& known = store_.requests();
+  switch (known.state_of(batch.session(), reply.sequence, {batch.requests.getFirstSentAt()})) {
+    case request_state::acknowledged: reply.sequence = {}; return {};
+    case request_state::executed:
+      return repeat_reply(batch, *known.find(batch.session(), reply.sequence), reply);
+    case request_state::evicted:
+      return reject(reply, {message::Reason::SESSION_EXPIRED,
+                            "this replica no longer knows whether the request was executed"});
+    case request_state::fresh: break;
+  }
+  const auto entry = execute_fresh(batch, request, reply);
+  reply.is_final = reply.outcome != message::Outcome::DONE;
+  if (reply.is_final ? !mutant(bug::rejection_not_recorded)
+                     : !entry.none() || !is_repeatable(batch.view, request))
+    known.record_outcome(batch.session(), reply.sequence,
+                         {{reply.outcome, reply.reason, reply.text, reply.body}, entry},
+                         store_.clock().last());
+  return entry;
+}
+
+crdt::dot request_executor::execute_fresh(batch_context& batch, const request_reader& request,
+                                          request_reply& reply) {
+  std::uint64_t fingerprint = 0;
+  if (const auto key = request.getIdempotencyKey(); key != 0) {
+    try {
+      fingerprint = request_fingerprint(request);
+    } catch (...) {
+      return reject(reply, rejection_from_exception());
+    }
+    if (const auto* before = store_.requests().find_by_idempotency_key(key))
+      return before->fingerprint == fingerprint
+                 ? repeat_reply(batch, *before, reply)
+                 : reject(reply, {message::Reason::MALFORMED, idempotency_conflict_text});
+  }
+  if (batch.reject_all) return reject(reply, *batch.reject_all);
+  return run_handler(batch, request, fingerprint, reply);
+}
+
+/// The earlier execution may not be durable yet, so the reply waits like a new reply.
+crdt::dot request_executor::repeat_reply(batch_context& batch,
+                                         const executed_requests::outcome& before,
+                                         request_reply& reply) const {
+  const auto& cached = before.reply;
+  reply = {reply.sequence, cached.outcome, cached.reason, cached.text, cached.body};
+  reply.is_final = cached.outcome != message::Outcome::DONE;
+  batch.repeated = true;
+  if (!reply.is_final) batch.result.read_index = store_.latest_index();
+  return before.entry;
+}
+
+crdt::dot request_executor::run_handler(batch_context& batch, const request_reader& request,
+                                        std::uint64_t fingerprint, request_reply& reply) {
+  auto& view = batch.view;
+  view.reset();
+  const auto bytes_max = group_.limits.request_bytes();
+  auto ran =
+      understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat, bytes_max);
+  batch.result.read_index = std::max(batch.result.read_index, view.read_index());
+  if (ran.error) return reject(reply, *ran.error);
+  const auto bytes = view.bytes() + ran.reply.size();
+  if (auto refused = check_changes(batch, bytes)) return reject(reply, std::move(*refused));
+  // A write under an idempotency key gets an entry even if it changed nothing. Otherwise a retry of
+  // a DEL that found no record could run at another replica, after a later SET.
+  const bool needs_entry = request.getIdempotencyKey() != 0 && !is_repeatable(view, request) &&
+                           !store_.log().is_full() && !batch.options.read_only &&
+                           !mutant(bug::no_op_write_not_logged);
+  if (needs_entry && batch.options.reject_deletes)
+    return reject(reply, *batch.options.reject_deletes);
+  if (!view.has_changes() && !needs_entry) {
+    batch.token.merge(view.read_context());
+    reply.body = std::move(ran.reply);
+    return {};
+  }
+  try {
+    if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
+  } catch (...) {  // The request is malformed in a part that the handler did not read.
+    return reject(reply, rejection_from_exception());
+  }
+  // The request is logged for the loss journal, unless the entry would become too large.
+  const bool fits =
+      body_.size() <= (store_.log().is_full() ? bytes + entry_overhead_bytes : bytes_max - bytes);
+  const request_metadata metadata{batch.session(),
+                                  reply.sequence,
+                                  fits ? request.getType() : 0,
+                                  fits ? std::string_view{body_} : std::string_view{},
+                                  request.getIdempotencyKey(),
+                                  fingerprint,
+                                  ran.reply};
+  if (view.has_changes() && view.only_erases()) last_delete_index_ = store_.log().next_index();
+  const auto entry = store_.write(view, &metadata);
+  reply.body = std::move(ran.reply);
+  return entry;
+}
+
+/// Returns the reason to discard the handler's result, or nullopt. `bytes` is the size of the
+/// changes and the reply. Deletes may use a reserve on a full disk, because deletes free space.
+std::optional<rejection> request_executor::check_changes(const batch_context& batch,
+                                                         std::size_t bytes) const {
+  const auto& view = batch.view;
+  if (batch.options.read_only && (view.has_changes() || !view.is_read_only()))
+    return rejection{message::Reason::NOT_READ_ONLY, not_a_read_text};
+  if (const auto bytes_max = group_.limits.request_bytes(); bytes > bytes_max)
+    return rejection{message::Reason::FAILED, too_large_message(bytes, bytes_max)};
+  if (!view.has_changes()) return std::nullopt;
+  if (store_.log().is_full()) {
+    const bool reserve = store_.has_room(4 * bytes + 2 * entry_overhead_bytes);
+    if (!reserve || !view.only_erases()) return disk_full_rejection("this node's disk", reserve);
+  }
+  if (!batch.options.reject_writes) return std::nullopt;
+  return view.only_erases() ? batch.options.reject_deletes : batch.options.reject_writes;
+}
+
+bool request_executor::run_periodic_task(const service::periodic_task& task) {
+  advance_time();
+  const auto agreed_ms = mutant(bug::expired_by_one_clock) ? now_ms_ : node_.majority_time_ms();
+  if (!agreed_ms) return false;
+  tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
+  auto ran = understudy::execute(task, view, *node_.ports.busy_heartbeat);
+  const auto bytes_max = group_.limits.request_bytes();
+  if (!ran.error && view.bytes() > bytes_max)
+    ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};
+  if (ran.error) {
+    node_.ports.log->write(severity::warning, "periodic_task_failed",
+                           {{"service", group_.name()}, {"reason", ran.error->text}});
+    return false;
+  }
+  if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
+  return ran.has_more;
+}
+
+}  // namespace understudy::multi_writer

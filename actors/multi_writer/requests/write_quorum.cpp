@@ -1,0 +1,74 @@
+#include "actors/multi_writer/requests/write_quorum.hpp"
+
+#include "actors/replica/replies.hpp"
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+bool is_write_durable(const executed_batch& batch, const replication_progress& progress) {
+  const auto& required = batch.required;
+  if (batch.written.none() || required.counted_by_client) return true;
+  if ((required.copies == 1 || required.all_reachable) && !progress.durable.covers(batch.written))
+    return false;
+  const auto lags = [&](const peer_progress& each) {
+    return each.reachable && !each.durable.covers(batch.written);
+  };
+  if (required.all_reachable && std::ranges::any_of(progress.peers, lags)) return false;
+  return progress.copies_of(batch.written) >= required.copies ||
+         mutant(bug::replied_before_write_quorum);
+}
+
+bool is_read_durable(const executed_batch& batch, const replication_progress& progress) {
+  const bool local_suffices =
+      !batch.required.reads_on_majority || mutant(bug::read_not_on_majority);
+  return batch.read_index <= progress.majority_index ||
+         (local_suffices && batch.read_index <= progress.durable_index);
+}
+
+}  // namespace
+
+void write_quorum::release(const replication_progress& progress, time_point now) {
+  std::erase_if(pending_, [&](const executed_batch& each) {
+    if (is_read_durable(each, progress) && is_write_durable(each, progress))
+      for (const auto& reply : each.replies) send_(each.client, reply);
+    else if (now >= each.required.deadline)
+      report_unknown(each, progress);
+    else
+      return false;
+    released_bytes_ += each.bytes;
+    return true;
+  });
+}
+
+/// Reports the requests of a batch that wrote nothing as rejected, because they had no effect.
+void write_quorum::report_unknown(const executed_batch& batch,
+                                  const replication_progress& progress) const {
+  const auto outcome =
+      batch.written.none() ? message::Outcome::REJECTED : message::Outcome::UNKNOWN;
+  const auto text =
+      is_write_durable(batch, progress)
+          ? "too few replicas have stored the data that the request read"
+          : replica_acks_text(progress.copies_of(batch.written), batch.required.copies);
+  for (const auto& each : batch.replies) {
+    opened_frame opened{each};
+    const auto held = opened.body<message::ReplyBatch>();
+    std::vector<request_reply> replies;
+    for (const auto reply : held.getReplies())
+      replies.push_back({.sequence = {reply.getSequence()},
+                         .outcome = outcome,
+                         .reason = message::Reason::TIMED_OUT,
+                         .text = text,
+                         .body = {},
+                         .is_final = batch.written.none()});
+    for (const auto& reply :
+         encode_replies(each.head().from, {batch.client, each.head().to, {}}, {},
+                        {{held.getSession()}, {}, {}}, replies, each.size()))
+      send_(batch.client, reply);
+  }
+}
+
+}  // namespace understudy::multi_writer

@@ -1,0 +1,39 @@
+#pragma once
+/// Holds the replies of executed batches until their writes, and the versions that they read, are
+/// durable on enough replicas. The fastest replicas count. Pure: no actor, no clock.
+///
+/// A write that misses its deadline is not undone. The client learns that the outcome is unknown,
+/// and how many replicas have stored the write.
+
+#include "actors/multi_writer/replication/replication_progress.hpp"
+#include "actors/multi_writer/requests/executed_batch.hpp"
+
+#include <functional>
+#include <vector>
+
+namespace understudy::multi_writer {
+
+class write_quorum {
+ public:
+  using send_function = std::function<void(node_id client, const frame& reply)>;
+
+  explicit write_quorum(send_function send) : send_(std::move(send)) {}
+
+  void add(executed_batch batch) { pending_.push_back(std::move(batch)); }
+  /// Sends the replies that are ready, and the unknown outcomes of overdue batches.
+  void release(const replication_progress& progress, time_point now);
+
+  bool empty() const { return pending_.empty(); }
+  /// Returns the total size of all replies that have left the queue. The executor compares this
+  /// counter with the size of the replies that it has produced, for backpressure.
+  std::uint64_t released_bytes() const { return released_bytes_; }
+
+ private:
+  void report_unknown(const executed_batch& batch, const replication_progress& progress) const;
+
+  send_function send_;
+  std::vector<executed_batch> pending_;
+  std::uint64_t released_bytes_ = 0;
+};
+
+}  // namespace understudy::multi_writer

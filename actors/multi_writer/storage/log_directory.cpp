@@ -1,0 +1,60 @@
+#include "actors/multi_writer/storage/log_directory.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+namespace understudy::multi_writer {
+
+void log_directory::push(const entry_range& next, std::size_t bytes) {
+  if (!next.none()) {
+    auto& of_origin = sizes_[next.origin];
+    of_origin.cumulative_bytes.emplace_back(
+        next.last,
+        bytes + (of_origin.cumulative_bytes.empty() ? of_origin.compacted_bytes
+                                                    : of_origin.cumulative_bytes.back().second));
+    if (next.first > logged_vector_[next.origin] + 1)
+      compacted_vector_.advance_to({next.origin, next.first - 1});
+    logged_vector_.advance_to(next.last_dot());
+  }
+  ranges_.push_back(next);
+}
+
+void log_directory::compact_before(log_index first) {
+  for (; first_ < first && !ranges_.empty(); first_ = first_.next()) {
+    const auto& gone = ranges_.front();
+    compacted_vector_.advance_to(gone.last_dot());
+    if (const auto of_origin = sizes_.find(gone.origin); of_origin != sizes_.end()) {
+      of_origin->second.compacted_bytes = of_origin->second.cumulative_bytes.front().second;
+      of_origin->second.cumulative_bytes.pop_front();
+      if (of_origin->second.cumulative_bytes.empty()) sizes_.erase(of_origin);
+    }
+    ranges_.pop_front();
+  }
+}
+
+std::uint64_t log_directory::bytes_not_covered_by(const crdt::version_vector& peer_vector) const {
+  std::uint64_t sum = 0;
+  for (const auto& [origin, of_origin] : sizes_) {
+    const auto next = std::ranges::upper_bound(of_origin.cumulative_bytes, peer_vector[origin], {},
+                                               [](const auto& each) { return each.first; });
+    sum += of_origin.cumulative_bytes.back().second - (next == of_origin.cumulative_bytes.begin()
+                                                           ? of_origin.compacted_bytes
+                                                           : std::prev(next)->second);
+  }
+  return sum;
+}
+
+crdt::version_vector log_directory::vector_before(log_index end) const {
+  auto covered = compacted_vector_;
+  for (auto index = first_; index < end && index <= last(); index = index.next())
+    if (!at(index).none()) covered.advance_to(at(index).last_dot());
+  return covered;
+}
+
+void log_directory::skip_to(const crdt::version_vector& applied) {
+  const auto beyond = applied.difference(logged_vector_);
+  compacted_vector_.merge(beyond);
+  logged_vector_.merge(beyond);
+}
+
+}  // namespace understudy::multi_writer

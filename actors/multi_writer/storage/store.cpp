@@ -1,0 +1,229 @@
+#include "actors/multi_writer/storage/store.hpp"
+
+#include "actors/multi_writer/storage/log_replayer.hpp"
+#include "runtime/ensure.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/loss_journal/conflict_list.hpp"
+
+#include <algorithm>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+/// An entry's context lists at most this many origins. Beyond that, the writer declares a new base
+/// vector.
+constexpr std::size_t delta_origins_max = 64;
+
+/// Returns a batch with only those entries of `batch` that are in `range`.
+entry_bytes slice_batch(std::string_view batch, const entry_range& range,
+                        const crdt::base_vector_set& known) {
+  auto slice = std::make_shared<std::string>();
+  crdt::entry_batch_writer writer{*slice};
+  crdt::entry_batch_reader reader{batch, known};
+  crdt::entry each;
+  for (auto more = reader.next(each); more && *more; more = reader.next(each))
+    if (each.id.origin == range.origin && each.id.number >= range.first &&
+        each.id.number <= range.last)
+      writer.add(each);
+  return slice;
+}
+
+}  // namespace
+
+result<std::unique_ptr<store>> store::open(const ports& node_ports, const std::string& node,
+                                           const group& replica_group) {
+  return retry_if_corrupted([&]() -> result<std::unique_ptr<store>> {
+    std::unique_ptr<store> opened{new store{node_ports, node, replica_group.limits}};
+    if (auto recovered = opened->recover(node_ports, replica_group); !recovered)
+      return recovered.error();
+    return opened;
+  });
+}
+
+status store::recover(const ports& node_ports, const group& replica_group) {
+  auto changes = open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock,
+                                    replica_group.directory, limits_.log);
+  if (!changes) return changes.error();
+  const auto copied = is_log_copied(*node_ports.disk, replica_group.directory);
+  if (!copied) return copied.error();
+  is_copied_ = *copied;
+  auto journal =
+      loss_journal::open(node_ports, replica_group.losses_directory(), limits_.loss_journal_bytes);
+  if (!journal) return journal.error();
+  losses_ = std::move(*journal);
+  // If the list is missing or damaged, all conflicts in the log are examined again.
+  if (auto list = read_conflict_list(*node_ports.disk, replica_group.losses_directory())) {
+    std::string_view bytes{list->resolved_vector};
+    resolved_vector_ = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
+  }
+  auto directory =
+      log_replayer{records_, requests_, resolved_vector_, unresolved_keys_}.recover(**changes);
+  if (!directory) return directory.error();
+  log_.emplace(std::move(*changes), std::move(*directory), records_.applied());
+  reset_after_merge();
+  return done{};
+}
+
+/// Updates the derived state after recovery or a snapshot install, which change many records
+/// without revealing the individual requests.
+void store::reset_after_merge() {
+  clock_.observe(records_.latest_timestamp());
+  requests_.mark_evicted_until(records_.latest_timestamp());
+  baseline_index_ = log_->last_index();
+  baseline_vector_ = records_.applied();
+  changed_at_.fill(baseline_index_);
+}
+
+void store::attach(caf::actor owner, entry_log::callbacks handlers) {
+  on_failure_ = handlers.on_failure;
+  losses_->attach(owner, [](const loss_journal&) {});
+  log_->attach(std::move(owner), std::move(handlers));
+}
+
+// -- Dependencies of reads
+
+void store::add_context_at(log_index index, crdt::version_vector& context) const {
+  const auto& directory = log_->directory();
+  if (index <= baseline_index_)
+    context.merge(baseline_vector_);
+  else if (index < directory.first())
+    context.merge(directory.compacted_vector());
+  else if (index <= directory.last())
+    context.advance_to(directory.at(index).last_dot());
+  else
+    context.advance_to({origin_, records_.applied()[origin_]});
+}
+
+void store::index_changes(const crdt::entry& applied, log_index index) {
+  for (const auto& each : applied.changes)
+    if (each.kind == crdt::change_kind::clear)
+      changed_at_.fill(index);
+    else
+      changed_at_[bucket_of(each.key)] = index;
+}
+
+// -- Local entries
+
+crdt::dot store::write(const crdt::request_view& view, const request_metadata* metadata) {
+  if (records_.applied().delta_size() > delta_origins_max) {
+    start_entry(view.now_ms());
+    entry_.changes = {{crdt::change_kind::base_vector, {}, {}, {}}};
+    write_entry();
+  }
+  start_entry(view.now_ms());
+  entry_.changes = view.changes(entry_.id, std::move(entry_.changes));
+  if (metadata) {
+    encode(*metadata, entry_.changes, entry_.metadata);
+    requests_.record_entry(entry_.id, *metadata);
+  }
+  write_entry();
+  if (batch_->size() >= limits_.entry_batch_bytes) flush_batch();
+  return entry_.id;
+}
+
+void store::start_entry(std::int64_t now_ms) {
+  if (origin_.none())
+    origin_ = {(mutant(bug::origin_kept) ? std::hash<std::string>{}(node_) : random_->next()) | 1};
+  entry_.id = {origin_, records_.applied()[origin_] + 1};
+  entry_.timestamp = clock_.next(now_ms);
+  entry_.node = node_;
+  entry_.context = records_.applied();
+  entry_.metadata.clear();
+}
+
+void store::write_entry() {
+  const auto applied = records_.apply_local(entry_);
+  ensure(applied && *applied == crdt::apply_outcome::applied, entry_.id.number);
+  if (!batch_) {
+    batch_ = std::make_shared<std::string>();
+    batch_->reserve(batch_reserve_bytes_);
+    writer_.emplace(*batch_);
+    batch_range_ = {origin_, entry_.id.number, 0};
+  }
+  writer_->add(entry_);
+  batch_range_.last = entry_.id.number;
+  index_changes(entry_, log_->next_index());
+}
+
+void store::flush_batch() {
+  if (!batch_) return;
+  writer_.reset();
+  batch_reserve_bytes_ = std::min(batch_->size() + batch_->size() / 8, limits_.entry_batch_bytes);
+  log_->append(std::exchange(batch_, nullptr), batch_range_);
+}
+
+void store::reset_origin() {
+  flush_batch();
+  origin_ = {};
+}
+
+// -- Remote entries and snapshots
+
+store::apply_result store::apply_remote_batch(entry_bytes batch,
+                                              std::vector<crdt::conflict>& conflicts) {
+  flush_batch();
+  entry_range range;  // The entries that were new.
+  apply_result outcome;
+  const auto index = log_->next_index();
+  const auto apply = [&](const crdt::entry& next, auto all) -> result<bool> {
+    const auto id = next.id;
+    if (!range.none() && id != crdt::dot{range.origin, range.last + 1})
+      return failure{errc::corrupted, "an entry batch has a gap or entries of several origins"};
+    const auto applied = records_.apply(next, &conflicts);
+    if (!applied) return applied.error();
+    outcome.last = id;
+    outcome.blocked = *applied == crdt::apply_outcome::missing_dependencies;
+    if (*applied == crdt::apply_outcome::applied) {
+      // Log the batch early, so that the disk works while the other entries are applied.
+      if (all.size() > 1 && records_.can_apply_rest(all))
+        log_->append(batch, {id.origin, id.number, all.back().id.number});
+      on_remote_entry(next, index);
+      range = {id.origin, range.none() ? id.number : range.first, id.number};
+    }
+    return !outcome.blocked;
+  };
+  const auto read = decoder_.for_each(*batch, records_, apply);
+  if (!read) outcome.error = read.error().text;
+  outcome.applied = !range.none();
+  const bool whole = read && !outcome.blocked;
+  const bool logged = index != log_->next_index();
+  ensure(whole || !logged, range.first, range.last);
+  if (outcome.applied && !logged)
+    log_->append(whole ? batch : slice_batch(*batch, range, records_.bases()), range);
+  return outcome;
+}
+
+void store::on_remote_entry(const crdt::entry& remote, log_index index) {
+  clock_.observe(remote.timestamp);
+  index_changes(remote, index);
+  if (const auto metadata = decode_metadata(remote.metadata);
+      metadata && !mutant(bug::remote_execution_ignored))
+    requests_.record_entry(remote.id, *metadata);
+  // A previous incarnation on this node created the entry, and the disk lost the entry. A retry of
+  // the entry's request cannot be recognized.
+  if (remote.node == node_) requests_.mark_evicted_until(remote.timestamp);
+}
+
+std::uint32_t store::write_chunk(log_record_type type, std::uint32_t slot, std::string& out) {
+  flush_batch();
+  out.push_back(static_cast<char>(type));
+  scan_budget budget;
+  return records_.write_chunk(slot, limits_.chunk_bytes, budget, out);
+}
+
+status store::install_snapshot(const std::vector<entry_bytes>& chunks) {
+  flush_batch();
+  const auto before = records_.applied();
+  log_replayer replayer{records_, requests_, resolved_vector_, unresolved_keys_};
+  if (auto merged = replayer.merge_snapshot(chunks); !merged) {
+    if (!records_.is_consistent() || records_.applied() != before) on_failure_(merged.error());
+    return merged;
+  }
+  log_->append_installed_snapshot(chunks);
+  reset_after_merge();
+  return done{};
+}
+
+}  // namespace understudy::multi_writer

@@ -4,7 +4,7 @@
 ///
 /// The client sends batches to the replica on its own node, whatever the role of that replica. The
 /// client retries a request under the same session and sequence number until a reply arrives or the
-/// request times out (Raft thesis, 6.3). A failover therefore only delays a request. Each request
+/// request times out (Raft thesis, 6.3). A failover of a leader only delays a request. Each request
 /// gets exactly one outcome; see outcome_kind.
 ///
 /// - Order: the requests of one batch execute in order. Concurrent batches execute in any order.
@@ -16,8 +16,7 @@
 /// - `client_session` opens the session.
 /// - `pending_batches` holds the batches, each with its deadline and its `attempt_history`.
 /// - `client_coordinator` routes the writes of a leaderless service. Such a write is never retried
-/// at
-///   another replica, so its outcome is unknown if its replica fails.
+///   at another replica, so its outcome is unknown if its replica fails.
 ///
 /// Sends WatchLeader and SubmitBatch. Receives SessionOpened, LeaderChanged, ReplyBatch
 /// and WriteAck.

@@ -67,7 +67,7 @@ TEST(LeaderLeaderSweep, KvReplicasConvergeAfterAnyFault) {
       cluster.run_safety_phase();
       clients.end();
       cluster.run_liveness_phase();
-      if (clients.done() < 100) cluster.world().fail("hardly anything was done");
+      if (clients.done() < 100) cluster.world().fail("too few requests completed");
     });
   }
 }

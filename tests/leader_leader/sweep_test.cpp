@@ -25,7 +25,7 @@ TEST(LeaderLeaderSweep, AcknowledgedWritesSurviveFaultsThatPreserveDisks) {
     cluster.run_safety_phase();
     clients.end();
     cluster.run_liveness_phase();
-    if (!all_lead(cluster)) cluster.world().fail("healed, and yet not everybody leads");
+    if (!all_lead(cluster)) cluster.world().fail("a node does not serve after healing");
     cluster.advance(6s);  // Lets the requests in flight complete or time out.
     EXPECT_TRUE(agree(cluster));
     clients.expect_all_at("a");

@@ -98,8 +98,8 @@ std::vector<leaf> flatten_record(const merge_plan& plan, capnp::DynamicStruct::R
     }
   }
   std::ranges::stable_sort(leaves, {}, &leaf::id);
-  const auto duplicates = std::ranges::unique(leaves, {}, &leaf::id);
-  leaves.erase(duplicates.begin(), duplicates.end());
+  const auto same = [](const leaf& a, const leaf& b) { return a.id == b.id; };
+  leaves.erase(std::unique(leaves.begin(), leaves.end(), same), leaves.end());
   return leaves;
 }
 

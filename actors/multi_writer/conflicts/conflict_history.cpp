@@ -72,9 +72,8 @@ conflict_history::decision conflict_history::decide(const crdt::version_vector& 
 
 void conflict_history::sort_and_deduplicate() {
   sort_by_time(writes_);
-  const auto duplicates = std::ranges::unique(
-      writes_, [](const auto& a, const auto& b) { return a.id == b.id && a.path == b.path; });
-  writes_.erase(duplicates.begin(), duplicates.end());
+  const auto same = [](const auto& a, const auto& b) { return a.id == b.id && a.path == b.path; };
+  writes_.erase(std::unique(writes_.begin(), writes_.end(), same), writes_.end());
 }
 
 /// Returns the winner after the unknown writes and the first `count` writes. Returns nullopt if a

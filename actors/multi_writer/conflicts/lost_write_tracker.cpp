@@ -197,7 +197,7 @@ void lost_write_tracker::start_scan() {
   const auto& directory = store_.log().directory();
   scanned_stable_ = stable_vector_;
   scanned_applied_ = store_.records().applied();
-  auto& scan = scan_.emplace(directory.last().next(), directory.last(), std::nullopt);
+  auto& scan = scan_.emplace(log_scan{directory.last().next(), directory.last(), std::nullopt});
   if (!audit_from_.is_none()) {
     if (audit_from_ < directory.first()) report_incomplete("some");
     scan.next = audit_from_ = std::max(audit_from_, directory.first());

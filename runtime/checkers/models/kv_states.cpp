@@ -101,9 +101,10 @@ object_states::state kv_states::extend(const prefix& base, std::string_view suff
   };
   const auto begin = read_values_.begin() + std::max<std::uint32_t>(base.first, 1);
   const auto end = read_values_.begin() + base.last;
-  const auto range = std::ranges::equal_range(begin, end, suffix, {}, slice);
-  return intern_prefix({static_cast<std::uint32_t>(range.begin() - read_values_.begin()),
-                        static_cast<std::uint32_t>(range.end() - read_values_.begin()),
+  const auto first = std::ranges::lower_bound(begin, end, suffix, {}, slice);
+  const auto last = std::ranges::upper_bound(first, end, suffix, {}, slice);
+  return intern_prefix({static_cast<std::uint32_t>(first - read_values_.begin()),
+                        static_cast<std::uint32_t>(last - read_values_.begin()),
                         base.length + suffix.size()});
 }
 

@@ -78,9 +78,9 @@ std::string to_lower(std::string_view word) {
 void config_get(local_call& c) {
   key_value_list found;
   for (auto& [name, value] : config_values(c.server)) {
-    const auto match =
-        std::find_if(c.arguments.begin() + 2, c.arguments.end(),
-                     [&](std::string_view pattern) { return glob_match(to_lower(pattern), name); });
+    const auto match = std::find_if(
+        c.arguments.begin() + 2, c.arguments.end(),
+        [&key = name](std::string_view pattern) { return glob_match(to_lower(pattern), key); });
     if (match == c.arguments.end()) continue;
     // A literal name is returned in the client's spelling.
     const bool pattern = match->find_first_of("*?[") != std::string_view::npos;

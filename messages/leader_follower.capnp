@@ -112,29 +112,6 @@ struct TransferReply {
   reason @2 :Text;              # If not started: the reason for the rejection.
 }
 
-struct SnapshotChunk {
-  # Raft's InstallSnapshot (thesis, 5.1): one chunk of the leader's snapshot. A chunk without bytes
-  # queries the follower's current offset.
-  index @0 :UInt64;          # The index of the last entry that the snapshot covers.
-  entryEpoch @1 :UInt64;     # The epoch of the entry at `index`.
-  salt @2 :UInt64;           # A random id that distinguishes snapshots with the same index.
-  totalBytes @3 :UInt64;          # The size of the whole snapshot file.
-  offset @4 :UInt64;
-  bytes @5 :Data;
-  checksum @6 :UInt64;          # XXH3 of `bytes`, seeded with the salt and the offset.
-  witness @7 :Bool;          # True if the receiver is a witness, so the snapshot has no records.
-}
-
-struct SnapshotReply {
-  index @0 :UInt64;
-  salt @1 :UInt64;
-  offset @2 :UInt64;
-  # The number of bytes that the follower has written. The next chunk starts here.
-  finished @3 :Bool;
-  # True if the follower has installed the snapshot or does not need the snapshot.
-  corrupted @4 :Bool;          # True if the complete snapshot failed verification.
-}
-
 struct RecoveryStateRequest {
   # Asks for a replica's recovery state. Sent by a replica with an empty data directory to learn
   # whether the group exists, and by a candidate that cannot win an election.

@@ -1,7 +1,7 @@
 @0xb3f19c64a07de285;
 # Anti-entropy messages for the multi-writer patterns (leader-leader and leaderless replication).
 # Each replica reports its version vector to its peers, and sends each peer the entries that the
-# peer lacks. runtime/crdt encodes the entry batches, version vectors and snapshot chunks.
+# peer lacks. runtime/crdt encodes the entry batches and the version vectors.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
@@ -68,44 +68,4 @@ struct EntryBatches {        # Carries entries that the receiver lacks.
   # True if the last batch only deletes records. A replica with a full disk keeps reserve space for
   # such a batch.
   incarnation @3 :UInt64;    # The sender's SyncStatus.incarnation.
-}
-
-struct RecordsSnapshotRequest {
-  # Requests the next chunk of a snapshot. Sent by a replica that lacks entries which the receiver's
-  # log has compacted.
-  requestId @0 :UInt64;         # Echoed in RecordsSnapshotChunk to match the chunk to this request.
-  cursor @1 :RecordsSnapshotCursor;    # The position at which to resume the transfer.
-  offset @2 :UInt64;            # Number of bytes of the chunk that the sender has already received.
-  appliedVector @3 :Data;       # Version vector of the entries that the sender has applied.
-}
-
-struct RecordsSnapshotCursor {
-  # A position in a snapshot transfer. The source replica first sends its records in chunks, then
-  # the log entries that were written during the transfer. The source replica creates the cursor. A
-  # cursor of zeros starts the transfer.
-  slot @0 :UInt32;           # First hash slot of the next chunk.
-  logNext @1 :UInt64;
-  # Index in the source's log of the next entry to send. Initially no later than the first entry
-  # that was written after the transfer began.
-  logEnd @2 :UInt64;
-  # Index in the source's log at which the transfer ends (exclusive). 0 while chunks of records
-  # remain.
-  installCount @3 :UInt64;  # Number of snapshots that the source replica has installed itself.
-  incarnation @4 :UInt64;
-  # Incarnation of the source replica. The cursor is valid only while installCount and incarnation
-  # are both unchanged.
-}
-
-struct RecordsSnapshotChunk {
-  # Carries a chunk, or one fragment of a large chunk. A chunk is a sequence of log records, each
-  # preceded by its length as a varint, and encoded as the receiver will store the record.
-  requestId @0 :UInt64;
-  payload @1 :Data;         # The bytes of the chunk that start at `offset`.
-  offset @5 :UInt64;
-  totalBytes @6 :UInt64;    # Size of the whole chunk.
-  nextCursor @2 :RecordsSnapshotCursor;
-  first @4 :Bool;
-  # True if the transfer starts or restarts with this chunk. Earlier chunks do not belong to this
-  # snapshot.
-  last @3 :Bool;            # True if this chunk completes the snapshot.
 }

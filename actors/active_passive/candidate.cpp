@@ -21,7 +21,7 @@ void request_lease(role_base* self, rules::lease_tally& tally) {
 
 rules::lease_tally make_lease_tally(role_base* self) {
   const auto& timing = self->timing();
-  return rules::lease_tally{self->node().nodes.size(),
+  return rules::lease_tally{self->node().nodes().size(),
                             rules::hold_time(timing.lease, timing.drift_ppm),
                             self->node().ports.random->next() >> 2};
 }

@@ -81,7 +81,7 @@ class role_base : public node_actor {
   void broadcast(understudy::epoch frame_epoch, Fill&& fill, bool include_self = false) {
     const auto f =
         make_frame<Body>({0, {node().id, key()}, group_->supervisor_key, frame_epoch}, fill, 16);
-    for (const auto& member : node().nodes)
+    for (const auto& member : node().nodes())
       if (include_self || member.id != node().id) (void)node().send(member.id, f);
   }
 

@@ -138,7 +138,7 @@ void zone_actor::handle_check_view(message::HealthReport::Reader view,
 
 void zone_actor::broadcast_view() {
   ++sequence_;
-  for (const auto& peer_node : node().nodes) {
+  for (const auto& peer_node : node().nodes()) {
     if (peer_node.id == node().id) continue;
     (void)send_frame<message::HealthReport>(
         {peer_node.id, key()}, {},

@@ -47,8 +47,8 @@ struct follower_state {
   /// True once an append from the current leader has passed the log consistency check.
   bool log_matched = false;
   bool stopping = false;
-  /// The snapshot being received, if any.
-  std::optional<rules::snapshot_download> incoming_snapshot;
+  /// Created by the first snapshot chunk.
+  std::optional<snapshot_reception> incoming_snapshot;
   pending_reads reads;
   time_point started_at;
   /// True once the follower has begun to write to disk that it counts toward quorums again after a

@@ -2,6 +2,7 @@
 /// The immutable settings of a Raft group, which consists of the replicas of one partition of one
 /// service. Every replica holds its own copy of the settings.
 
+#include <understudy/commit_hook.hpp>
 #include <understudy/service.hpp>
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
@@ -15,7 +16,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <string>
 #include <vector>
 
@@ -93,19 +93,21 @@ struct group {
   engine_ptr engine = memory_engine();  ///< The storage engine that holds the records.
   /// The initial members that are witnesses: voters that store no records.
   std::vector<node_id> witnesses = {};
-  /// Leader election priorities from this node's configuration file.
-  rules::priority_map priorities = {};
-  /// Node addresses from this node's configuration file.
-  std::map<node_id, std::string> addresses = {};
+  /// The node's cluster view, which provides the election priorities.
+  std::shared_ptr<const view_cell> views = std::make_shared<view_cell>();
   /// If true, the group is expected to have data and never bootstraps as an empty group.
   bool existing = false;
   bool is_only_service = true;  ///< True if the program runs no other service.
+  commit_hook on_commit = {};
 
   /// Returns the metric labels of the group, merged with `extra`.
   metrics::labels labels(metrics::labels extra = {}) const {
     return group_labels(service.name(), partition, std::move(extra));
   }
-  unsigned priority(node_id node) const { return rules::priority_of(node, priorities); }
+  rules::priority_map priorities() const { return views->current()->priorities; }
+  unsigned priority(node_id node) const {
+    return rules::priority_of(node, views->current()->priorities);
+  }
   /// Returns the log severity for events that occur in each partition independently, such as a
   /// leader change. With several partitions, the severity is lowered to avoid flooding the
   /// operator's log.

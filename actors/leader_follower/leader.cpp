@@ -319,7 +319,8 @@ caf::behavior leader(leader_actor* self) {
              quiescence::unquiesce(self);
              leadership_transfer::start_to_any(self);
            },
-       .on_status = [self](auto status) { replicator::fill_status(self, status); }});
+       .on_status = [self](auto status) { replicator::fill_status(self, status); },
+       .on_view_changed = [self] { quiescence::unquiesce(self); }});
 }
 
 void start_heartbeats(leader_actor* self) {

@@ -13,6 +13,7 @@
 #include "messages/leader_follower.capnp.h"
 #include "messages/members.capnp.h"
 #include "messages/request.capnp.h"
+#include "messages/snapshot.capnp.h"
 
 namespace understudy {
 
@@ -32,7 +33,7 @@ constexpr int vote_latency_factor =
     4;  ///< The election timeout is extended by this multiple of the time needed to persist a vote.
 
 /// Returns the group's initial members as recorded at bootstrap. Without such a record, returns the
-/// nodes in the configuration file.
+/// nodes that the cluster view assigns to the group.
 group_configuration initial_configuration(const node_context& node, const group& spec,
                                           const recovery_state& recovery) {
   std::vector<group_member> members;
@@ -42,7 +43,8 @@ group_configuration initial_configuration(const node_context& node, const group&
         {id, node.name_of(id), {}, witness ? member_kind::witness : member_kind::voter});
   };
   if (recovery.initial_members.empty())
-    for (const auto& member : node.nodes) add(member.id);
+    for (const auto each : node.view()->replicas_of(spec.service.name(), spec.partition.index))
+      add(each);
   else
     for (const auto& each : recovery.initial_members) add(each.node);
   return {{}, std::move(members)};
@@ -130,6 +132,7 @@ void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) 
 void role_base::transition_to(role next, std::string reason, frame pending, bool transfer) {
   if (ending_) return;
   ending_ = true;
+  store_->feed->cancel_export("the replica changed its role during the export; try again");
   transition_ = role_ended{next, std::move(reason), transfer, {}, nullptr};
   if (!pending.empty()) transition_->pending.push_back(std::move(pending));
   drain_pending(transition_->pending);
@@ -202,6 +205,7 @@ void role_base::attach_loss_journal() {
 caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   if (store_->snapshots) store_->snapshots->attach(handle(), *store_, group_->limits);
   attach_loss_journal();
+  store_->open_feed(shared_node(), *group_);
   // Frames addressed to the supervisor are delivered directly to the role. Pass back the frames
   // that the supervisor handles.
   table.add(on_frame<message::WatchLeader>(
@@ -224,6 +228,10 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
                {[on_node_status = std::move(hooks.on_node_status)](const node_status_changed& m) {
                   if (on_node_status) on_node_status(m);
                 },
+                [this](const export_snapshot& request) { start_export(request); },
+                [on_view_changed = std::move(hooks.on_view_changed)](const view_changed&) {
+                  if (on_view_changed) on_view_changed();
+                },
                 [this, on_stop = std::move(hooks.on_stop)](stop_request) {
                   if (on_stop) return on_stop();
                   transition_to(role::follower, "the node is shutting down");
@@ -231,6 +239,14 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
                [this](const frame& f) {
                  if (!is_group_message(f.type())) report_dropped(node(), f, "unknown_type");
                });
+}
+
+void role_base::start_export(const export_snapshot& request) {
+  if (store_->recovery.counts_for_quorum() && !store_->recovery.witness && !is_removed())
+    return store_->feed->start_export(*this, request);
+  request.completion->finish(
+      failure{errc::unreachable, node().name + " does not have the records of " + group_->name +
+                                     ": export the snapshot on a node whose replica is in sync"});
 }
 
 replica_view role_base::view() const {

@@ -42,6 +42,9 @@ struct role_hooks {
   std::function<void()> on_stop = {};  ///< Called on shutdown. If null, the role ends immediately.
   /// Adds role-specific fields to a status reply.
   std::function<void(message::ServiceStatus::Builder)> on_status = {};
+  /// Called after the node has published a new cluster view. The members of an existing group come
+  /// from the log, so a view changes only the election priorities.
+  std::function<void()> on_view_changed = {};
 };
 
 class role_base : public node_actor, public inspectable {
@@ -158,6 +161,7 @@ class role_base : public node_actor, public inspectable {
   virtual void drain_pending(std::vector<frame>& out) { (void)out; }
   void finish_when_idle();
   void attach_loss_journal();
+  void start_export(const export_snapshot& request);
   void fill_status(message::ServiceStatus::Builder status);
   void fill_members(message::ServiceStatus::Builder status) const;
 

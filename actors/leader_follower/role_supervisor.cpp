@@ -27,6 +27,7 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group 
   spec.name = group_name(spec.service.name(), spec.partition);
   spec.directory = log_directory_of(spec.service.name(), spec.partition);
   spec.replica = replica_key(spec.service.name(), spec.partition);
+  spec.views = node->views;
   spec.limits = partition_limits(spec.limits, spec.partition.count);
   return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(spec)));
 }

@@ -34,7 +34,45 @@ void resolve_losses(loss_journal& losses, const log_entry& entry,
     losses.on_request_executed({outcomes[i].getSession()}, {outcomes[i].getSequence()}, changed[i]);
 }
 
+class store_records final : public committed_records {
+ public:
+  explicit store_records(const replica_store& store) : store_(store) {}
+
+  record_bytes get(std::string_view key) const override { return store_.state->get(key); }
+  std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
+                     const record_callback& visit) const override {
+    return store_.state->scan(cursor, budget, visit);
+  }
+
+ private:
+  const replica_store& store_;
+};
+
 }  // namespace
+
+void replica_store::open_feed(const node_ptr& node, const group& spec) {
+  if (feed) return;
+  feed.emplace(node, spec.service.name(), spec.partition, spec.on_commit,
+               std::make_unique<store_records>(*this));
+  resume_feed();
+}
+
+/// A state from a fuzzy snapshot is exact only from `consistent_index` on. A witness has no
+/// records.
+void replica_store::resume_feed() {
+  if (feed && applied >= consistent_index && !recovery.witness) feed->resume();
+}
+
+void replica_store::publish_changes() {
+  if (!feed || !feed->is_observed()) return;
+  std::vector<record_change> published;
+  for (const auto& each : changes_) {
+    if (each.kind == change_kind::cleared) return feed->suspend();
+    published.push_back(
+        {each.key, each.kind == change_kind::put ? std::optional{each.value} : std::nullopt});
+  }
+  feed->publish(published);
+}
 
 void replica_store::append(const log_entry& entry) {
   log->append(entry, commit);
@@ -62,10 +100,10 @@ void replica_store::apply(const log_entry& entry) {
   ensure(entry.index == applied.next(), entry.index.value, applied.value);
   entry_reader opened_at{entry};
   auto content = opened_at.get();
+  changes_.clear();
   // A disk-based engine may already contain entries beyond the snapshot from which the store was
   // opened.
   if (entry.index > state->applied().index) {
-    changes_.clear();
     for (auto change : content.getChanges()) changes_.push_back(view_of(change));
     state->apply(changes_, {entry.index, entry.epoch});
   }
@@ -79,6 +117,8 @@ void replica_store::apply(const log_entry& entry) {
   applied = entry.index;
   configurations.compact(applied);
   bytes_since_snapshot += entry.bytes->size();
+  publish_changes();
+  resume_feed();
 }
 
 bool replica_store::try_apply(const log_entry& entry) try {
@@ -97,6 +137,7 @@ void replica_store::check_invariants() const {
 }
 
 void replica_store::install(loaded_snapshot& snapshot) {
+  if (feed) feed->suspend();
   state = std::move(snapshot.state);
   sessions = std::move(snapshot.sessions);
   history = std::move(snapshot.epochs);
@@ -108,6 +149,7 @@ void replica_store::install(loaded_snapshot& snapshot) {
   log->reset_after(info.id.index, info.id.epoch);
   resolve_losses_from_snapshot();
   if (snapshots) snapshots->add(info);
+  resume_feed();
 }
 
 void replica_store::resolve_losses_from_snapshot() {

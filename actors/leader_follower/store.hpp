@@ -18,6 +18,7 @@
 #include "actors/leader_follower/requests/group_clock.hpp"
 #include "actors/leader_follower/requests/rejected_requests.hpp"
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
+#include "actors/replica/change_feed.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/loss_journal/loss_journal.hpp"
@@ -74,6 +75,7 @@ struct replica_store {
   log_index consistent_index;
   std::uint64_t bytes_since_snapshot = 0;  ///< Bytes of entries applied since the last snapshot.
   std::unique_ptr<understudy::snapshot_manager> snapshots;  ///< Null in unit tests of the rules.
+  std::optional<change_feed> feed;                          ///< Empty until the first role starts.
   understudy::recovery_state recovery;
   /// The Raft vote rescued from a log that was set aside because it had diverged from the leader's
   /// log. The follower writes the vote into its new log before replying to a leader. Otherwise the
@@ -93,6 +95,8 @@ struct replica_store {
   /// Returns the epoch that this replica will use for its next election.
   understudy::epoch next_epoch() const { return {epoch().value + 1 + epochs_to_skip}; }
 
+  /// Creates the feed of committed changes, unless the feed exists.
+  void open_feed(const node_ptr& node, const group& spec);
   /// Appends `entry` to the log and to `unapplied`.
   void append(const log_entry& entry);
   /// Removes the entries after `last`, none of which may be committed. Returns true if the
@@ -130,6 +134,8 @@ struct replica_store {
   /// full.
   bool try_apply(const log_entry& entry);
 
+  void publish_changes();
+  void resume_feed();
   /// Scratch buffer for the changes of the entry being applied.
   std::vector<state_change> changes_;
 };

@@ -62,7 +62,12 @@ class leader final : public node_actor {
     for (auto& each : core_->peer_handlers()) table.add(std::move(each));
     for (auto& each : multi_writer::unsupported_command_handlers(*this, group_))
       table.add(std::move(each));
-    return serve(std::move(table));
+    return serve(std::move(table),
+                 {[this](const export_snapshot& request) { core_->start_export(request); },
+                  [this](const view_changed& change) {
+                    if (!group_.matches(*change.view))
+                      send_exit(handle(), caf::exit_reason::user_shutdown);
+                  }});
   }
 
  private:
@@ -182,7 +187,6 @@ class leader final : public node_actor {
 
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
                          multi_writer::group replica_group) {
-  for (const auto& each : node->nodes) replica_group.replicas.push_back(each.id);
   return system.spawn<leader>(node, std::move(replica_group));
 }
 

@@ -16,7 +16,8 @@
 
 namespace understudy::leader_leader {
 
-/// Spawns the leader of one partition. All nodes of the cluster are the partition's replicas.
+/// Spawns the leader of one partition. The leader drains and exits if a new cluster view changes
+/// the partition's replicas.
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
                          multi_writer::group replica_group);
 

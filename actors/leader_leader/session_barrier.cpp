@@ -5,6 +5,9 @@
 namespace understudy::leader_leader {
 
 std::optional<rejection> session_barrier::check(const held_request& held) const {
+  if (core_.is_merging())
+    return rejection{message::Reason::UNREACHABLE,
+                     "this replica is installing a snapshot from another replica"};
   if (!core_.local_store().records().applied().covers(held.client_vector))
     return rejection{message::Reason::UNREACHABLE,
                      "this replica has not yet received the writes that the client saw at another "
@@ -34,9 +37,10 @@ void session_barrier::submit(const frame& request, const sender& from) {
         request, from,
         rejection{message::Reason::OVERLOADED,
                   "too many requests are waiting for writes from other leaders, try again"});
-  next.deadline = core_.local_store().records().applied().covers(next.client_vector)
-                      ? self_.now() + 2 * self_.node().timing.leader_heartbeat
-                      : multi_writer::reply_deadline(self_.node(), batch, 0);
+  next.deadline =
+      !core_.is_merging() && core_.local_store().records().applied().covers(next.client_vector)
+          ? self_.now() + 2 * self_.node().timing.leader_heartbeat
+          : multi_writer::reply_deadline(self_.node(), batch, 0);
   bytes_ += request.size();
   held_requests_.push_back(std::move(next));
   core_.replication().refresh_staleness();

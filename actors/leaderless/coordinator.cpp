@@ -12,7 +12,6 @@
 #include "actors/leaderless/coordinator.hpp"
 
 #include "actors/leaderless/client_acks.hpp"
-#include "actors/leaderless/placement.hpp"
 #include "actors/leaderless/quorum_availability.hpp"
 #include "actors/leaderless/quorum_levels.hpp"
 #include "actors/leaderless/read_quorum.hpp"
@@ -21,6 +20,7 @@
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/multi_writer/requests/write_quorum.hpp"
 #include "actors/replica/client_messages.hpp"
+#include "actors/replica/replica_interface.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
 
@@ -81,6 +81,11 @@ class coordinator final : public node_actor {
                  {[this](const replica_state& update) { on_replica_state(update); },
                   [this](const multi_writer::executed_batch& batch) { on_executed(batch); },
                   [this](const task_finished& done) { schedule_task(done.task, done.has_more); },
+                  [this](const export_snapshot& request) { post(replica_, request); },
+                  [this](const view_changed& change) {
+                    if (!group_.matches(*change.view))
+                      send_exit(handle(), caf::exit_reason::user_shutdown);
+                  },
                   [this](const node_status_changed& change) {
                     tracker_.on_node_changed(change);
                     advance();
@@ -437,16 +442,6 @@ class coordinator final : public node_actor {
 
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,
                              multi_writer::group replica_group, settings options) {
-  std::vector<node_id> nodes;
-  std::vector<std::string> names;
-  for (const auto& each : node->nodes) {
-    nodes.push_back(each.id);
-    names.push_back(each.name);
-  }
-  const auto& partition = replica_group.partition;
-  replica_group.replicas = replicas_of(partition, nodes, options.replication_factor);
-  replica_group.placement_hash =
-      placement_hash(make_placement(std::move(names), options.replication_factor, partition.count));
   return system.spawn<coordinator>(node, std::move(replica_group), std::move(options));
 }
 

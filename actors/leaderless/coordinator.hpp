@@ -15,19 +15,17 @@
 #include "actors/multi_writer/group.hpp"
 #include "runtime/service/read_policy.hpp"
 
-#include <cstddef>
-
 namespace understudy::leaderless {
 
 /// The settings that only leaderless services have.
 struct settings {
-  std::size_t replication_factor = 0;  ///< N. 0 selects all nodes.
   /// The default R. The level `configured` selects `local` if W is 1, and otherwise a quorum.
   read_policy reads = {};
   bool client_coordinates = false;  ///< True if clients count the acknowledgements of writes.
 };
 
-/// Spawns the coordinator of one partition. Computes the group's replicas and placement hash.
+/// Spawns the coordinator of one partition. The coordinator drains and exits if a new cluster view
+/// changes the partition's replicas.
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,
                              multi_writer::group replica_group, settings options);
 

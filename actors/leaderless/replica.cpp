@@ -50,14 +50,17 @@ class replica final : public node_actor {
          [this](const start_round& command) { core_->replication().start_round(command.round); },
          [this](const run_task& command) { run(command.task); },
          [this](const placement_status& status) { placement_ = status; },
+         [this](const export_snapshot& request) { core_->start_export(request); },
          [this](const report_status& command) { send_status(command); }});
   }
 
  private:
   // -- Commands
 
+  bool can_execute() const { return core_->is_serving() && !core_->is_merging(); }
+
   void execute(execute_batch command) {
-    if (!core_->is_serving()) {
+    if (!can_execute()) {
       if (command.options.read_only) return;  // The client retries a read by itself.
       command.options.reject_all = rerouted_rejection();
     }
@@ -105,7 +108,7 @@ class replica final : public node_actor {
 
   void publish() {
     auto& replication = core_->replication();
-    post(coordinator_, replica_state{replication.peers().incarnation(), core_->is_serving(),
+    post(coordinator_, replica_state{replication.peers().incarnation(), can_execute(),
                                      waiting_reason_, replication.progress()});
   }
 

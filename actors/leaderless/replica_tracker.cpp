@@ -110,7 +110,7 @@ void replica_tracker::set_local(std::uint64_t incarnation, leaderless::readiness
   if (local == nullptr || (local->incarnation == incarnation && local->readiness == state)) return;
   local->incarnation = incarnation;
   local->readiness = state;
-  for (const auto& each : self_.node().nodes)
+  for (const auto& each : self_.node().nodes())
     if (each.id != self_.node().id) send_availability({each.id, self_.key()}, false);
 }
 
@@ -172,7 +172,7 @@ void replica_tracker::mark_slow_replicas() {
 bool replica_tracker::has_placement_quorum() const {
   const auto matching =
       std::ranges::count_if(placement_matches_, [](const auto& each) { return each.second; });
-  return 2 * std::max(matching + 1, std::ssize(replicas_)) > std::ssize(self_.node().nodes);
+  return 2 * std::max(matching + 1, std::ssize(replicas_)) > std::ssize(self_.node().nodes());
 }
 
 node_id replica_tracker::find_placement_mismatch() const {
@@ -185,7 +185,7 @@ void replica_tracker::query_placement() {
   if (has_placement_quorum() || self_.now() - last_placement_query_at_ < placement_query_interval)
     return;
   last_placement_query_at_ = self_.now();
-  for (const auto& each : self_.node().nodes) {
+  for (const auto& each : self_.node().nodes()) {
     const auto report = placement_matches_.find(each.id);
     if (each.id != self_.node().id && (report == placement_matches_.end() || !report->second))
       send_watch(each.id);

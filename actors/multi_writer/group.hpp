@@ -2,10 +2,12 @@
 /// The immutable configuration of one multi-writer partition: its replicas, limits and
 /// acknowledgement settings.
 
+#include <understudy/commit_hook.hpp>
 #include <understudy/service.hpp>
 
 #include "actors/replica/reporting.hpp"
 #include "messages/ids.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/crdt/merge_plan.hpp"
 #include "runtime/metrics.hpp"
@@ -23,8 +25,9 @@ namespace understudy::multi_writer {
 struct limits {
   log_options log{};
   log_retention retain{};  ///< The entries that the log keeps although a snapshot covers them.
-  std::uint64_t snapshot_bytes = 128u << 20;     ///< The growth of the log between two snapshots.
-  std::uint64_t snapshot_rate = 64u << 20;       ///< The bytes per second for writing a snapshot.
+  std::uint64_t snapshot_bytes = 128u << 20;  ///< The growth of the log between two snapshots.
+  std::uint64_t snapshot_rate = 64u
+                                << 20;  ///< The bytes per second for writing or sending a snapshot.
   std::uint64_t loss_journal_bytes = 64u << 20;  ///< The maximum size of the loss journal.
   std::size_t chunk_bytes = 256u << 10;          ///< The target size of one snapshot chunk.
   std::size_t frame_bytes = 64u << 20;           ///< The largest frame that a link accepts.
@@ -53,14 +56,20 @@ struct group {
   crdt::merge_plans plans = {};  ///< The merge rules of the service's records.
   bool existing = false;         ///< If true, the partition never starts without data.
   std::string directory;         ///< The directory of the log, on the node's disk.
+  commit_hook on_commit = {};
 
   std::string losses_directory() const { return parent_of(directory) + "/losses"; }
+  std::string snapshot_directory() const { return parent_of(directory) + "/snapshots"; }
   std::size_t majority() const { return replicas.size() / 2 + 1; }
   /// Returns W, the number of replicas that must store a write before the reply is sent.
   std::size_t required_acks(acknowledgement level) const {
     return level == acknowledgement::async    ? 1
            : level == acknowledgement::quorum ? majority()
                                               : replicas.size();
+  }
+  /// Returns true if `view` assigns the partition to the same nodes as this group.
+  bool matches(const cluster_view& view) const {
+    return view.replicas_of(service.name(), partition.index) == replicas;
   }
   std::string name() const { return group_name(service.name(), partition); }
   /// Returns the labels of the partition's metrics, plus `extra`.

@@ -8,6 +8,32 @@
 
 namespace understudy::multi_writer {
 
+namespace {
+
+/// The records as a request handler would read them now.
+class resolved_records final : public committed_records {
+ public:
+  resolved_records(const node_context& node, const group& replica_group, const store& data)
+      : node_(node), group_(replica_group), store_(data) {}
+
+  record_bytes get(std::string_view key) const override { return make_view().get(key); }
+  std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
+                     const record_callback& visit) const override {
+    return make_view().scan(cursor, budget, visit);
+  }
+
+ private:
+  crdt::request_view make_view() const {
+    return {store_.records(), node_.cluster_time_ms(), group_.partition, group_.plans};
+  }
+
+  const node_context& node_;
+  const group& group_;
+  const store& store_;
+};
+
+}  // namespace
+
 replica_core::replica_core(node_actor& self, const group& replica_group, events handlers)
     : self_(self), group_(replica_group), events_(std::move(handlers)), name_(group_.name()) {
   open(/*quarantine=*/false);
@@ -17,7 +43,12 @@ replica_core::components::components(replica_core& core, std::unique_ptr<store> 
     : data(std::move(opened)),
       replication(core.self_, core.group_, *data),
       compactor(*data, core.group_.limits, core.self_.node().ports.clock),
-      transfer(core.self_, core.group_, *data, compactor, replication.peers().incarnation()),
+      feed(core.self_.shared_node(), core.group_.service.name(), core.group_.partition,
+           core.group_.on_commit,
+           std::make_unique<resolved_records>(core.self_.node(), core.group_, *data)),
+      provider(core.self_, core.group_, *data, compactor),
+      fetcher(core.self_, core.group_, *data,
+              std::bind_front(&replica_core::on_merge_ended, &core)),
       executor(core.self_.node(), core.group_, *data),
       lost_writes(core.self_, core.group_, *data, replication.peers()),
       inspection(core.self_.node().id, core.group_, *data, [&core] { return core.is_serving(); }) {}
@@ -30,14 +61,16 @@ std::vector<typed_handler> replica_core::peer_handlers() {
             notify();
           }),
           on_frame<message::EntryBatches>([this](const frame& entries, const sender& from) {
-            if (open_) handle_entries(entries, from);
+            if (open_ && !is_merging()) handle_entries(entries, from);
           }),
-          on<message::RecordsSnapshotRequest>([this](auto request, const sender& from) {
-            if (open_ && self_.node().has_node(from.node))
-              open_->transfer.handle_request(request, from);
+          on<message::SnapshotRequest>([this](auto request, const sender& from) {
+            if (open_) open_->provider.handle_request(request, from.node);
           }),
-          on<message::RecordsSnapshotChunk>([this](auto chunk, const sender& from) {
-            if (open_) handle_snapshot_chunk(chunk, from);
+          on<message::SnapshotReply>([this](auto reply, const sender& from) {
+            if (open_) open_->provider.handle_reply(reply, from.node);
+          }),
+          on<message::SnapshotChunk>([this](auto chunk, const sender& from) {
+            if (open_) open_->fetcher.handle_chunk(chunk, from.node);
           })};
 }
 
@@ -84,12 +117,14 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
   const auto on_durable = [this] {
     open_->compactor.compact();
     open_->replication.on_durable();
+    open_->fetcher.on_durable();
     notify();
   };
   (*opened)->attach(self_.handle(),
                     {on_durable, [this](const failure& reason) { self_.fail(reason.text); }});
   open_ = std::make_unique<components>(*this, std::move(*opened));
   for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
+  open_->data->report_to(open_->feed);
   enter(replica_phase::catching_up);
   events_.on_opened();
   tick();
@@ -111,7 +146,7 @@ void replica_core::rebuild_if_possible(message::SyncStatus::Reader status, const
 
 bool replica_core::try_start_serving(const peer_table::summary& peers) {
   const auto& log = open_->data->log();
-  if (bootstrapping_ || log.is_installing()) return false;
+  if (bootstrapping_ || is_merging() || log.is_installing()) return false;
   if (log.is_initialized()) {
     enter(replica_phase::serving);
     log_event(self_.node().name + " is serving requests for " + name_);
@@ -128,8 +163,8 @@ void replica_core::bootstrap() {
   const auto& node = self_.node();
   if (open_->data->records().applied().empty()) {
     // One event covers all partitions that have the same replicas.
-    const bool spread = group_.replicas.size() < node.nodes.size();
-    const bool reports = group_.partition.index < (spread ? node.nodes.size() : 1) &&
+    const bool spread = group_.replicas.size() < node.nodes().size();
+    const bool reports = group_.partition.index < (spread ? node.nodes().size() : 1) &&
                          group_.replicas.front() == node.id;
     node.ports.log->write(reports ? severity::event : severity::info,
                           starts_empty_text(spread ? name_ : group_.service.name()));
@@ -179,10 +214,10 @@ void replica_core::tick() {
   const auto& log = open_->data->log();
   open_->replication.tick();
   if (log.is_installing()) peers.clear_snapshot_offers();
-  if (const auto source = peers.snapshot_source(); source && !log.is_full())
-    open_->transfer.fetch(*source);
+  open_->fetcher.tick(log.is_full() ? std::nullopt : peers.snapshot_source());
+  open_->provider.tick();
   if (!snapshotting_) write_snapshot();
-  open_->lost_writes.tick();
+  if (!is_merging()) open_->lost_writes.tick();
   report_disk_and_metrics();
   events_.on_progress();
   quiescent_ = is_serving() && open_->replication.is_quiescent();
@@ -250,6 +285,7 @@ executed_batch replica_core::execute(const frame& batch, const sender& from,
 }
 
 bool replica_core::run_periodic_task(const service::periodic_task& task) {
+  if (is_merging()) return false;
   const bool has_more = open_->executor.run_periodic_task(task);
   if (open_->data->latest_index() > open_->data->log().changes().durable_index()) schedule_flush();
   return has_more;
@@ -285,31 +321,25 @@ void replica_core::write_snapshot() {
   self_.after(std::chrono::duration_cast<duration>(pause), [this] { write_snapshot(); });
 }
 
-void replica_core::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk,
-                                         const sender& from) {
-  if (!open_->transfer.handle_chunk(chunk, from)) return;
-  const auto& node = self_.node();
-  const auto bytes = open_->transfer.bytes();
-  const auto chunks = open_->transfer.release_chunks();
+void replica_core::on_merge_ended(bool installed) {
+  if (is_merging()) return;  // The merge has failed the store, and the actor is terminating.
   open_->replication.peers().clear_snapshot_offers();
-  if (!open_->data->has_room(bytes)) return;  // Unwritten chunks would stay in memory.
-  const handler_scope scope{*node.ports.busy_heartbeat, "installing a snapshot"};
-  const auto installed = open_->data->install_snapshot(chunks);
-  const auto subject = " of " + name_ + " from " + node.name_of(from.node);
-  log_event(node.name +
-            (installed ? " installed a snapshot" + subject + ", " + std::to_string(bytes) +
-                             " bytes: the missing entries were already compacted"
-                       : " cannot install the snapshot" + subject + ": " + installed.error().text));
   if (installed) open_->lost_writes.on_snapshot_installed();
   for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
   notify();
+}
+
+void replica_core::start_export(const export_snapshot& request) {
+  if (is_serving()) return open_->feed.start_export(self_, request);
+  request.completion->finish(
+      failure{errc::unreachable, "the replica of " + name_ + " is not serving; try again"});
 }
 
 // -- Status and shutdown
 
 void replica_core::fill_status(message::ServiceStatus::Builder status) const {
   fill_settings(status, self_.node(), group_);
-  switch (phase_) {
+  switch (is_merging() ? replica_phase::catching_up : phase_) {
     case replica_phase::opening: status.setRole("opening"); break;
     case replica_phase::damaged:
       status.setRole("damaged");

@@ -8,14 +8,14 @@
 /// one. A replica with a new directory serves only after catching up with its peers or, if no peer
 /// has data, after contacting all peers. A disk failure terminates the owning actor.
 ///
-/// Receives SyncStatus, EntryBatches, RecordsSnapshotRequest and RecordsSnapshotChunk from peers.
+/// Receives SyncStatus, EntryBatches and the messages of snapshot transfers from peers.
 
 #include "actors/multi_writer/conflicts/lost_write_tracker.hpp"
 #include "actors/multi_writer/replica_inspection.hpp"
 #include "actors/multi_writer/replication/anti_entropy.hpp"
-#include "actors/multi_writer/replication/snapshot_transfer.hpp"
 #include "actors/multi_writer/requests/request_executor.hpp"
-#include "actors/multi_writer/storage/log_compactor.hpp"
+#include "actors/multi_writer/snapshots/snapshot_fetcher.hpp"
+#include "actors/multi_writer/snapshots/snapshot_provider.hpp"
 
 #include <functional>
 #include <memory>
@@ -48,10 +48,14 @@ class replica_core {
 
   replica_phase phase() const { return phase_; }
   bool is_serving() const { return phase_ == replica_phase::serving; }
+  /// Returns true while a peer's snapshot is being merged. No handler may run meanwhile.
+  bool is_merging() const { return open_ && open_->data->is_merging(); }
   duration time_in_phase() const { return self_.now() - phase_started_at_; }
   bool is_open() const { return open_ != nullptr; }
   /// Describes the state for the operator, apart from the fields `leader` and `reason`.
   void fill_status(message::ServiceStatus::Builder status) const;
+  /// Starts an export, or rejects the request unless the replica is serving.
+  void start_export(const export_snapshot& request);
   /// Starts to drain. The owning actor should quit once is_drained() returns true.
   void stop();
   /// Returns true if the replica is stopping, its log is durable and the reachable peers have its
@@ -92,7 +96,9 @@ class replica_core {
     std::unique_ptr<store> data;
     anti_entropy replication;
     log_compactor compactor;
-    snapshot_transfer transfer;
+    change_feed feed;
+    snapshot_provider provider;
+    snapshot_fetcher fetcher;
     request_executor executor;
     lost_write_tracker lost_writes;
     replica_inspection inspection;
@@ -109,7 +115,7 @@ class replica_core {
   void schedule_flush();
   void handle_entries(const frame& entries, const sender& from);
   void write_snapshot();
-  void handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk, const sender& from);
+  void on_merge_ended(bool installed);
   void log_event(const std::string& text) const;
 
   node_actor& self_;

@@ -14,7 +14,9 @@ replica_view replica_inspection::view() const {
   std::string vector;
   applied.encode(vector);
   return {.service = name_,
-          .role = is_serving_() ? "leader" : "catching up",
+          .role = store_.is_merging() ? "merging"
+                  : is_serving_()     ? "leader"
+                                      : "catching up",
           .epoch = {1},
           .leader = self_,
           .commit_index = {},

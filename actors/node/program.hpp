@@ -27,8 +27,8 @@ std::vector<service> reported_services(const app& application, const cluster_con
 using vip_manager_factory =
     std::function<std::shared_ptr<vip_manager>(const node_ptr&, const std::string& service)>;
 
-/// Returns the program that each node runs. One supervisor owns the heartbeat monitor, the replicas
-/// of each service, the singleton managers, the frontends and the app's own actors.
+/// Returns the program that each node runs. One supervisor owns the heartbeat monitor, the
+/// partition manager, the singleton managers, the frontends and the app's own actors.
 /// @throws std::invalid_argument if a service is invalid, if two services have the same name, or if
 /// a service has virtual IP addresses and `make_vip_manager` is empty.
 node_program make_program(const app& application, const cluster_config& config,

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 std::vector<std::pair<node_id, std::string>> target_nodes(const node_context& node,
                                                           const std::vector<peer>& configured) {
   std::vector<std::pair<node_id, std::string>> nodes;
-  for (const auto& member : configured.empty() ? node.nodes : configured)
+  for (const auto& member : configured.empty() ? node.nodes() : configured)
     nodes.emplace_back(member.id, member.name);
   return nodes;
 }

@@ -328,7 +328,7 @@ void manager::announce(bool live) {
         location.setLive(live);
       },
       8);
-  for (const auto& member : node().nodes) (void)node().send(member.id, f);
+  for (const auto& member : node().nodes()) (void)node().send(member.id, f);
   node()
       .metrics
       ->make_gauge("understudy_singleton_live",

@@ -2,6 +2,7 @@
 
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/periodic_tasks.hpp"
+#include "actors/replica/replica_interface.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/service/partition.hpp"
 
@@ -66,22 +67,29 @@ caf::behavior stateless_worker::make_behavior() {
         no_records records{node().cluster_time_ms()};
         return std::optional{understudy::execute(periodic, records, *node().ports.busy_heartbeat)};
       });
-  return serve(dispatch_table{
-      {on<message::SubmitBatch>(std::bind_front(&stateless_worker::handle_submit_batch, this)),
-       on<message::HealthCheck>(std::bind_front(&stateless_worker::handle_health_check, this)),
-       on<message::OpenSession>([this](auto request, const understudy::sender& from) {
-         if (!is_stopping()) open_session(*this, replies_, request, from);
-       }),
-       on<message::WatchLeader>([this](auto, const understudy::sender& from) {
-         if (from.node == node().id)
-           send_leader_changed(*this, from.reply_address(), {.leader = node().id});
-       }),
-       on<message::StatusRequest>(
-           [this](auto, const understudy::sender& from) { send_status(from); }),
-       on<message::DrainAck>([this](auto, const understudy::sender& from) {
-         awaiting_drain_ack_.erase(from.reply_address());
-         if (is_stopping() && awaiting_drain_ack_.empty()) finish_drain();
-       })}});
+  return serve(
+      dispatch_table{
+          {on<message::SubmitBatch>(std::bind_front(&stateless_worker::handle_submit_batch, this)),
+           on<message::HealthCheck>(std::bind_front(&stateless_worker::handle_health_check, this)),
+           on<message::OpenSession>([this](auto request, const understudy::sender& from) {
+             if (!is_stopping()) open_session(*this, replies_, request, from);
+           }),
+           on<message::WatchLeader>([this](auto, const understudy::sender& from) {
+             if (from.node == node().id)
+               send_leader_changed(*this, from.reply_address(), {.leader = node().id});
+           }),
+           on<message::StatusRequest>(
+               [this](auto, const understudy::sender& from) { send_status(from); }),
+           on<message::DrainAck>([this](auto, const understudy::sender& from) {
+             awaiting_drain_ack_.erase(from.reply_address());
+             if (is_stopping() && awaiting_drain_ack_.empty()) finish_drain();
+           })}},
+      {[](const view_changed&) {},  // Workers do not communicate with each other.
+       [this](const export_snapshot& request) {
+         request.completion->finish(
+             failure{errc::invalid_config,
+                     service_.name() + " stores no records (replication = \"none\")"});
+       }});
 }
 
 void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch,

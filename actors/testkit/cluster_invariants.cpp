@@ -49,6 +49,7 @@ std::optional<std::string> cluster_invariants::check_convergence(group_state& gr
                                                                  replica_state& previous,
                                                                  const replica_view& view,
                                                                  const inspectable& replica) {
+  if (view.role == "merging") return std::nullopt;  // The records are ahead of the entries.
   if (std::exchange(previous.entries, view.entries_digest) == view.entries_digest)
     return std::nullopt;
   // Computing a state digest reads all records, so only a sample of states is checked. The sample

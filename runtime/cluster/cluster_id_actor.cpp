@@ -44,14 +44,14 @@ class cluster_id_actor final : public node_actor {
 
  private:
   cluster_id known_id() const { return node().identity->id(); }
-  std::size_t peer_count() const { return node().nodes.size() - 1; }
-  bool is_first_node() const { return node().nodes.front().id == node().id; }
+  std::size_t peer_count() const { return node().nodes().size() - 1; }
+  bool is_first_node() const { return node().nodes().front().id == node().id; }
 
   void query_peers() {
     if (!known_id().is_none()) return;
     ++round_;
     peers_without_id_.clear();
-    for (const auto& other : node().nodes)
+    for (const auto& other : node().nodes())
       if (other.id != node().id)
         (void)send_frame<message::ClusterIdQuery>({other.id, key()}, {},
                                                   [this](auto query) { query.setRound(round_); });

@@ -137,7 +137,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->name = self_config.name;
   context->id = node_id_of(self_config.name);
   context->incarnation = new_incarnation(owned->all);
-  context->nodes = nodes_of(cluster);
+  context->views->publish({.nodes = nodes_of(cluster)});
   context->timing = cluster.timing;
   context->ports = std::move(owned->all);
   context->metrics = std::make_shared<understudy::metrics>();
@@ -153,7 +153,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
     context->ports.network = options.network;
   else {
     context->ports.network =
-        std::make_shared<link_network>(context->nodes, context->id, cluster.link);
+        std::make_shared<link_network>(context->nodes(), context->id, cluster.link);
     context->ports.busy_heartbeat = heartbeat = std::make_shared<live_busy_heartbeat>();
   }
   std::unique_ptr<live_node> live{new live_node{system}};

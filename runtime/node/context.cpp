@@ -6,15 +6,15 @@
 namespace understudy {
 
 std::string node_context::name_of(node_id node) const {
-  for (const auto& entry : nodes)
-    if (entry.id == node) return entry.name;
+  const auto current = view();
+  if (const auto* found = current->find(node)) return found->name;
   char text[20];
   std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(node.value));
   return text;
 }
 
 bool node_context::has_node(node_id node) const {
-  return std::any_of(nodes.begin(), nodes.end(), [&](const peer& m) { return m.id == node; });
+  return view()->find(node) != nullptr;
 }
 
 std::int64_t node_context::cluster_time_ms() const {
@@ -24,7 +24,7 @@ std::int64_t node_context::cluster_time_ms() const {
 
 std::optional<std::int64_t> node_context::majority_time_ms() const {
   auto readings = clocks->readings(*ports.clock);
-  const auto majority = nodes.size() / 2 + 1;
+  const auto majority = view()->nodes.size() / 2 + 1;
   if (readings.size() < majority) return std::nullopt;
   std::ranges::sort(readings);
   return readings[readings.size() - majority];

@@ -1,6 +1,6 @@
 #pragma once
-/// The context that all actors of a node share: the node's identity, the list of cluster nodes, and
-/// the ports (the interfaces to clock, disk, network and other I/O).
+/// The context that all actors of a node share: the node's identity, the cluster view, and the
+/// ports (the interfaces to clock, disk, network and other I/O).
 ///
 /// Each start of a node creates a new context. The context is immutable, except for members that
 /// synchronize internally.
@@ -8,6 +8,7 @@
 #include "messages/ids.hpp"
 #include "runtime/caf/systems.hpp"
 #include "runtime/cluster/cluster_identity.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/node/actor_registry.hpp"
 #include "runtime/node/inspection.hpp"
@@ -49,14 +50,6 @@ struct ports {
       std::make_shared<understudy::busy_heartbeat>();
 };
 
-/// Identifies one node of the cluster.
-struct peer {
-  /// The node's id, which is derived from the name by node_id_of().
-  node_id id;
-  /// The node's name in the configuration file.
-  std::string name;
-};
-
 /// The identity, configuration and shared services of one running node.
 struct node_context {
   /// The name of the cluster.
@@ -68,8 +61,8 @@ struct node_context {
   /// Identifies this start of the node. Differs after each restart, and is never 0 in a running
   /// node.
   std::uint64_t incarnation = 0;
-  /// All configured nodes of the cluster, including this node, sorted by name.
-  std::vector<peer> nodes;
+  /// Holds the current cluster view.
+  std::shared_ptr<view_cell> views = std::make_shared<view_cell>();
   /// The heartbeat intervals and timeouts.
   understudy::timing timing;
   /// The node's interfaces to time, randomness and I/O.
@@ -89,9 +82,13 @@ struct node_context {
   /// the actors.
   actor_loop* loop = nullptr;
 
-  /// Returns the name of `node`, or the id as 16 hexadecimal digits if `node` is not in `nodes`.
+  /// Returns the current cluster view.
+  view_ptr view() const { return views->current(); }
+  /// Returns the nodes of the current view, including this node, sorted by name.
+  std::vector<peer> nodes() const { return view()->nodes; }
+  /// Returns the name of `node`, or the id as 16 hexadecimal digits if `node` is not in the view.
   std::string name_of(node_id node) const;
-  /// Returns true if `node` is in `nodes`.
+  /// Returns true if `node` is in the current view.
   bool has_node(node_id node) const;
   /// Returns the median of the nodes' wall clocks in milliseconds since the Unix epoch, so that a
   /// minority of wrong clocks has no effect. With an even number of clocks, returns this node's own

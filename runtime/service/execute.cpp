@@ -1,5 +1,6 @@
 #include "runtime/service/execute.hpp"
 
+#include "messages/text.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <kj/exception.h>
@@ -7,7 +8,36 @@
 #include <exception>
 #include <utility>
 
+#include "messages/snapshot.capnp.h"
+
 namespace understudy {
+
+namespace {
+
+void import_records(record_view& records, capnp::AnyPointer::Reader body,
+                    capnp::MessageBuilder& reply) {
+  const auto request = body.getAs<message::ImportRecords>();
+  if (request.getClear()) records.clear();
+  for (const auto each : request.getRecords())
+    if (each.getErased())
+      records.erase(text_of(each.getKey()));
+    else
+      records.overwrite(text_of(each.getKey()), std::string{text_of(each.getValue())});
+  reply.initRoot<message::ImportRecords::Reply>();
+}
+
+/// Returns the service's own request type `id`, a built-in request type, or null. Built-in requests
+/// have no name, so clients outside the cluster cannot call them.
+const service::request_type* find_request_type(const service& target, std::uint64_t id) {
+  static const service::request_type import_type{.id = capnp::typeId<message::ImportRecords>(),
+                                                 .request = {},
+                                                 .reply = {},
+                                                 .run = import_records,
+                                                 .label = "the import of a snapshot"};
+  return id == import_type.id ? &import_type : target.find(id);
+}
+
+}  // namespace
 
 rejection rejection_from_exception() {
   try {
@@ -28,7 +58,7 @@ std::string too_large_message(std::size_t bytes, std::size_t bytes_max) {
 
 execution_result execute(const service& target, message::Request::Reader request,
                          record_view& records, busy_heartbeat& heartbeat, std::size_t reply_max) {
-  const auto* type = target.find(request.getType());
+  const auto* type = find_request_type(target, request.getType());
   if (type == nullptr)
     return {{},
             rejection{message::Reason::UNKNOWN_TYPE,

@@ -66,7 +66,7 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   context->name = foreign_ ? foreign_->claimed_name : name_;
   context->id = id_;
   context->incarnation = lifecycle_random_.next() | 1;
-  context->nodes = world_.members();
+  context->views->publish({.nodes = world_.members()});
   context->timing = world_.options().timing;
   context->ports = {
       make_clock_port(process),

@@ -22,6 +22,9 @@ enum class restart : unsigned char {
   permanent,  ///< Always restart the child.
   transient,  ///< Restart the child only after an error.
   temporary,  ///< Never restart the child.
+  /// Always restart the child. A clean exit is a request for an immediate restart, and does not
+  /// count as a failure.
+  managed,
 };
 
 /// Determines which siblings are restarted together with a failed child.

@@ -43,11 +43,11 @@ caf::behavior supervisor::make_behavior() {
   // The functor runs on every termination, including a kill, which bypasses the exit handler.
   attach_functor([registry = registry_] { registry->kill_all(); });
   set_down_handler([this](const caf::down_msg& down) { on_down(down); });
-  set_exit_handler([this](const caf::exit_msg& exit) { on_exit(exit); });
+  set_exit_handler([this](const caf::exit_msg& exit) { on_exit_request(exit); });
   // Start the children from a separate message, because a failed first start may already terminate
   // this actor.
   defer([this] { start_waiting(0); });
-  return serve({});
+  return serve({}, make_handlers());
 }
 
 // -- Starting children
@@ -62,6 +62,10 @@ void supervisor::start_waiting(std::size_t first) {
 
 bool supervisor::start(std::size_t index) {
   auto& entry = children_[index];
+  if (!is_wanted(index)) {
+    entry.state = phase::ended;
+    return true;
+  }
   entry.started_at = now();
   caf::error reason;
   try {
@@ -84,6 +88,13 @@ bool supervisor::start(std::size_t index) {
   return true;
 }
 
+void supervisor::reconcile(std::size_t index) {
+  if (shutting_down_) return;
+  const auto state = children_[index].state;
+  if (state == phase::ended) start(index);
+  if (state == phase::running && !is_wanted(index)) drain(index);
+}
+
 // -- Handling terminated children
 
 void supervisor::on_down(const caf::down_msg& down) {
@@ -103,6 +114,11 @@ void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
     entry.state =
         shutting_down_ || entry.spec.restart == restart::temporary ? phase::ended : phase::waiting;
     return stop_next();
+  }
+  const bool restarts_on_request = entry.spec.restart == restart::managed && is_clean_exit(reason);
+  if (entry.state == phase::stopping || restarts_on_request) {
+    entry.state = phase::waiting;
+    return (void)start(index);
   }
   if (supervision::should_restart(entry.spec.restart, is_clean_exit(reason)))
     return on_child_failed(index, reason);
@@ -147,7 +163,7 @@ void supervisor::restart_group(std::size_t first, duration delay) {
 
 // -- Stopping children
 
-void supervisor::on_exit(const caf::exit_msg& exit) {
+void supervisor::on_exit_request(const caf::exit_msg& exit) {
   if (exit.reason) stop_all(exit.reason);
 }
 

@@ -63,7 +63,7 @@ struct supervisor_handle {
 supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node,
                                    supervisor_spec spec);
 
-class supervisor final : public node_actor {
+class supervisor : public node_actor {
  public:
   supervisor(caf::actor_config& config, node_ptr node, supervisor_spec spec,
              std::shared_ptr<child_registry> registry);
@@ -71,6 +71,20 @@ class supervisor final : public node_actor {
 
   caf::behavior make_behavior() override;
   const char* name() const override { return "supervisor"; }
+
+ protected:
+  // For a supervisor whose set of running children changes, like OTP's `terminate_child` and
+  // `restart_child`. `index` is the child's position in supervisor_spec::children.
+
+  /// Returns false if the child should not run now. Checked before each start of the child.
+  virtual bool is_wanted(std::size_t /*index*/) const { return true; }
+  /// Returns the handlers for local messages to the supervisor.
+  virtual local_handlers make_handlers() { return {}; }
+  /// Starts the child if is_wanted() has become true, and stops the child gracefully if is_wanted()
+  /// has become false. Requires the strategy one_for_one.
+  void reconcile(std::size_t index);
+  /// Returns the child's actor, or null if the child is not running.
+  const caf::actor& child_actor(std::size_t index) const { return children_[index].actor; }
 
  private:
   enum class phase : unsigned char { ended, waiting, running, stopping };
@@ -95,7 +109,7 @@ class supervisor final : public node_actor {
   void restart_one(std::size_t index, duration delay);
   void restart_group(std::size_t first, duration delay);
   // Stopping children.
-  void on_exit(const caf::exit_msg& exit);
+  void on_exit_request(const caf::exit_msg& exit);
   void stop_all(caf::error reason);
   void stop_next();
   void drain(std::size_t index);

@@ -33,6 +33,12 @@ if(TARGET kv)
                   SOURCES slow_handler_test.cpp process_cluster.cpp LINK Threads::Threads)
   target_compile_definitions(cluster_slow_handler_test PRIVATE SLOW_SERVICE="$<TARGET_FILE:slow_service>")
   add_dependencies(cluster_slow_handler_test slow_service)
+  understudy_executable(crashing_kv SOURCES crashing_kv.cpp LINK understudy::app understudy::kv_frontend)
+  set_target_properties(crashing_kv PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+  understudy_test(cluster_actor_crash_test LABEL cluster
+                  SOURCES actor_crash_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
+  target_compile_definitions(cluster_actor_crash_test PRIVATE CRASHING_KV="$<TARGET_FILE:crashing_kv>")
+  add_dependencies(cluster_actor_crash_test crashing_kv)
   # This library is never built with sanitizers, because the library is called before the sanitizer
   # runtime is initialized.
   add_library(failing_files MODULE failing_files.cpp)

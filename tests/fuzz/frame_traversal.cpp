@@ -9,6 +9,7 @@
 #include "messages/leader_follower.capnp.h"
 #include "messages/link.capnp.h"
 #include "messages/request.capnp.h"
+#include "messages/snapshot.capnp.h"
 #include "messages/status.capnp.h"
 
 namespace understudy::fuzz {
@@ -25,7 +26,8 @@ const std::vector<capnp::StructSchema>& known_schemas() {
   static const auto known =
       schemas_of<Hello, HelloRejected, Heartbeat, Leave, OpenSession, SessionOpened, SubmitBatch,
                  ReplyBatch, LeaderChanged, WatchLeader, VoteRequest, VoteReply, AppendRequest,
-                 AppendReply, TimeoutNow, LogEntry, NodeStatus, ServiceStatus, StatusRequest>();
+                 AppendReply, TimeoutNow, LogEntry, NodeStatus, ServiceStatus, StatusRequest,
+                 SnapshotChunk, SnapshotReply, SnapshotRequest>();
   return known;
 }
 

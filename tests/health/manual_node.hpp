@@ -66,7 +66,9 @@ struct manual_node {
     context->name = names.front();
     context->id = node_id_of(names.front());
     context->incarnation = 1;
-    for (const auto& name : names) context->nodes.push_back({node_id_of(name), name});
+    cluster_view view;
+    for (const auto& name : names) view.nodes.push_back({node_id_of(name), name});
+    context->views->publish(std::move(view));
     context->ports.clock = time;
     context->ports.network = net;
     context->ports.log = log;

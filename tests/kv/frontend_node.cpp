@@ -48,7 +48,7 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   node->name = "a";
   node->id = understudy::node_id_of("a");
   node->incarnation = 1;
-  node->nodes = {{node->id, "a"}};
+  node->views->publish({.nodes = {{node->id, "a"}}});
   node->timing.request_timeout = request_timeout;
   // Prevents the client from retrying requests that the fake replica holds.
   node->timing.election_timeout_min = request_timeout;

@@ -55,7 +55,7 @@ class Gateway : public testing::Test {
     context->cluster = "test";
     context->name = "a";
     context->id = understudy::node_id_of("a");
-    context->nodes = {{context->id, "a"}};
+    context->views->publish({.nodes = {{context->id, "a"}}});
     context->timing.request_timeout = std::chrono::seconds{30};
     context->ports.clock = std::make_shared<understudy::live_clock>(system_);
     context->ports.random = std::make_shared<understudy::live_random>();

@@ -57,9 +57,12 @@ node_program program_with(const cluster_options& how, group_limits limits,
                           acknowledge_policy acknowledge) {
   group common{.service = append_service(), .limits = limits, .acknowledge = acknowledge};
   for (const auto& name : witnesses_of(how)) common.witnesses.push_back(node_id_of(name));
-  for (const auto& [name, priority] : how.priorities)
-    common.priorities.emplace(node_id_of(name), priority);
-  return [common, partitions = how.partitions](caf::actor_system& system, const node_ptr& node) {
+  return [common, how](caf::actor_system& system, const node_ptr& node) {
+    auto view = *node->view();
+    ++view.version;
+    for (const auto& [name, priority] : how.priorities)
+      view.priorities[node_id_of(name)] = priority;
+    node->views->publish(std::move(view));
     auto monitor = std::make_shared<caf::actor>();
     supervisor_spec spec;
     spec.name = "node " + node->name;
@@ -68,7 +71,7 @@ node_program program_with(const cluster_options& how, group_limits limits,
                                *monitor = spawn_heartbeat_monitor(with, node, nullptr);
                                return *monitor;
                              }});
-    spec.children.push_back(replicas_child(node, monitor, common, partitions));
+    spec.children.push_back(replicas_child(node, monitor, common, how.partitions));
     return spawn_supervisor(system, node, std::move(spec)).root;
   };
 }

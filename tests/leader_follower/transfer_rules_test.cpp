@@ -64,14 +64,14 @@ snapshot_chunk make_chunk(std::uint64_t offset, std::string_view bytes, snapshot
 }
 
 TEST(Chunk, IsAcceptedAtExpectedOffset) {
-  const snapshot_download now{at_ten, 100, 40, false};
+  const download_progress now{at_ten, 100, 40, false};
   EXPECT_EQ(check_chunk(now, make_chunk(40, "next")), chunk_verdict::accept);
   EXPECT_EQ(check_chunk(now, make_chunk(40, std::string(60, 'x'))), chunk_verdict::accept)
       << "the last chunk";
 }
 
 TEST(Chunk, AtWrongOffsetIsAnsweredWithExpectedOffset) {
-  const snapshot_download now{at_ten, 100, 40, false};
+  const download_progress now{at_ten, 100, 40, false};
   EXPECT_EQ(check_chunk(now, make_chunk(36, "late")), chunk_verdict::resend_offset);
   EXPECT_EQ(check_chunk(now, make_chunk(44, "early")), chunk_verdict::resend_offset);
   EXPECT_EQ(check_chunk(now, make_chunk(40, "")), chunk_verdict::resend_offset)
@@ -81,14 +81,14 @@ TEST(Chunk, AtWrongOffsetIsAnsweredWithExpectedOffset) {
 }
 
 TEST(Chunk, OfAnotherSnapshotStartsNewDownload) {
-  const snapshot_download now{at_ten, 100, 40, false};
+  const download_progress now{at_ten, 100, 40, false};
   EXPECT_EQ(check_chunk(now, make_chunk(40, "x", {{10}, {2}, 78})), chunk_verdict::start_new);
   EXPECT_EQ(check_chunk(now, make_chunk(40, "x", {{11}, {2}, 77})), chunk_verdict::start_new);
   EXPECT_EQ(check_chunk(std::nullopt, make_chunk(0, "")), chunk_verdict::start_new);
 }
 
 TEST(Chunk, IsIgnoredWhileDiskWriteIsPending) {
-  const snapshot_download now{at_ten, 100, 40, true};
+  const download_progress now{at_ten, 100, 40, true};
   EXPECT_EQ(check_chunk(now, make_chunk(40, "x")), chunk_verdict::ignore);
   EXPECT_EQ(check_chunk(now, make_chunk(0, "x", {{11}, {2}, 77})), chunk_verdict::ignore);
 }

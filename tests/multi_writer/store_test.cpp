@@ -167,7 +167,9 @@ TEST(Store, RejectsASnapshotWithAnUnknownRecordType) {
   a.put("x");
   const auto end = a.data->log().last_index();
   for (const std::string part : {"\x90more", ""}) {
-    const auto outcome = a.data->install_snapshot({std::make_shared<const std::string>(part)});
+    a.data->begin_merge();
+    const auto outcome =
+        a.data->end_merge(a.data->merge_snapshot_record(std::make_shared<const std::string>(part)));
     ASSERT_FALSE(outcome);
     EXPECT_EQ(outcome.error().code, errc::newer_format);
   }

@@ -65,7 +65,7 @@ class heartbeat_actor final : public node_actor {
   void tick() {
     ++seen_->ticks[node().name];
     ++sequence_;
-    for (const auto& member : node().nodes) {
+    for (const auto& member : node().nodes()) {
       if (member.id == node().id) continue;
       (void)send_frame<message::Heartbeat>(
           {member.id, heartbeat_actor_key()}, {},

@@ -44,12 +44,12 @@ class Snapshot : public testing::Test {
   result<snapshot_info> read() {
     records_.clear();
     return read_snapshot(*disk_, path_,
-                         {[this](auto payload) {
-                            sessions_ = payload;
-                            return true;
-                          },
-                          [this](std::span<const state_change> records) {
+                         {[this](std::span<const state_change> records) {
                             for (const auto& r : records) records_.emplace(r.key, r.value);
+                          },
+                          [this](snapshot_block_kind kind, std::string_view payload) {
+                            if (kind == snapshot_block_kind::sessions) sessions_ = payload;
+                            return true;
                           }});
   }
 

@@ -57,7 +57,8 @@ manual_node::manual_node(const std::string& name) {
   context->name = name;
   context->id = node_id_of(name);
   context->incarnation = 1;
-  context->nodes = {{node_id_of("a"), "a"}, {node_id_of("b"), "b"}, {node_id_of("c"), "c"}};
+  context->views->publish(
+      {.nodes = {{node_id_of("a"), "a"}, {node_id_of("b"), "b"}, {node_id_of("c"), "c"}}});
   context->ports.clock = clock_;
   context->ports.random = random_;
   context->ports.log = log_;

@@ -8,6 +8,7 @@
 ///
 /// Link with `understudy::app`.
 
+#include <understudy/commit_hook.hpp>
 #include <understudy/config.hpp>
 #include <understudy/service.hpp>
 #include <understudy/singleton.hpp>
@@ -55,6 +56,9 @@ struct app {
   /// Adds the program's own fields to the status of a node. The function runs on HTTP threads and
   /// must be thread-safe.
   std::function<void(const node_context&, message::NodeStatus::Builder)> add_status = {};
+  /// Observes the committed changes of the replicas on each node. See
+  /// `<understudy/commit_hook.hpp>`.
+  commit_hook on_commit = {};
   /// A one-line description for `--help`.
   std::string description = "a program made with understudy";
 };

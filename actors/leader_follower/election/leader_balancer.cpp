@@ -90,13 +90,13 @@ duration transfer_delay(leader_actor* self, const balancer_state& balancer) {
 }  // namespace
 
 bool is_enabled(const role_base& self) {
-  return !self.group().partition.is_sole() || !self.group().priorities.empty();
+  return !self.group().partition.is_sole() || !self.group().priorities().empty();
 }
 
 void tick(leader_actor* self) {
   auto& s = self->state;
   const auto partition = self->group().partition;
-  const auto& priorities = self->group().priorities;
+  const auto priorities = self->group().priorities();
   if (!is_enabled(*self) || s.transfer || self->store().pinned_epoch == self->epoch()) return;
   const auto local_node = self->node().id;
   auto preferred = rules::preferred_leader(
@@ -130,12 +130,12 @@ duration initial_campaign_delay(const role_base& self) {
   const auto first = rules::preferred_leader(
       partition.index, self.configuration().voters(),
       [&](node_id node) { return !self.configuration().is_witness(node); },
-      self.group().priorities);
+      self.group().priorities());
   return first == self.node().id ? duration{0} : 2 * election_timeout_min(self);
 }
 
 duration priority_campaign_delay(const role_base& self, const std::function<bool(node_id)>& is_up) {
-  const auto& priorities = self.group().priorities;
+  const auto priorities = self.group().priorities();
   if (priorities.empty()) return duration{0};
   const auto may_lead = [&](node_id node) {
     return !self.configuration().is_witness(node) && is_up(node);

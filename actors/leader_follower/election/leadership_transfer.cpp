@@ -44,7 +44,7 @@ void pick_successor(leader_actor* self) {
         return f != nullptr && can_lead(self, *f) &&
                (attempt.target.is_none() || node == attempt.target);
       },
-      self->group().priorities);
+      self->group().priorities());
   if (next.is_none()) return;
   attempt.successor = next;
   // Permanent for this epoch: the TimeoutNow may arrive late.

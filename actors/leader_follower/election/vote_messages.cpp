@@ -1,5 +1,7 @@
 #include "actors/leader_follower/election/vote_messages.hpp"
 
+#include "messages/snapshot.capnp.h"
+
 namespace understudy {
 
 rules::ballot read_ballot(message::VoteRequest::Reader request, const sender& from) {

@@ -15,24 +15,31 @@ using namespace std::chrono_literals;
 
 constexpr duration warning_interval = 3s;
 
+/// Returns the nodes that the cluster view assigns to the group.
+std::vector<node_id> assigned_nodes(bootstrap_actor* self) {
+  return self->node().view()->replicas_of(self->group().service.name(),
+                                          self->group().partition.index);
+}
+
 /// Returns the reason why the group has not bootstrapped yet. A new group is indistinguishable from
 /// a group that has lost all disks.
 std::string describe_wait(bootstrap_actor* self) {
   std::vector<std::string> missing;
-  for (const auto& member : self->node().nodes)
-    if (member.id != self->node().id && !self->state.peer_states.contains(member.id))
-      missing.push_back(member.name);
+  for (const auto member : assigned_nodes(self))
+    if (member != self->node().id && !self->state.peer_states.contains(member))
+      missing.push_back(self->node().name_of(member));
   return missing.empty() ? no_data_text(self->group().service.name())
                          : waiting_for_nodes_text(missing);
 }
 
-/// Logs that the group starts empty. Every member reaches this point, so only the first configured
+/// Logs that the group starts empty. Every member reaches this point, so only the first assigned
 /// node logs an operator event.
 void report_bootstrap(bootstrap_actor* self) {
   const auto& node = self->node();
-  node.ports.log->write(
-      node.nodes.front().id == node.id ? self->group().node_event_severity() : severity::info,
-      starts_empty_text(self->group().service.name()));
+  node.ports.log->write(assigned_nodes(self).front() == node.id
+                            ? self->group().node_event_severity()
+                            : severity::info,
+                        starts_empty_text(self->group().service.name()));
 }
 
 void finish_bootstrap(bootstrap_actor* self, recovery_kind kind,
@@ -53,7 +60,7 @@ void try_decide(bootstrap_actor* self) {
   const auto& recovery = self->store().recovery;
   std::vector<initial_member> initial_members;
   switch (rules::decide_bootstrap(self->node().id, recovery, s.peer_states,
-                                  self->node().nodes.size())) {
+                                  assigned_nodes(self).size())) {
     case rules::bootstrap_decision::wait: return;
     case rules::bootstrap_decision::recover:
       coverage_mark(coverage_point::disk_lost);
@@ -80,7 +87,7 @@ void try_decide(bootstrap_actor* self) {
 
 void warn_still_waiting(bootstrap_actor* self) {
   self->state.last_warning_at = self->now();
-  const bool all_responded = self->state.peer_states.size() + 1 >= self->node().nodes.size();
+  const bool all_responded = self->state.peer_states.size() + 1 >= assigned_nodes(self).size();
   self->node().ports.log->write(
       self->group().node_event_severity(),
       self->node().name + ": " + self->state.wait_reason +
@@ -89,10 +96,8 @@ void warn_still_waiting(bootstrap_actor* self) {
 
 void poll_members(bootstrap_actor* self) {
   if (self->state.decided || self->is_ending()) return;
-  std::vector<node_id> others;
-  for (const auto& member : self->node().nodes) others.push_back(member.id);
   self->broadcast<message::RecoveryStateRequest>(
-      others, [self](message::RecoveryStateRequest::Builder request) {
+      assigned_nodes(self), [self](message::RecoveryStateRequest::Builder request) {
         request.setDiskId(self->store().recovery.disk_id);
       });
   if (auto reason = describe_wait(self); reason != self->state.wait_reason)

@@ -35,10 +35,9 @@ conf_change_context make_context(leader_actor* self, const conf_change_request& 
   context.lag_max = self->group().acknowledge.in_sync_lag;
   const auto target = node_id_of(request.change->name);
   context.knows_address = !request.change->address.empty() || self->node().has_node(target);
-  const auto& addresses = self->group().addresses;
-  if (const auto it = addresses.find(target); it != addresses.end())
-    context.configured_address = it->second;
-  for (const auto& [node, priority] : self->group().priorities)
+  const auto view = self->node().view();
+  if (const auto* known = view->find(target)) context.configured_address = known->address;
+  for (const auto& [node, priority] : self->group().priorities())
     if (priority == 0) context.zero_priority_nodes.push_back(node);
   const duration timeout = 2 * self->node().timing.election_timeout_min;
   for (const auto& f : s.followers)

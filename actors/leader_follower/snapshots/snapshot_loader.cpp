@@ -25,15 +25,14 @@ bool is_skippable(errc code) {
 snapshot_visitor loading_visitor(loaded_snapshot& target,
                                  std::function<void(std::span<const state_change>)> put,
                                  bool load_metadata) {
-  return {[&target, load_metadata](auto payload) {
-            return !load_metadata || target.sessions.load(payload);
-          },
-          std::move(put),
-          [&target, load_metadata](auto payload) {
-            return !load_metadata || target.epochs.load(payload);
-          },
-          [&target, load_metadata](auto payload) {
-            return !load_metadata || target.members.load(payload);
+  return {std::move(put), [&target, load_metadata](snapshot_block_kind kind, auto payload) {
+            if (!load_metadata) return true;
+            switch (kind) {
+              case snapshot_block_kind::sessions: return target.sessions.load(payload);
+              case snapshot_block_kind::epochs: return target.epochs.load(payload);
+              case snapshot_block_kind::members: return target.members.load(payload);
+              default: return false;
+            }
           }};
 }
 

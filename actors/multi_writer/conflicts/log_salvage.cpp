@@ -92,13 +92,14 @@ void log_salvage::read_segment(std::size_t file) {
 
 void log_salvage::resume(std::size_t file) {
   for (std::size_t bytes = 0; !batches_.empty() && bytes < group_.limits.chunk_bytes;) {
-    if (store_.log().is_full()) break;
+    if (store_.log().is_full() || store_.is_merging()) break;
     bytes += (*batches_.front()).size();
     salvage_batch(batches_.front());
     batches_.pop_front();
   }
   if (!batches_.empty())
-    return self_.after(store_.log().is_full() ? 1s : pause, [this, file] { resume(file); });
+    return self_.after(store_.log().is_full() || store_.is_merging() ? 1s : pause,
+                       [this, file] { resume(file); });
   callbacks_.journal_losses([this, file](bool done) {
     if (done) return read_segment(file + 1);
     phase_ = phase::unread;

@@ -37,11 +37,10 @@ void entry_log::append(entry_bytes record, const entry_range& range) {
   changes_->append({next_index(), only_epoch, std::move(record)}, {});
 }
 
-void entry_log::append_installed_snapshot(const std::vector<entry_bytes>& chunks) {
-  for (const auto& each : chunks) append(each);
+void entry_log::append_install_marker(log_index first) {
   auto marker =
       std::make_shared<std::string>(1, static_cast<char>(log_record_type::snapshot_installed));
-  crdt::put_fixed64(chunks.size(), *marker);
+  crdt::put_fixed64(next_index().value - first.value, *marker);
   append(std::move(marker));
   pending_installs_[last_index()] = applied_;
   directory_.skip_to(applied_);

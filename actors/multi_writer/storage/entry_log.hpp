@@ -46,9 +46,9 @@ class entry_log {
 
   /// Appends one record. `range` names the record's entries, and is none for snapshot records.
   void append(entry_bytes record, const entry_range& range = {});
-  /// Appends the chunks of a peer's snapshot, which must already be merged into the records. The
-  /// snapshot takes effect on disk atomically, with a final marker record.
-  void append_installed_snapshot(const std::vector<entry_bytes>& chunks);
+  /// Appends the marker that ends a peer's snapshot, whose records start at `first` in the log. The
+  /// snapshot must already be merged into the records, and takes effect on disk with the marker.
+  void append_install_marker(log_index first);
   /// Returns true while an installed snapshot is not durable yet.
   bool is_installing() const { return !pending_installs_.empty(); }
   /// Returns the number of snapshots that were installed since the log was opened.

@@ -15,6 +15,7 @@ constexpr duration pin_duration = std::chrono::seconds{10};
 }  // namespace
 
 bool log_compactor::has_work() const {
+  if (store_.is_merging()) return false;
   if (!snapshot_.first.is_none()) return snapshot_.last.is_none();
   const auto growth = store_.log().appended_bytes() - appended_at_snapshot_;
   return !store_.log().is_full() &&
@@ -48,7 +49,8 @@ std::size_t log_compactor::append_chunk() {
 void log_compactor::snapshot_if_fits() {
   store_.flush_batch();
   auto& log = store_.log();
-  if (!snapshot_.last.is_none() || last_attempt_index_ == log.last_index()) return;
+  if (store_.is_merging() || !snapshot_.last.is_none() || last_attempt_index_ == log.last_index())
+    return;
   last_attempt_index_ = log.last_index();
   std::vector<entry_bytes> chunks;
   std::size_t bytes = 0;

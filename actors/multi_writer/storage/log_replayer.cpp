@@ -93,24 +93,21 @@ status log_replayer::second_pass(const log_entry& logged) {
                  "the log lacks the causal dependencies of entry " + to_string(logged.index)};
 }
 
-status log_replayer::merge_snapshot(const std::vector<entry_bytes>& chunks) {
-  for (const auto& each : chunks)
-    if (const auto type = record_type_of(*each); type != log_record_type::received_chunk &&
-                                                 type != log_record_type::received_batch &&
-                                                 type != log_record_type::received_horizon)
+status log_replayer::merge_snapshot_record(std::string_view record) {
+  switch (record_type_of(record)) {
+    case log_record_type::received_horizon: return done{};
+    case log_record_type::received_chunk: return merge_chunk(record);
+    case log_record_type::received_batch: {
+      auto replayed = replay_batch(record.substr(1));
+      if (!replayed) return replayed.error();
+      if (!replayed->blocked) return done{};
+      return failure{errc::corrupted, "an entry in the peer's snapshot lacks its dependencies"};
+    }
+    default:
       return failure{
           errc::newer_format,
           "the peer's snapshot contains a record type that this version does not support"};
-  for (const auto& each : chunks)
-    if (auto merged = merge_received_chunk(*each); !merged) return merged;
-  const failure incomplete{errc::corrupted, "the peer's snapshot is incomplete"};
-  for (const auto& each : chunks) {
-    if (record_type_of(*each) != log_record_type::received_batch) continue;
-    auto replayed = replay_batch(std::string_view{*each}.substr(1));
-    if (!replayed) return replayed.error();
-    if (replayed->blocked) return incomplete;
   }
-  return records_.is_consistent() ? status{done{}} : incomplete;
 }
 
 /// Merges `record` if the record is a chunk of a peer's snapshot, and ignores other records.

@@ -33,9 +33,8 @@ class log_replayer {
   /// Errors: corrupted, newer_format, and disk errors.
   result<log_directory> recover(const change_log& log);
 
-  /// Merges the complete snapshot of a peer. Errors: corrupted, newer_format. After an error, the
-  /// records may be partly merged.
-  status merge_snapshot(const std::vector<entry_bytes>& chunks);
+  /// Merges the next log record of a peer's snapshot. Errors: corrupted, newer_format.
+  status merge_snapshot_record(std::string_view record);
 
  private:
   struct replayed_batch {

@@ -49,6 +49,7 @@ status store::recover(const ports& node_ports, const group& replica_group) {
   const auto copied = is_log_copied(*node_ports.disk, replica_group.directory);
   if (!copied) return copied.error();
   is_copied_ = *copied;
+  snapshot_files_ = acquire_directory(node_ports.disk, replica_group.snapshot_directory());
   auto journal =
       loss_journal::open(node_ports, replica_group.losses_directory(), limits_.loss_journal_bytes);
   if (!journal) return journal.error();
@@ -80,6 +81,34 @@ void store::attach(caf::actor owner, entry_log::callbacks handlers) {
   on_failure_ = handlers.on_failure;
   losses_->attach(owner, [](const loss_journal&) {});
   log_->attach(std::move(owner), std::move(handlers));
+}
+
+// -- Change feed
+
+void store::report_to(change_feed& feed) {
+  feed_ = &feed;
+  feed.resume();
+}
+
+/// Reports the values that a read returns after `applied`, which may be those of a concurrent write
+/// that wins. A clear spares concurrent writes, and is therefore reported as a reset.
+void store::publish_changes(const crdt::entry& applied) {
+  if (feed_ == nullptr || !feed_->is_observed()) return;
+  std::vector<record_bytes> values;
+  std::vector<record_change> changes;
+  try {
+    for (const auto& each : applied.changes) {
+      if (each.kind == crdt::change_kind::clear) feed_->suspend();
+      if (each.kind == crdt::change_kind::clear || each.kind == crdt::change_kind::base_vector)
+        continue;
+      const auto& value = values.emplace_back(feed_->records().get(each.key));
+      changes.push_back({each.key, value ? std::optional{*value} : std::nullopt});
+    }
+  } catch (...) {  // The service's merge function has failed, so the new value is unknown.
+    feed_->suspend();
+  }
+  feed_->publish(changes);
+  feed_->resume();
 }
 
 // -- Dependencies of reads
@@ -134,6 +163,7 @@ void store::start_entry(std::int64_t now_ms) {
 }
 
 void store::write_entry() {
+  ensure(!is_merging());
   const auto applied = records_.apply_local(entry_);
   ensure(applied && *applied == crdt::apply_outcome::applied, entry_.id.number);
   if (!batch_) {
@@ -145,6 +175,7 @@ void store::write_entry() {
   writer_->add(entry_);
   batch_range_.last = entry_.id.number;
   index_changes(entry_, log_->next_index());
+  publish_changes(entry_);
 }
 
 void store::flush_batch() {
@@ -163,6 +194,7 @@ void store::reset_origin() {
 
 store::apply_result store::apply_remote_batch(entry_bytes batch,
                                               std::vector<crdt::conflict>& conflicts) {
+  ensure(!is_merging());
   flush_batch();
   entry_range range;  // The entries that were new.
   apply_result outcome;
@@ -198,6 +230,7 @@ store::apply_result store::apply_remote_batch(entry_bytes batch,
 void store::on_remote_entry(const crdt::entry& remote, log_index index) {
   clock_.observe(remote.timestamp);
   index_changes(remote, index);
+  publish_changes(remote);
   if (const auto metadata = decode_metadata(remote.metadata);
       metadata && !mutant(bug::remote_execution_ignored))
     requests_.record_entry(remote.id, *metadata);
@@ -213,17 +246,33 @@ std::uint32_t store::write_chunk(log_record_type type, std::uint32_t slot, std::
   return records_.write_chunk(slot, limits_.chunk_bytes, budget, out);
 }
 
-status store::install_snapshot(const std::vector<entry_bytes>& chunks) {
+void store::begin_merge() {
   flush_batch();
-  const auto before = records_.applied();
-  log_replayer replayer{records_, requests_, resolved_vector_, unresolved_keys_};
-  if (auto merged = replayer.merge_snapshot(chunks); !merged) {
-    if (!records_.is_consistent() || records_.applied() != before) on_failure_(merged.error());
-    return merged;
+  merge_ = {log_->next_index(), records_.applied()};
+  if (feed_ != nullptr) feed_->suspend();
+}
+
+status store::merge_snapshot_record(entry_bytes record) {
+  auto merged =
+      log_replayer{records_, requests_, resolved_vector_, unresolved_keys_}.merge_snapshot_record(
+          *record);
+  if (merged) log_->append(std::move(record));
+  return merged;
+}
+
+status store::end_merge(status outcome) {
+  if (outcome && !records_.is_consistent())
+    outcome = failure{errc::corrupted, "the peer's snapshot is incomplete"};
+  if (outcome) {
+    log_->append_install_marker(merge_->first_record);
+    reset_after_merge();
+  } else if (!records_.is_consistent() || records_.applied() != merge_->applied) {
+    on_failure_(outcome.error());
+    return outcome;  // The records stay unusable.
   }
-  log_->append_installed_snapshot(chunks);
-  reset_after_merge();
-  return done{};
+  merge_.reset();
+  if (feed_ != nullptr) feed_->resume();
+  return outcome;
 }
 
 }  // namespace understudy::multi_writer

@@ -12,7 +12,9 @@
 #include "actors/multi_writer/requests/executed_requests.hpp"
 #include "actors/multi_writer/storage/batch_decoder.hpp"
 #include "actors/multi_writer/storage/entry_log.hpp"
+#include "actors/replica/change_feed.hpp"
 #include "runtime/crdt/request_view.hpp"
+#include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/loss_journal/loss_journal.hpp"
 
 #include <array>
@@ -33,6 +35,9 @@ class store {
                                              const group& replica_group);
   /// Starts disk I/O. The callbacks run in the actor `owner`.
   void attach(caf::actor owner, entry_log::callbacks handlers);
+
+  /// Starts to report the applied changes to `feed`, which must outlive the store's last change.
+  void report_to(change_feed& feed);
 
   const crdt::record_store& records() const { return records_; }
   const entry_log& log() const { return *log_; }
@@ -79,9 +84,18 @@ class store {
   /// Appends a log record of type `type` to `out`, with the snapshot chunk that starts at `slot`.
   /// Flushes the pending batch first. Returns the slot of the next chunk, or 0 after the last one.
   std::uint32_t write_chunk(log_record_type type, std::uint32_t slot, std::string& out);
-  /// Merges and logs the complete snapshot of a peer. Errors: corrupted, newer_format. If the error
-  /// occurs after records have changed, the store also fails; the disk keeps the previous state.
-  status install_snapshot(const std::vector<entry_bytes>& chunks);
+  /// Starts to merge a peer's snapshot. Until end_merge(), the records are inconsistent, and the
+  /// caller must not read or write records, apply entries or write chunks.
+  void begin_merge();
+  bool is_merging() const { return merge_.has_value(); }
+  /// Merges and logs the next log record of the snapshot. Errors: corrupted, newer_format.
+  status merge_snapshot_record(entry_bytes record);
+  /// Ends the merge, and installs the snapshot unless `outcome` is an error or the snapshot is
+  /// incomplete. If an error follows changes of the records, the store also fails; the disk keeps
+  /// the previous state.
+  status end_merge(status outcome);
+  /// Returns the directory for downloaded snapshots.
+  const std::shared_ptr<log_files>& snapshot_files() const { return snapshot_files_; }
 
   // -- Conflicts
   /// Returns and clears the keys of the unresolved conflicts that recovery or a snapshot revealed.
@@ -105,6 +119,7 @@ class store {
   void write_entry();
   void on_remote_entry(const crdt::entry& remote, log_index index);
   void index_changes(const crdt::entry& applied, log_index index);
+  void publish_changes(const crdt::entry& applied);
 
   std::string node_;
   limits limits_;
@@ -119,6 +134,15 @@ class store {
   std::set<std::string> unresolved_keys_;
   crdt::version_vector resolved_vector_;
   batch_decoder decoder_;
+  change_feed* feed_ = nullptr;
+
+  /// The state of the store when the running merge began.
+  struct merge_start {
+    log_index first_record;
+    crdt::version_vector applied;
+  };
+  std::optional<merge_start> merge_;
+  std::shared_ptr<log_files> snapshot_files_;
 
   crdt::origin_id origin_;
   crdt::entry entry_;                   ///< The local entry under construction. Reused.

@@ -92,7 +92,7 @@ heartbeat_monitor::heartbeat_monitor(caf::actor_config& config, node_ptr context
   const auto& timing = node().timing;
   // With these options, phi reaches 8 after about 9 heartbeat intervals without a heartbeat.
   detector_options_ = {timing.heartbeat, timing.heartbeat * 3 / 2};
-  for (const auto& other : node().nodes) add(other);
+  for (const auto& other : node().nodes()) add(other);
   local_pauses_ = node().metrics->make_counter(
       "understudy_local_pauses_total",
       "Number of pauses of this process that delayed the failure detector");

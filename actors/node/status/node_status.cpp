@@ -86,7 +86,7 @@ std::string node_status_json(const node_context& node, const node_view& view,
     status.setClusterId(format_cluster_id(id));
   status.setUptimeMillis(
       static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
-  auto peers = node.nodes;
+  auto peers = node.nodes();
   for (const auto& peer_status : view.peers)
     if (!node.has_node(peer_status.node)) peers.push_back({peer_status.node, peer_status.name});
   auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));

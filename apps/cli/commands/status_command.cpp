@@ -1,5 +1,5 @@
 #include "actors/node/admin/json.hpp"
-#include "actors/node/status/cluster_view.hpp"
+#include "actors/node/status/cluster_status.hpp"
 #include "actors/node/status/partition_status.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"

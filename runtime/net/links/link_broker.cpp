@@ -41,7 +41,7 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
       setup_(std::move(setup)),
       admission_(std::in_place, node_, setup_->peer_addresses) {
   limits_.bytes_max = setup_->limits.max_frame;
-  for (const auto& member : node_->nodes)
+  for (const auto& member : node_->nodes())
     if (member.id != node_->id) add_peer(member);
 }
 
@@ -104,7 +104,7 @@ void link_broker::notify_monitor(Message message) {
 // -- Connections
 
 void link_broker::on_accepted(connection_handle handle) {
-  if (unauthenticated_count_ >= node_->nodes.size() + extra_unauthenticated_max) {
+  if (unauthenticated_count_ >= node_->nodes().size() + extra_unauthenticated_max) {
     admission_->count_rejection();
     close(handle);
     return;

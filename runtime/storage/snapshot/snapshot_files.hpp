@@ -54,18 +54,13 @@ struct snapshot_info {
 /// false if the records are embedded or the header is unreadable.
 bool references_store(disk& storage, const std::string& path);
 
+/// Receives the blocks of a snapshot.
 struct snapshot_visitor {
-  /// Receives the snapshot block that holds the client sessions. Returns false if the payload is
-  /// malformed.
-  std::function<bool(std::string_view payload)> on_sessions;
-  /// Receives the key-value records of one snapshot block as `put` changes.
+  /// Receives the records of one block as `put` or `erased` changes.
   std::function<void(std::span<const state_change> records)> on_records;
-  /// Receives the snapshot block that holds the log's history of epochs (Raft terms). Returns false
-  /// if the payload is malformed.
-  std::function<bool(std::string_view payload)> on_epochs = [](std::string_view) { return true; };
-  /// Receives the snapshot block that holds the members of the Raft group. Returns false if the
-  /// payload is malformed.
-  std::function<bool(std::string_view payload)> on_members = [](std::string_view) { return true; };
+  /// Receives each block that the replication pattern defines, such as the client sessions. Returns
+  /// false if the payload is malformed or the snapshot must not contain such a block.
+  std::function<bool(snapshot_block_kind kind, std::string_view payload)> on_block;
 };
 
 /// Reads and verifies a complete snapshot block by block. The caller must discard all visited data

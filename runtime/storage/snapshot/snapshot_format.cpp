@@ -71,10 +71,17 @@ void end_block(const snapshot_id& id, snapshot_block_kind kind, std::string& out
   store_number(out.data() + start + 8, block_checksum(id, kind, payload, offset));
 }
 
+void append_block(const snapshot_id& id, snapshot_block_kind kind, std::string_view payload,
+                  std::string& out, std::uint64_t out_offset) {
+  const auto start = begin_block(out);
+  out.append(payload);
+  end_block(id, kind, out, start, out_offset + start);
+}
+
 std::optional<snapshot_block_header> decode_block_header(std::string_view bytes) {
   if (bytes.size() < snapshot_block_header_bytes) return std::nullopt;
   const auto kind = get_u32(bytes.data() + 4);
-  if (kind < 1 || kind > static_cast<std::uint32_t>(snapshot_block_kind::store))
+  if (kind < 1 || kind > static_cast<std::uint32_t>(snapshot_block_kind::log_records))
     return std::nullopt;
   return snapshot_block_header{get_u32(bytes.data()), static_cast<snapshot_block_kind>(kind),
                                get_u64(bytes.data() + 8)};

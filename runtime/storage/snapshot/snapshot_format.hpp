@@ -19,6 +19,12 @@
 /// use contains no records. Instead, a `store` block names the database, which holds the state as
 /// of some entry at or after `index`.
 ///
+/// Two other kinds of snapshots use the same container:
+/// - An exported snapshot holds the exact records of one partition, independently of the
+///   replication pattern. A record may appear in several blocks, and the last block is valid.
+/// - A multi-writer replica sends a peer `log_records` blocks, which hold all concurrent versions
+///   of the records, followed by the entries that were written during the transfer.
+///
 /// Invariant: a block passes its checksum only in the snapshot and at the offset that the block was
 /// written for.
 
@@ -56,7 +62,10 @@ enum class snapshot_block_kind : std::uint32_t {
   end = 3,
   epochs = 4,
   members = 5,
-  store = 6
+  store = 6,
+  erased = 7,      ///< Keys whose records an earlier block contains, but which no longer exist.
+  exported = 8,    ///< Marks an exported snapshot, and names the partition.
+  log_records = 9  ///< Log records of a multi-writer replica, each preceded by its length.
 };
 
 /// Says where the records of a snapshot are stored.
@@ -86,6 +95,10 @@ std::size_t begin_block(std::string& out);
 /// block's offset in the snapshot file.
 void end_block(const snapshot_id& id, snapshot_block_kind kind, std::string& out, std::size_t start,
                std::uint64_t offset);
+
+/// Appends a whole block to `out`, whose first byte is at `out_offset` in the snapshot file.
+void append_block(const snapshot_id& id, snapshot_block_kind kind, std::string_view payload,
+                  std::string& out, std::uint64_t out_offset);
 
 struct snapshot_block_header {
   std::uint32_t length = 0;

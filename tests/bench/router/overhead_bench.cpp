@@ -137,7 +137,7 @@ node_ptr make_node(live_system& system) {
   auto node = std::make_shared<node_context>();
   node->name = "a";
   node->id = node_id_of("a");
-  node->nodes = {{node->id, "a"}};
+  node->views->publish({.nodes = {{node->id, "a"}}});
   node->ports.clock = std::make_shared<live_clock>(system.actors());
   node->ports.random = std::make_shared<live_random>();
   node->ports.log =

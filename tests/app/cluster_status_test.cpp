@@ -1,6 +1,6 @@
 // Unit tests for the cluster view that operator commands build from status responses: responses
 // from another cluster with the same name are excluded.
-#include "actors/node/status/cluster_view.hpp"
+#include "actors/node/status/cluster_status.hpp"
 
 #include <capnp/message.h>
 #include <gmock/gmock.h>
@@ -18,7 +18,7 @@ using testing::HasSubstr;
 using testing::IsEmpty;
 
 /// Builds a cluster status from the responses of nodes a, b, ...
-struct ClusterViewTest : testing::Test {
+struct ClusterStatusTest : testing::Test {
   std::unique_ptr<capnp::MallocMessageBuilder> memory =
       std::make_unique<capnp::MallocMessageBuilder>();
   message::ClusterStatus::Builder cluster = memory->initRoot<message::ClusterStatus>();
@@ -42,7 +42,7 @@ struct ClusterViewTest : testing::Test {
 };
 
 // The configuration file of a test system still has the production address of one node.
-TEST_F(ClusterViewTest, ExcludesNodesOfAnotherClusterWithTheSameName) {
+TEST_F(ClusterStatusTest, ExcludesNodesOfAnotherClusterWithTheSameName) {
   EXPECT_THAT(foreign_nodes({"1", "1", "2"}), ElementsAre("c"));
   const auto c = cluster.asReader().getNodes()[2];
   EXPECT_FALSE(c.getReachable());
@@ -53,7 +53,7 @@ TEST_F(ClusterViewTest, ExcludesNodesOfAnotherClusterWithTheSameName) {
       << "neither cluster id has a majority";
 }
 
-TEST_F(ClusterViewTest, IncludesAllNodesOfOneCluster) {
+TEST_F(ClusterStatusTest, IncludesAllNodesOfOneCluster) {
   EXPECT_THAT(foreign_nodes({"1", "1", "1"}), IsEmpty());
   EXPECT_THAT(foreign_nodes({"1", "", "1"}), IsEmpty()) << "b is new";
 }

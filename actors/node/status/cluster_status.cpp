@@ -1,4 +1,4 @@
-#include "actors/node/status/cluster_view.hpp"
+#include "actors/node/status/cluster_status.hpp"
 
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/json.hpp"

@@ -1,0 +1,57 @@
+#include "actors/multi_writer/snapshots/snapshot_provider.hpp"
+
+#include "messages/text.hpp"
+
+#include <algorithm>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+constexpr duration receiver_timeout = std::chrono::seconds{10};
+
+}  // namespace
+
+void snapshot_provider::handle_request(message::SnapshotRequest::Reader request, node_id from) {
+  auto encoded_vector = text_of(request.getAppliedVector());
+  const auto applied = crdt::version_vector::decode(encoded_vector);
+  if (!applied || !store_.log().is_initialized() || store_.is_merging()) return;
+  if (std::ranges::find(group_.replicas, from) == group_.replicas.end()) return;
+  auto& current = transfers_[from];
+  current.last_contact = self_.now();
+  // A receiver that has lost entries in a crash needs the entries that the running stream omits.
+  if (current.upload && current.upload->is_active() &&
+      applied->covers(current.stream->receiver_vector()))
+    return;
+
+  const snapshot_id id{{}, {}, self_.node().ports.random->next()};
+  current.stream = std::make_shared<snapshot_stream>(store_, group_.limits, id, *applied);
+  compactor_.pin(current.stream->first_needed());
+  const snapshot_upload::settings options{
+      .receiver = from,
+      .header = {0, {self_.node().id, self_.key()}, self_.key(), {}},
+      .id = id,
+      .rate = group_.limits.snapshot_rate};
+  current.upload = std::make_shared<snapshot_upload>(
+      self_, options, std::bind_front(&snapshot_stream::read, current.stream));
+}
+
+void snapshot_provider::handle_reply(message::SnapshotReply::Reader reply, node_id from) {
+  const auto found = transfers_.find(from);
+  if (found == transfers_.end()) return;
+  found->second.last_contact = self_.now();
+  found->second.upload->handle_reply(reply);
+}
+
+void snapshot_provider::tick() {
+  std::erase_if(transfers_, [this](const auto& each) {
+    return !each.second.upload->is_active() ||
+           self_.now() - each.second.last_contact > receiver_timeout;
+  });
+  for (auto& [receiver, each] : transfers_) {
+    compactor_.pin(each.stream->first_needed());
+    each.upload->tick();
+  }
+}
+
+}  // namespace understudy::multi_writer

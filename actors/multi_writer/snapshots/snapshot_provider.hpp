@@ -1,0 +1,44 @@
+#pragma once
+/// Sends snapshots to the peers that request them, because those peers lack entries that this
+/// replica's log has compacted. Each transfer is a snapshot_upload that reads a snapshot_stream.
+/// Runs inside the replica's actor.
+///
+/// The provider keeps the log entries that a receiver needs after the snapshot, and drops a
+/// transfer whose receiver has been silent for 10 s.
+///
+/// Receives: SnapshotRequest and SnapshotReply. The receiving side is snapshot_fetcher.hpp.
+
+#include "actors/multi_writer/snapshots/snapshot_stream.hpp"
+
+#include <map>
+#include <memory>
+
+namespace understudy::multi_writer {
+
+class snapshot_provider {
+ public:
+  snapshot_provider(node_actor& self, const group& replica_group, store& local_store,
+                    log_compactor& compactor)
+      : self_(self), group_(replica_group), store_(local_store), compactor_(compactor) {}
+
+  /// Starts a transfer to `from`, or keeps the running transfer alive.
+  void handle_request(message::SnapshotRequest::Reader request, node_id from);
+  void handle_reply(message::SnapshotReply::Reader reply, node_id from);
+  /// Probes stalled transfers and drops ended transfers. Call on every heartbeat.
+  void tick();
+
+ private:
+  struct transfer {
+    std::shared_ptr<snapshot_stream> stream;
+    std::shared_ptr<snapshot_upload> upload;
+    time_point last_contact;
+  };
+
+  node_actor& self_;
+  const group& group_;
+  store& store_;
+  log_compactor& compactor_;
+  std::map<node_id, transfer> transfers_;
+};
+
+}  // namespace understudy::multi_writer

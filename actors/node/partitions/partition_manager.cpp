@@ -1,0 +1,161 @@
+#include "actors/node/partitions/partition_manager.hpp"
+
+#include "actors/node/partitions/snapshot_import.hpp"
+#include "runtime/cluster/node_discovered.hpp"
+#include "runtime/cluster/node_status.hpp"
+#include "runtime/supervision/supervisor.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+actor_key partition_manager_key() {
+  return actor_key_of("partition manager");
+}
+
+struct snapshot_command {
+  enum class kind : unsigned char { export_file, import_file };
+
+  kind action;
+  snapshot_location location;
+  std::shared_ptr<snapshot_completion> completion;
+};
+
+/// One partition of one service. The position in the list is the position of the supervised child.
+struct managed_partition {
+  std::string service;
+  partition_id id;
+  bool runs_on_all_nodes = false;  ///< True for the coordinator of a leaderless partition.
+};
+
+class partition_manager final : public supervisor {
+ public:
+  partition_manager(caf::actor_config& config, node_ptr context, supervisor_spec spec,
+                    std::vector<managed_partition> partitions)
+      : supervisor(config, std::move(context), std::move(spec), std::make_shared<child_registry>()),
+        partitions_(std::move(partitions)) {
+    register_as(partition_manager_key());
+  }
+
+  const char* name() const override { return "partition manager"; }
+
+  void on_exit() override {
+    supervisor::on_exit();
+    for (const auto& each : std::exchange(imports_, {}))
+      if (const auto running = caf::actor_cast<caf::actor>(each)) kill_now(running);
+  }
+
+ private:
+  bool is_wanted(std::size_t index) const override {
+    const auto& partition = partitions_[index];
+    const auto replicas = node().view()->replicas_of(partition.service, partition.id.index);
+    return partition.runs_on_all_nodes || std::ranges::count(replicas, node().id) > 0;
+  }
+
+  local_handlers make_handlers() override {
+    return {[this](const cluster_view& next) { adopt(next); },
+            [this](const snapshot_command& command) { run(command); }};
+  }
+
+  void adopt(const cluster_view& next) {
+    const auto misplaced = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
+      const auto found = next.placements.find(each.service);
+      return found != next.placements.end() && found->second.replicas.size() != each.id.count;
+    });
+    if (misplaced != partitions_.end())
+      return node().ports.log->write(severity::error, "view_rejected",
+                                     {{"version", next.version},
+                                      {"service", misplaced->service},
+                                      {"reason", "the placement has another partition count"}});
+    const auto previous = node().view();
+    if (!node().views->publish(next)) return;
+    node().ports.log->write(severity::info, "view_changed", {{"version", next.version}});
+    for (const auto& each : next.nodes)
+      if (const auto* known = previous->find(each.id); !known || known->address != each.address)
+        announce(each);
+    for (std::size_t i = 0; i < partitions_.size(); ++i) {
+      if (is_wanted(i)) post(child_actor(i), view_changed{node().view()});
+      reconcile(i);
+    }
+  }
+
+  /// Makes the links and the heartbeat monitor contact a node that is new or has a new address.
+  void announce(const peer& other) const {
+    for (const auto recipient : {links_key(), monitor_key()})
+      post(node().registry->find(recipient), node_discovered{other.id, other.name, other.address});
+  }
+
+  void run(const snapshot_command& command) {
+    const auto& location = command.location;
+    const auto found = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
+      return each.service == location.service && each.id.index == location.partition;
+    });
+    if (found == partitions_.end())
+      return command.completion->finish(
+          failure{errc::not_found, "there is no partition " + std::to_string(location.partition) +
+                                       " of a service \"" + location.service + "\""});
+    if (command.action == snapshot_command::kind::export_file)
+      return post(child_actor(static_cast<std::size_t>(found - partitions_.begin())),
+                  export_snapshot{location.path, command.completion});
+    std::erase_if(imports_, [](const auto& each) { return !caf::actor_cast<caf::actor>(each); });
+    imports_.push_back(spawn_snapshot_import(system(), shared_node(), found->service, found->id,
+                                             location.path, command.completion)
+                           .address());
+  }
+
+  std::vector<managed_partition> partitions_;
+  std::vector<caf::actor_addr> imports_;
+};
+
+void send_command(const node_context& node, snapshot_command::kind action,
+                  snapshot_location location, snapshot_callback callback) {
+  post(node.registry->find(partition_manager_key()),
+       snapshot_command{action, std::move(location),
+                        std::make_shared<snapshot_completion>(std::move(callback))});
+}
+
+}  // namespace
+
+caf::actor spawn_partition_manager(caf::actor_system& system, const node_ptr& node,
+                                   replica_environment environment) {
+  const auto shared = std::make_shared<const replica_environment>(std::move(environment));
+  supervisor_spec spec;
+  spec.name = "partitions";
+  std::vector<managed_partition> partitions;
+  for (const auto& definition : shared->services) {
+    const auto settings = settings_of(*shared->config, definition.name());
+    for (std::uint32_t i = 0; i < settings.partitions; ++i) {
+      const partition_id id{i, settings.partitions};
+      partitions.push_back(
+          {definition.name(), id, settings.replication == replication_pattern::leaderless});
+      spec.children.push_back({.name = "replica " + group_name(definition.name(), id),
+                               .start =
+                                   [node, shared, &definition, id](caf::actor_system& actors) {
+                                     return spawn_partition(actors, node, *shared, definition, id);
+                                   },
+                               .restart = restart::managed});
+    }
+  }
+  return system.spawn<partition_manager>(node, std::move(spec), std::move(partitions));
+}
+
+void change_view(const node_context& node, cluster_view next) {
+  post(node.registry->find(partition_manager_key()), std::move(next));
+}
+
+void export_partition(const node_context& node, snapshot_location target,
+                      snapshot_callback callback) {
+  send_command(node, snapshot_command::kind::export_file, std::move(target), std::move(callback));
+}
+
+void import_partition(const node_context& node, snapshot_location source,
+                      snapshot_callback callback) {
+  send_command(node, snapshot_command::kind::import_file, std::move(source), std::move(callback));
+}
+
+}  // namespace understudy

@@ -1,0 +1,110 @@
+#include "actors/node/partitions/replica_factory.hpp"
+
+#include "actors/leader_follower/role_supervisor.hpp"
+#include "actors/leader_leader/leader.hpp"
+#include "actors/leaderless/coordinator.hpp"
+#include "actors/replica/partition_files.hpp"
+#include "actors/stateless/worker.hpp"
+#include "runtime/cluster/node_status.hpp"
+
+#include <stdexcept>
+
+namespace understudy {
+
+namespace {
+
+/// Returns the limits of a whole service.
+group_limits limits_of(const cluster_config& config, const service_config& settings) {
+  const auto& log = config.log;
+  group_limits limits;
+  limits.frame_bytes = config.link.max_frame;
+  limits.entry_bytes = config.link.max_frame / 4;
+  limits.snapshot_bytes = log.snapshot_bytes;
+  limits.snapshot_rate = log.snapshot_rate;
+  limits.snapshot_transfers_max = log.snapshot_transfers_max;
+  limits.retention = {log.retain_bytes, log.retain_for};
+  limits.log.segment_bytes = log.segment_bytes;
+  limits.log.sync_interval = settings.sync_interval;
+  limits.loss_journal_bytes = log.loss_journal_bytes;
+  return limits;
+}
+
+group make_raft_group(const node_context& node, const replica_environment& environment,
+                      const service& definition, const service_config& settings,
+                      const partition_id& partition) {
+  group made{.service = definition,
+             .partition = partition,
+             .monitor = node.registry->find(monitor_key()),
+             .limits = limits_of(*environment.config, settings),
+             .acknowledge = {settings.acknowledge, settings.in_sync_lag, settings.read_lease,
+                             settings.clock_drift_ppm},
+             .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
+             .existing = environment.config->existing,
+             .is_only_service = environment.services.size() <= 1,
+             .on_commit = environment.on_commit};
+  for (const auto& each : settings.witnesses) made.witnesses.push_back(node_id_of(each));
+  return made;
+}
+
+multi_writer::group make_multi_writer_group(const cluster_view& view,
+                                            const replica_environment& environment,
+                                            const service& definition,
+                                            const service_config& settings,
+                                            const partition_id& partition) {
+  const auto limits = partition_limits(limits_of(*environment.config, settings), partition.count);
+  const auto& traits = traits_of(settings.replication);
+  const auto placement = view.placements.find(definition.name());
+  return {.service = definition,
+          .partition = partition,
+          .limits = {.log = limits.log,
+                     .retain = limits.retention,
+                     .snapshot_bytes = limits.snapshot_bytes,
+                     .snapshot_rate = limits.snapshot_rate,
+                     .loss_journal_bytes = limits.loss_journal_bytes,
+                     .frame_bytes = limits.frame_bytes},
+          .replicas = view.replicas_of(definition.name(), partition.index),
+          .placement_hash = placement == view.placements.end() ? 0 : placement->second.hash,
+          .words = traits.labels,
+          .acknowledge = settings.acknowledge,
+          .plans = merge_plans_of(definition, settings.conflicts),
+          .existing = environment.config->existing,
+          .directory = log_directory_of(traits.directory(definition.name()), partition),
+          .on_commit = environment.on_commit};
+}
+
+}  // namespace
+
+service_config settings_of(const cluster_config& config, const std::string& name) {
+  const auto* found = config.find_service(name);
+  return found != nullptr ? *found : service_config{};
+}
+
+crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conflicts) {
+  const auto plans = crdt::merge_plans::from_service(definition, conflicts);
+  if (!plans) throw std::invalid_argument{plans.error().text};
+  return *plans;
+}
+
+caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
+                           const replica_environment& environment, const service& definition,
+                           const partition_id& partition) {
+  const auto settings = settings_of(*environment.config, definition.name());
+  const auto multi_writer_group = [&] {
+    return make_multi_writer_group(*node->view(), environment, definition, settings, partition);
+  };
+  switch (settings.replication) {
+    case replication_pattern::none:
+      return spawn_stateless_worker(system, node, definition, environment.config->link.max_frame);
+    case replication_pattern::leader_follower:
+      return spawn_replica(system, node,
+                           make_raft_group(*node, environment, definition, settings, partition));
+    case replication_pattern::leader_leader:
+      return leader_leader::spawn_replica(system, node, multi_writer_group());
+    case replication_pattern::leaderless:
+      return leaderless::spawn_coordinator(system, node, multi_writer_group(),
+                                           {settings.reads, settings.client_coordinated});
+  }
+  return {};
+}
+
+}  // namespace understudy

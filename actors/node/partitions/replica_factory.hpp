@@ -1,0 +1,41 @@
+#pragma once
+/// Starts the replica of one partition under the service's replication pattern. This module is the
+/// only place that maps a pattern to its actors. All other code uses the common interface of
+/// replicas (actors/replica/replica_interface.hpp).
+
+#include <understudy/actor.hpp>
+#include <understudy/commit_hook.hpp>
+#include <understudy/config.hpp>
+#include <understudy/service.hpp>
+
+#include "runtime/crdt/merge_plan.hpp"
+#include "runtime/storage/state/state_engine.hpp"
+
+#include <memory>
+#include <vector>
+
+namespace understudy {
+
+/// The parts of a program and of its configuration that all replicas of a node need.
+struct replica_environment {
+  std::vector<service> services;
+  std::shared_ptr<const cluster_config> config;
+  engine_ptr rocks = {};  ///< The RocksDB engine. Null if no service uses RocksDB.
+  commit_hook on_commit = {};
+};
+
+/// Returns the settings of the service `name`, or the defaults if `config` does not list the
+/// service.
+service_config settings_of(const cluster_config& config, const std::string& name);
+
+/// Returns the merge rules of the records of `definition`.
+/// @throws std::invalid_argument if the merge annotations of a record type are invalid.
+crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conflicts);
+
+/// Spawns the actor that represents `partition` of `definition` on `node`, under the node's current
+/// cluster view. For a leaderless service, that actor is the coordinator.
+caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
+                           const replica_environment& environment, const service& definition,
+                           const partition_id& partition);
+
+}  // namespace understudy

@@ -1,0 +1,72 @@
+#pragma once
+/// The commit hook: a function that observes the committed changes of every replica on a node, for
+/// example to maintain an index or to notify subscribers (change data capture). The hook works the
+/// same way with every replication pattern. Set the hook with `app::on_commit`.
+///
+/// A replica reports a reset when it starts, and then each change once, in the order in which the
+/// replica applies the changes. A replica reports another reset instead of individual changes when
+/// it installs or imports a snapshot, and when a request erases all records.
+///
+/// With leader-follower replication, a replica applies a change after a majority has stored the
+/// change. With leader-leader and leaderless replication, a replica applies a change before the
+/// change is durable. If a crash then loses the change, the restarted replica reports a reset.
+
+#include "runtime/service/partition.hpp"
+#include "runtime/storage/state/record_bytes.hpp"
+#include "runtime/storage/state/scan_budget.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string_view>
+
+namespace understudy {
+
+struct node_context;
+
+/// Read access to the committed records of one replica. Concurrent versions of a record appear as
+/// the single value that a request handler would read.
+class committed_records {
+ public:
+  virtual ~committed_records() = default;
+
+  /// Returns the value of the record with the stored key `key`, or no value if there is no such
+  /// record.
+  virtual record_bytes get(std::string_view key) const = 0;
+  /// Calls `visit` for records until `budget` is spent. Pass 0 as the first `cursor`.
+  /// @returns the cursor for the next call, or 0 after the last record.
+  virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
+                             const record_callback& visit) const = 0;
+};
+
+/// The new state of one record.
+struct record_change {
+  /// The stored key of the record.
+  std::string_view key;
+  /// The record's new value, or nullopt if the record was erased.
+  std::optional<std::string_view> value;
+};
+
+/// The argument of the commit hook. All members are valid only during the call.
+struct commit_event {
+  /// The node that runs the replica.
+  const node_context& node;
+  /// The name of the service.
+  std::string_view service;
+  /// The partition that the replica stores.
+  partition_id partition;
+  /// True if any record may have changed. The hook must then discard the state that it has derived
+  /// from earlier events, and `changes` is empty.
+  bool is_reset;
+  /// The changes of one log entry, in order.
+  std::span<const record_change> changes;
+  /// The replica's records, which include `changes`.
+  const committed_records& records;
+};
+
+/// Observes committed changes. Runs on the node's event loop, and therefore must not block. An
+/// exception terminates the replica, which its supervisor then restarts.
+using commit_hook = std::function<void(const commit_event&)>;
+
+}  // namespace understudy

@@ -1,0 +1,371 @@
+// Tests the interface that all replication patterns share, with the same tests for each pattern:
+// the partition manager, the commit hook, and the export and import of snapshots.
+
+#include <understudy/testing.hpp>
+
+#include "actors/node/partitions/partition_manager.hpp"
+#include "apps/counter/counter_service.hpp"
+#include "runtime/ports/whole_file.hpp"
+
+#include <gmock/gmock.h>
+
+#include <map>
+#include <numeric>
+
+#include "apps/counter/counter.capnp.h"
+
+namespace understudy {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+
+/// The values of the counters, by stored key.
+using counter_values = std::map<std::string, std::int64_t>;
+
+std::int64_t total_of(std::string_view bytes) {
+  auto words = kj::heapArray<capnp::word>(bytes.size() / sizeof(capnp::word));
+  std::memcpy(words.begin(), bytes.data(), bytes.size());
+  return capnp::FlatArrayMessageReader{words}.getRoot<counter::Total>().getValue();
+}
+
+counter_values read_all(const committed_records& records) {
+  counter_values values;
+  std::uint32_t cursor = 0;
+  do {
+    scan_budget budget;
+    cursor = records.scan(cursor, budget, [&](std::string_view key, std::string_view value) {
+      values[std::string{key}] = total_of(value);
+    });
+  } while (cursor != 0);
+  return values;
+}
+
+/// The state that a user of the commit hook would derive from the events of one replica.
+struct mirror {
+  counter_values values;
+  std::vector<std::int64_t> history;  ///< The values of all changes since the last reset.
+  int resets = 0;
+  int mismatches = 0;  ///< The number of events after which `values` differed from the records.
+  bool compares = false;
+
+  void apply(const commit_event& event) {
+    if (event.is_reset) {
+      ++resets;
+      history.clear();
+      values = read_all(event.records);
+    }
+    for (const auto& each : event.changes)
+      if (each.value)
+        history.push_back(values[std::string{each.key}] = total_of(*each.value));
+      else
+        values.erase(std::string{each.key});
+    if (compares && history.size() % 16 == 0 && values != read_all(event.records)) ++mismatches;
+  }
+};
+
+/// A simulated cluster of the counter service, with one mirror per node.
+class observed_cluster {
+ public:
+  explicit observed_cluster(const cluster_options& options)
+      : cluster(options, app_factory{[mirrors = mirrors_] {
+                  return app{.name = "counter",
+                             .services = {counter_service()},
+                             .on_commit = [mirrors](const commit_event& event) {
+                               (*mirrors)[event.node.name].apply(event);
+                             }};
+                }}) {
+    EXPECT_TRUE(cluster.wait_for_leader());
+    cluster.advance(2s);
+  }
+
+  mirror& mirror_at(const std::string& node) { return (*mirrors_)[node]; }
+
+  simulated_call<counter::Total> start_add(const std::string& node, const std::string& name) {
+    return cluster.client_at(node).call<counter::Add, counter::Total>([&](auto request) {
+      request.setName(name);
+      request.setAmount(1);
+    });
+  }
+
+  /// Increments the counter `name` at `node`. Returns the new value, or -1 if the request fails.
+  std::int64_t add(const std::string& node, const std::string& name) {
+    const auto call = start_add(node, name);
+    (void)cluster.advance_until([&] { return call.completed(); }, 10s);
+    EXPECT_TRUE(call.done()) << call.error_message();
+    return call.done() ? call.reply().getValue() : -1;
+  }
+
+  /// Creates `count` counters whose names take `name_bytes` bytes.
+  void fill(const std::string& node, int count, std::size_t name_bytes) {
+    for (int i = 0; i < count; ++i) add(node, long_name(i, name_bytes));
+  }
+  static std::string long_name(int number, std::size_t bytes) {
+    return std::to_string(number) + std::string(bytes, '.');
+  }
+
+  bool runs_replica(const std::string& node) { return !cluster.node(node).replicas().empty(); }
+
+  /// Gives `node` a newer view, in which `replicas` store the partition.
+  void assign(const std::string& node, const std::vector<std::string>& replicas) {
+    const auto context = cluster.node(node).context();
+    auto next = *context->view();
+    ++next.version;
+    auto& row = (next.placements["counter"].replicas = {{}}).front();
+    for (const auto& each : replicas) row.push_back(node_id_of(each));
+    cluster.node(node).call([&] { change_view(*context, next); });
+  }
+
+  /// Runs export_partition() or import_partition() at `node`, and waits for the outcome.
+  result<std::uint64_t> run(decltype(&export_partition) operation, const std::string& node,
+                            const snapshot_location& location = {"counter", 0, "backup"}) {
+    const auto outcome = std::make_shared<std::optional<result<std::uint64_t>>>();
+    cluster.node(node).call([&] {
+      operation(*cluster.node(node).context(), location,
+                [outcome](result<std::uint64_t> records) { *outcome = std::move(records); });
+    });
+    if (cluster.advance_until([&] { return outcome->has_value(); }, 30s)) return **outcome;
+    return failure{errc::io_failed, "the callback was not called"};
+  }
+
+  disk& disk_at(const std::string& node) { return *cluster.node(node).context()->ports.disk; }
+
+ private:
+  std::shared_ptr<std::map<std::string, mirror>> mirrors_ =
+      std::make_shared<std::map<std::string, mirror>>();
+
+ public:
+  simulated_cluster cluster;
+};
+
+constexpr replication_pattern replicated_patterns[]{replication_pattern::leader_follower,
+                                                    replication_pattern::leader_leader,
+                                                    replication_pattern::leaderless};
+
+class ReplicaInterface : public testing::TestWithParam<replication_pattern> {
+ protected:
+  static cluster_options options_for(replication_pattern pattern) {
+    return {.seed = test_seed(), .replication = pattern};
+  }
+
+  void copy_backup(const std::string& from, observed_cluster& target, const std::string& to) {
+    const auto bytes = read_whole_file(run.disk_at(from), "backup", 64u << 20);
+    ASSERT_TRUE(bytes) << bytes.error().text;
+    ASSERT_TRUE(replace_file(target.disk_at(to), "backup", *bytes));
+  }
+
+  observed_cluster run{options_for(GetParam())};
+};
+
+// -- The partition manager
+
+TEST_P(ReplicaInterface, AViewStopsAReplicaAndStartsItAgainWhileTheNodeRuns) {
+  const auto node = run.cluster.leader();
+  const std::string other = node == "a" ? "b" : "a";
+  std::vector<std::string> others{"a", "b", "c"};
+  std::erase(others, node);
+  EXPECT_EQ(run.add(other, "x"), 1);
+
+  run.assign(node, others);
+  ASSERT_TRUE(run.cluster.advance_until([&] { return !run.runs_replica(node); }, 5s));
+  run.cluster.advance(1s);
+  EXPECT_FALSE(run.runs_replica(node));
+  EXPECT_EQ(run.add(other, "x"), 2);
+
+  run.assign(node, {"a", "b", "c"});
+  ASSERT_TRUE(run.cluster.advance_until(
+      [&] { return run.runs_replica(node) && run.cluster.replicas_agree(); }, 10s));
+  EXPECT_EQ(run.add(node, "x"), 3);
+  EXPECT_EQ(run.mirror_at(node).resets, 2);
+  EXPECT_EQ(run.cluster.node(node).start_count(), 1u);
+  EXPECT_EQ(run.cluster.world().timeline().count("child_restarts"), 0u);
+}
+
+TEST_P(ReplicaInterface, AViewThatKeepsTheAssignmentLeavesTheReplicaRunning) {
+  run.assign("c", {"a", "b", "c"});
+  run.cluster.advance(3s);
+  EXPECT_EQ(run.mirror_at("c").resets, 1);
+}
+
+TEST_P(ReplicaInterface, AnOutdatedOrInvalidViewIsIgnored) {
+  const auto context = run.cluster.node("c").context();
+  auto outdated = *context->view();
+  outdated.placements["counter"].replicas = {{node_id_of("a")}};
+  auto invalid = outdated;
+  ++invalid.version;
+  invalid.placements["counter"].replicas.clear();
+  run.cluster.node("c").call([&] {
+    change_view(*context, outdated);
+    change_view(*context, invalid);
+  });
+  run.cluster.advance(3s);
+  EXPECT_TRUE(run.runs_replica("c"));
+  EXPECT_EQ(context->view()->version, outdated.version);
+}
+
+// -- The commit hook
+
+TEST_P(ReplicaInterface, TheHookSeesEachChangeOnceAndInApplyOrder) {
+  constexpr int rounds = 20;
+  run.cluster.network().set_duplication(0.2);
+  for (int i = 0; i < rounds; ++i) {
+    for (const auto& node : run.cluster.nodes()) (void)run.start_add(node, "x");
+    run.cluster.advance(3ms);
+  }
+  run.cluster.advance(3s);
+  std::vector<std::int64_t> expected(3 * rounds);
+  std::iota(expected.begin(), expected.end(), 1);
+  for (const auto& node : run.cluster.nodes()) {
+    EXPECT_EQ(run.mirror_at(node).history, expected) << node;
+    EXPECT_EQ(run.mirror_at(node).resets, 1) << node;
+  }
+}
+
+TEST_P(ReplicaInterface, TheHookReportsAnInstalledSnapshotAsAReset) {
+  run.cluster.node("c").crash();
+  ASSERT_TRUE(run.cluster.wait_for_leader_among({"a", "b"}));
+  run.cluster.advance(2s);
+  for (int round = 0; round < 12; ++round) run.fill("a", 40, 2000);
+  run.cluster.node("c").start();
+  run.cluster.advance(10s);
+  EXPECT_EQ(run.mirror_at("c").resets, 3) << "two starts and one snapshot";
+  EXPECT_EQ(run.mirror_at("c").values.size(), 40u);
+  EXPECT_EQ(run.mirror_at("c").values, run.mirror_at("a").values);
+}
+
+TEST_P(ReplicaInterface, AMirrorBuiltFromTheHookMatchesTheRecordsUnderFaults) {
+  for (const auto& node : run.cluster.nodes()) run.mirror_at(node).compares = true;
+  int requests = 0;
+  run.cluster.run_every(25ms, [this, requests]() mutable {
+    for (const auto& node : run.cluster.nodes())
+      if (run.cluster.node(node).running())
+        (void)run.start_add(node, observed_cluster::long_name(++requests % 25, 1000));
+    return run.cluster.now() < 11s;
+  });
+  run.cluster.run_safety_phase();
+  run.cluster.run_liveness_phase();
+  run.cluster.advance(10s);
+  EXPECT_FALSE(run.mirror_at("a").values.empty());
+  for (const auto& node : run.cluster.nodes()) {
+    EXPECT_EQ(run.mirror_at(node).mismatches, 0) << node;
+    EXPECT_EQ(run.mirror_at(node).values, run.mirror_at("a").values) << node;
+  }
+}
+
+// -- Export and import
+
+TEST_P(ReplicaInterface, AnExportCanBeImportedUnderEveryPattern) {
+  run.fill("a", 30, 20'000);
+  run.add("a", observed_cluster::long_name(7, 20'000));
+  run.cluster.advance(1s);
+  const auto exported = run.run(export_partition, "b");
+  ASSERT_TRUE(exported) << exported.error().text;
+  EXPECT_EQ(*exported, 30u);
+
+  for (const auto pattern : replicated_patterns) {
+    observed_cluster target{options_for(pattern)};
+    target.add("a", "not in the snapshot");
+    target.add("a", observed_cluster::long_name(7, 20'000));
+    target.cluster.advance(1s);
+    copy_backup("b", target, "c");
+    const auto imported = target.run(import_partition, "c");
+    ASSERT_TRUE(imported) << imported.error().text;
+    target.cluster.advance(1s);
+    for (const auto& node : target.cluster.nodes()) {
+      EXPECT_TRUE(target.mirror_at(node).values == run.mirror_at("b").values) << node;
+      EXPECT_EQ(target.mirror_at(node).resets, 2) << node;
+    }
+    EXPECT_EQ(target.add("b", observed_cluster::long_name(7, 20'000)), 3);
+  }
+}
+
+// One client increments the counters in turn, so every state of the replica has this shape: the
+// values never rise with the counter's number, and differ by at most 1.
+TEST_P(ReplicaInterface, AnExportDuringWritesHoldsTheStateOfOneMoment) {
+  constexpr int counters = 40;
+  constexpr std::size_t name_bytes = 30'000;
+  run.fill("a", counters, name_bytes);
+  std::optional<simulated_call<counter::Total>> call;
+  int writes = 0;
+  bool writing = true;
+  run.cluster.run_every(100us, [&] {
+    if (writing && (!call || call->done()))
+      call = run.start_add("a", observed_cluster::long_name(writes++ % counters, name_bytes));
+    return writing;
+  });
+  const auto exported = run.run(export_partition, "a");
+  writing = false;
+  run.cluster.advance(1s);
+  ASSERT_TRUE(exported) << exported.error().text;
+  EXPECT_GT(writes, 2);
+
+  ASSERT_TRUE(run.run(import_partition, "a"));
+  run.cluster.advance(1s);
+  std::vector<std::int64_t> values;
+  for (int i = 0; i < counters; ++i)
+    values.push_back(run.add("a", observed_cluster::long_name(i, name_bytes)));
+  EXPECT_TRUE(std::ranges::is_sorted(values, std::greater{})) << testing::PrintToString(values);
+  EXPECT_LE(values.front() - values.back(), 1);
+}
+
+TEST_P(ReplicaInterface, AnImportOfAnUnsuitableFileChangesNothing) {
+  run.fill("a", 5, 100);
+  ASSERT_TRUE(run.run(export_partition, "a"));
+  run.add("a", "newer than the snapshot");
+
+  observed_cluster partitioned{{.seed = test_seed(), .partitions = 2, .replication = GetParam()}};
+  copy_backup("a", partitioned, "a");
+  const auto misplaced = partitioned.run(import_partition, "a");
+  ASSERT_FALSE(misplaced);
+  EXPECT_EQ(misplaced.error().text,
+            "backup is not an export of counter (1 of 2), but of counter (1 of 1)");
+
+  ASSERT_TRUE(run.cluster.node("a").disk().corrupt_byte("backup", 400));
+  const auto damaged = run.run(import_partition, "a");
+  ASSERT_FALSE(damaged);
+  EXPECT_EQ(damaged.error().code, errc::corrupted);
+  EXPECT_EQ(run.run(import_partition, "a", {"counter", 0, "absent"}).error().code, errc::not_found);
+  EXPECT_EQ(run.run(import_partition, "a", {"counter", 1, "backup"}).error().code, errc::not_found);
+  EXPECT_EQ(run.mirror_at("a").resets, 1);
+  EXPECT_EQ(run.mirror_at("a").values.size(), 6u);
+}
+
+TEST_P(ReplicaInterface, AFailedExportReportsTheCauseAndLeavesNoFile) {
+  run.fill("a", 20, 20'000);
+  run.cluster.advance(1s);
+  auto& image = run.cluster.node("b").disk();
+  image.capacity(image.used_bytes() + 100'000);
+  EXPECT_EQ(run.run(export_partition, "b").error().code, errc::disk_full);
+  run.cluster.advance(1s);
+  EXPECT_THAT(image.list(""), testing::Each(testing::Not(HasSubstr("backup"))));
+
+  run.assign("c", {"a", "b"});
+  ASSERT_TRUE(run.cluster.advance_until([&] { return !run.runs_replica("c"); }, 5s));
+  EXPECT_EQ(run.run(export_partition, "c").error().code, errc::unreachable);
+}
+
+INSTANTIATE_TEST_SUITE_P(Patterns, ReplicaInterface, testing::ValuesIn(replicated_patterns),
+                         [](const auto& each) {
+                           std::string name{traits_of(each.param).name};
+                           std::ranges::replace(name, '-', '_');
+                           return name;
+                         });
+
+TEST(StatelessReplica, AViewStopsTheWorkerAndStartsItAgain) {
+  simulated_cluster cluster{{.seed = test_seed(), .replication = replication_pattern::none},
+                            counter_service};
+  cluster.advance(1s);
+  const auto context = cluster.node("c").context();
+  for (const auto* assigned : {"a", "c"}) {
+    auto next = *context->view();
+    ++next.version;
+    next.placements["counter"].replicas = {{node_id_of(assigned)}};
+    cluster.node("c").call([&] { change_view(*context, next); });
+    cluster.advance(2s);
+    EXPECT_EQ(static_cast<bool>(context->registry->find(replica_key("counter"))),
+              assigned == context->name);
+  }
+}
+
+}  // namespace
+}  // namespace understudy

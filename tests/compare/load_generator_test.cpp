@@ -1,5 +1,5 @@
-// Tests when a client of the lab's load generator switches to another node. The nodes are stubs
-// with scripted replies.
+// Tests when a client of the lab's load generator switches to another node, and which outcome the
+// client records. The nodes are stubs with scripted replies.
 #include "apps/lab/compare/clients/load_generator.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
@@ -14,12 +14,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A stub transport with two nodes. The second node replies to every request after 1 ms.
+/// Returns the reply of `node` to its request number n, or nullopt if the node does not reply.
+using reply_script = std::function<std::optional<node_reply::kind>(std::size_t node, int n)>;
+
+/// A stub transport with two nodes. A reply takes 1 ms.
 class two_nodes final : public client_transport {
  public:
-  /// `first_answers(n)` returns true if the first node replies to request number n.
-  explicit two_nodes(std::function<bool(int)> first_answers)
-      : first_answers_(std::move(first_answers)) {}
+  explicit two_nodes(reply_script script) : script_(std::move(script)) {}
 
   duration now() const override { return now_; }
   void after(duration delay, std::function<void()> f) override {
@@ -38,21 +39,20 @@ class two_nodes final : public client_transport {
   std::optional<std::size_t> vip_holder(std::uint32_t) const override { return std::nullopt; }
   void send(std::uint32_t, std::size_t node, std::shared_ptr<const tracked_request>,
             std::function<void(const node_reply&)> then) override {
-    if (node == 1 || first_answers_(request_count_++))
-      after(1ms, [then = std::move(then)] { then({node_reply::kind::done}); });
+    if (const auto code = script_(node, request_counts_[node]++))
+      after(1ms, [then = std::move(then), code] { then({*code}); });
   }
 
  private:
-  std::function<bool(int)> first_answers_;
-  int request_count_ = 0;
+  reply_script script_;
+  std::map<std::size_t, int> request_counts_;
   duration now_ = 1s;
   std::multimap<duration, std::function<void()>> timers_;
 };
 
-/// Returns the time of the client's first request to the second node, or nullopt if the client
-/// never switches.
-std::optional<duration> switch_time(std::function<bool(int)> first_answers) {
-  two_nodes both{std::move(first_answers)};
+/// Runs the clients for 900 ms, and returns their requests.
+std::vector<request_record> run_clients(const client_options& options, reply_script script) {
+  two_nodes both{std::move(script)};
   workload load;
   load.writes<counter::Add>([](counter::Add::Builder, random_source&) {});
   const understudy::service none{"none"};
@@ -62,15 +62,22 @@ std::optional<duration> switch_time(std::function<bool(int)> first_answers) {
                               .replication = replication_pattern::none,
                               .acknowledge = {}};
   sim::random_stream random{1};
-  load_generator one{both,
-                     stateless,
-                     none,
-                     load,
-                     {.count = 1, .interval = 10ms, .timeout = 1s, .switch_after = 200ms},
-                     random};
+  load_generator one{both, stateless, none, load, options, random};
   one.start();
   (void)both.run_until([] { return false; }, 900ms);
-  for (const auto& each : one.take_requests())
+  return one.take_requests();
+}
+
+/// Returns the time of the client's first request to the second node, or nullopt if the client
+/// never switches. `first_answers(n)` returns true if the first node replies to request number n.
+/// The second node always replies.
+std::optional<duration> switch_time(const std::function<bool(int)>& first_answers) {
+  const auto requests = run_clients(
+      {.count = 1, .interval = 10ms, .timeout = 1s, .switch_after = 200ms},
+      [&](std::size_t node, int n) {
+        return node == 1 || first_answers(n) ? std::optional{node_reply::kind::done} : std::nullopt;
+      });
+  for (const auto& each : requests)
     if (each.node == 1) return each.started_at;
   return std::nullopt;
 }
@@ -82,6 +89,22 @@ TEST(Clients, SwitchAwayFromAnUnresponsiveNodeBeforeTheTimeout) {
 
 TEST(Clients, StayWithANodeThatRepliesToSomeRequests) {
   EXPECT_EQ(switch_time([](int request) { return request % 2 == 0; }), std::nullopt);
+}
+
+/// Returns the outcome of a request that times out between two attempts. The first attempt receives
+/// `first_reply`, and all later attempts are rejected.
+request_outcome outcome_after_rejections(node_reply::kind first_reply) {
+  const auto requests =
+      run_clients({.count = 1, .interval = 1s, .timeout = 10ms, .retry_unknown = true},
+                  [&](std::size_t node, int n) {
+                    return node == 0 && n == 0 ? first_reply : node_reply::kind::rejected;
+                  });
+  return requests.at(0).outcome;
+}
+
+TEST(Clients, RecordARequestAsRejectedOnlyIfEveryAttemptWasRejected) {
+  EXPECT_EQ(outcome_after_rejections(node_reply::kind::rejected), request_outcome::rejected);
+  EXPECT_EQ(outcome_after_rejections(node_reply::kind::unknown), request_outcome::unknown);
 }
 
 }  // namespace

@@ -108,7 +108,6 @@ void load_generator::send(std::size_t request_index) {
   }
   pending.sent_to = request.node = current_node_[request.client];
   pending.sent_at = transport_.now();
-  pending.maybe_executed = true;
   ++pending.attempts;
   transport_.send(
       request.client, pending.sent_to, pending.payload,
@@ -133,7 +132,7 @@ void load_generator::on_reply(std::size_t request_index, const node_reply& reply
   }
   if (reply.code == kind::unknown && !options_.retry_unknown)
     return complete(request_index, request_outcome::unknown);
-  pending->second.maybe_executed = reply.code == kind::unknown;
+  if (reply.code == kind::rejected) ++pending->second.rejections;
   switch_node(request.client, pending->second.sent_to);
   // Back off once every node has been tried, because the cluster needs time to recover.
   transport_.after(pending->second.attempts < transport_.node_count() ? 1ms : 20ms,
@@ -152,8 +151,8 @@ void load_generator::on_timeout(std::size_t request) {
   const auto pending = pending_.find(request);
   if (pending == pending_.end()) return;
   switch_node(requests_[request].client, pending->second.sent_to);
-  complete(request,
-           pending->second.maybe_executed ? request_outcome::unknown : request_outcome::rejected);
+  const bool maybe_executed = pending->second.rejections < pending->second.attempts;
+  complete(request, maybe_executed ? request_outcome::unknown : request_outcome::rejected);
 }
 
 void load_generator::switch_if_unresponsive(std::size_t request) {

@@ -55,9 +55,9 @@ class load_generator {
     std::size_t sent_to = 0;
     duration sent_at{0};
     unsigned attempts = 0;
-    /// True if the latest attempt to send this request was not rejected, so a node may have
+    /// The number of attempts that a node has rejected. After any other attempt, a node may have
     /// executed the request.
-    bool maybe_executed = false;
+    unsigned rejections = 0;
   };
 
   std::shared_ptr<tracked_request> make_request(const workload::request_spec& spec);

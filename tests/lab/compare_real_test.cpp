@@ -71,5 +71,12 @@ TEST_F(lab_compare_real, RejectsFaultsThatCanOnlyBeSimulated) {
   EXPECT_THAT(result.errors, HasSubstr("slow_disk can only be simulated"));
 }
 
+TEST_F(lab_compare_real, RejectsGeneratedFaults) {
+  const auto plan = file("[generate]\nintensity = \"calm\"\nlength = \"1s\"\n");
+  const auto result = run("compare --real --only 'follower quorum, active-active' --plan " + plan);
+  EXPECT_EQ(result.exit_code, 2);
+  EXPECT_THAT(result.errors, HasSubstr("[generate] can only be simulated"));
+}
+
 }  // namespace
 }  // namespace lab

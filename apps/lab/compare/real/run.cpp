@@ -41,6 +41,8 @@ std::string real_skip_reason(const combination& combo) {
 }
 
 std::string real_skip_reason(const fault_plan& plan) {
+  // Generated faults overlap on one node and include kinds that only the simulator has.
+  if (plan.generate) return "the faults of [generate] can only be simulated";
   for (const auto& each : plan.faults) switch (each.kind) {
       case fault_kind::kill:
       case fault_kind::stop:

@@ -3,7 +3,6 @@
 add_subdirectory(compare)
 understudy_schemas(TARGET lab_schemas FILES notes.capnp register.capnp)
 understudy_executable(lab SOURCES main.cpp check_command.cpp simulate_command.cpp simulate_config.cpp
-                          seed_sweep.cpp register_run.cpp register_load.cpp register_service.cpp
-                          notes_service.cpp
+                          register_run.cpp register_service.cpp notes_service.cpp
                       LINK understudy::checkers understudy::testkit understudy::compare lab_schemas
-                           tomlplusplus::tomlplusplus)
+                           fmt::fmt tomlplusplus::tomlplusplus)

@@ -2,19 +2,24 @@
 
 #include "actors/testkit/sweep.hpp"
 #include "actors/testkit/trace_page.hpp"
-#include "apps/lab/seed_sweep.hpp"
+#include "apps/lab/compare/command.hpp"
+#include "apps/lab/compare/parallel.hpp"
 #include "apps/lab/simulate_config.hpp"
 #include "runtime/checkers/history/history_file.hpp"
 #include "runtime/simulation/faults/plan_file.hpp"
+
+#include <fmt/format.h>
 
 #include <chrono>
 #include <cstdio>
 #include <fstream>
 #include <iostream>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <stdexcept>
 #include <thread>
-#include <unistd.h>
 
 namespace lab {
 
@@ -22,7 +27,6 @@ namespace {
 
 constexpr int exit_passed = 0;
 constexpr int exit_failed = 1;
-constexpr int exit_usage = 2;
 
 struct simulate_options {
   std::string config;
@@ -41,31 +45,26 @@ double seconds(understudy::duration d) {
   return std::chrono::duration<double>(d).count();
 }
 
-void print_totals(const load_counts& requests, understudy::duration length, std::uint64_t events,
-                  real_clock::time_point started_at) {
-  const std::chrono::duration<double> elapsed = real_clock::now() - started_at;
-  const auto total = std::max<std::uint64_t>(requests.total(), 1);
-  std::printf("requests      %llu done, %llu rejected, %llu unknown: %.3f %% answered\n",
-              static_cast<unsigned long long>(requests.done),
-              static_cast<unsigned long long>(requests.rejected),
-              static_cast<unsigned long long>(requests.unknown),
-              100.0 * static_cast<double>(requests.done) / static_cast<double>(total));
-  std::printf(
-      "virtual time  %.2f hours in %.1f s: %.0f times faster than real time; %.1f million events\n",
-      seconds(length) / 3600, elapsed.count(), seconds(length) / elapsed.count(),
-      static_cast<double>(events) / 1e6);
+void print_totals(const run_totals& totals, real_clock::time_point started_at) {
+  const auto elapsed = seconds(real_clock::now() - started_at);
+  const auto requests = std::max<std::uint64_t>(totals.done + totals.rejected + totals.unknown, 1);
+  fmt::print("requests      {} done, {} rejected, {} unknown: {:.3f} % answered\n", totals.done,
+             totals.rejected, totals.unknown,
+             100.0 * static_cast<double>(totals.done) / static_cast<double>(requests));
+  fmt::print(
+      "virtual time  {:.2f} hours in {:.1f} s: {:.0f} times faster than real time; {:.1f} million "
+      "events\n",
+      seconds(totals.length) / 3600, elapsed, seconds(totals.length) / elapsed,
+      static_cast<double>(totals.events) / 1e6);
 }
 
-/// Prints the progress to standard error. On a terminal, overwrites a single line. Otherwise prints
-/// a new line after each tenth of the seeds.
-void print_progress(const sweep_result& progress, std::uint64_t seeds) {
-  const bool terminal = isatty(STDERR_FILENO) == 1;
-  const auto step = std::max<std::uint64_t>(seeds / 10, 1);
-  if (!terminal && progress.seeds % step != 0) return;
-  std::fprintf(stderr, "%s%llu of %llu seeds, %zu failed%s", terminal ? "\r" : "",
-               static_cast<unsigned long long>(progress.seeds),
-               static_cast<unsigned long long>(seeds), progress.failures.size(),
-               terminal && progress.seeds < seeds ? "" : "\n");
+/// Runs `options` with the seed and the fault plan of `cluster`. Stores the totals of a run that
+/// passed in `totals`. Returns the error of a run that failed.
+understudy::scenario_error try_run(run_options options, const understudy::cluster_options& cluster,
+                                   run_totals& totals) {
+  options.cluster = cluster;
+  return understudy::run_scenario([&](const auto&) { totals = register_run{options}.execute(); },
+                                  cluster);
 }
 
 std::string replay_command_line(const simulate_options& args, std::uint64_t seed,
@@ -78,16 +77,11 @@ std::string replay_command_line(const simulate_options& args, std::uint64_t seed
 /// Shrinks the fault plan of a failed seed, saves the shrunk plan as seed-N.toml, and prints the
 /// failure report with a replay command.
 void print_failure(const simulate_options& args, run_options options, std::uint64_t seed) {
-  std::fprintf(stderr, "shrinking the fault plan of failed seed %llu\n",
-               static_cast<unsigned long long>(seed));
+  fmt::print(stderr, "shrinking the fault plan of failed seed {}\n", seed);
   options.cluster.seed = seed;
-  const auto failure =
-      understudy::run_seed(options.cluster, [&](const understudy::cluster_options& cluster) {
-        auto rerun = options;
-        rerun.cluster = cluster;
-        return understudy::run_scenario(
-            [&](const understudy::cluster_options&) { (void)run_register(rerun); }, cluster);
-      });
+  run_totals ignored;
+  const auto failure = understudy::run_seed(
+      options.cluster, [&](const auto& cluster) { return try_run(options, cluster, ignored); });
   if (!failure)
     throw std::runtime_error{"seed " + std::to_string(seed) + " failed, but passed when replayed"};
   const auto file = "seed-" + std::to_string(seed) + ".toml";
@@ -97,91 +91,69 @@ void print_failure(const simulate_options& args, run_options options, std::uint6
 
 int sweep(const simulate_options& args, const run_options& options) {
   const auto started_at = real_clock::now();
-  const auto result =
-      sweep_seeds(options, {args.first_seed, args.seeds, args.jobs},
-                  [&](const sweep_result& progress) { print_progress(progress, args.seeds); });
-  std::printf("seeds         %llu to %llu on %u threads, %zu failed\n",
-              static_cast<unsigned long long>(args.first_seed),
-              static_cast<unsigned long long>(args.first_seed + args.seeds - 1), args.jobs,
-              result.failures.size());
-  print_totals(result.requests, result.length, result.events, started_at);
+  std::mutex mutex;
+  run_totals sum;
+  std::uint64_t finished = 0;
+  std::map<std::uint64_t, std::string> failures;  // The error message of each failed seed.
+  understudy::compare::run_in_parallel(args.seeds, args.jobs, [&](std::uint64_t number) {
+    auto cluster = options.cluster;
+    cluster.seed = args.first_seed + number;
+    run_totals totals;
+    const auto error = try_run(options, cluster, totals);
+    const std::lock_guard lock{mutex};
+    sum += totals;
+    if (error) failures.emplace(cluster.seed, *error);
+    understudy::compare::print_progress(++finished, args.seeds,
+                                        fmt::format("seeds, {} failed", failures.size()));
+  });
+  fmt::print("seeds         {} to {} on {} threads, {} failed\n", args.first_seed,
+             args.first_seed + args.seeds - 1, args.jobs, failures.size());
+  print_totals(sum, started_at);
+  for (const auto& [seed, error] : failures)
+    fmt::print("seed {}: {}\n", seed, error.substr(0, error.find('\n')));
   std::fflush(stdout);
-  for (const auto& [seed, error] : result.failures)
-    std::cout << "seed " << seed << ": " << error.substr(0, error.find('\n')) << std::endl;
-  if (result.failures.empty()) return exit_passed;
-  print_failure(args, options, result.failures.begin()->first);
+  if (failures.empty()) return exit_passed;
+  print_failure(args, options, failures.begin()->first);
   return exit_failed;
-}
-
-bool write_file(const std::string& file, const std::string& content) {
-  std::ofstream out{file, std::ios::binary};
-  out << content;
-  out.close();
-  if (!out) std::cerr << file << ": cannot be written" << std::endl;
-  return static_cast<bool>(out);
 }
 
 int run_one(const simulate_options& args, run_options options) {
   const auto started_at = real_clock::now();
   options.cluster.seed = *args.seed;
-  std::unique_ptr<understudy::trace_recorder> recorder;
-  std::optional<understudy::trace_record> trace;
+  std::optional<understudy::trace_recorder> recorder;  // Must outlive the cluster.
+  register_run run{options};
+  if (!args.trace.empty()) recorder.emplace(run.cluster());
   std::string error;
-  bool saved = true;
-  run_hooks hooks;
-  hooks.on_start = [&](understudy::simulated_cluster& cluster) {
-    if (!args.trace.empty()) recorder = std::make_unique<understudy::trace_recorder>(cluster);
-  };
-  hooks.on_finish = [&](const understudy::checkers::history& history) {
-    if (recorder) trace = recorder->record("");
-    if (args.history.empty()) return;
-    std::ofstream out{args.history, std::ios::binary};
-    const auto written = understudy::checkers::write_history(out, history);
-    if (!written) std::cerr << args.history << ": " << written.error().text << std::endl;
-    saved = saved && written;
-  };
-  run_result run;
   try {
-    run = run_register(options, hooks);
+    const auto totals = run.execute();
+    fmt::print("seed          {} passed; trace hash {:016x}\n", *args.seed,
+               run.cluster().world().trace_hash());
+    print_totals(totals, started_at);
   } catch (const understudy::simulation_failure& e) {
     error = e.what();
+    fmt::print("{}\n", error);
   }
-  if (trace) {
-    trace->failure = error;
-    saved = write_file(args.trace,
-                       understudy::trace_page(*trace, "seed " + std::to_string(*args.seed))) &&
-            saved;
+  if (recorder)
+    understudy::compare::write_output(
+        args.trace,
+        understudy::trace_page(recorder->record(error), fmt::format("seed {}", *args.seed)));
+  if (!args.history.empty()) {
+    std::ofstream out{args.history, std::ios::binary};
+    if (const auto written = understudy::checkers::write_history(out, run.history()); !written)
+      throw std::invalid_argument{args.history + ": " + written.error().text};
   }
-  if (!error.empty()) {
-    std::cout << error << std::endl;
-    return exit_failed;
-  }
-  std::printf("seed          %llu passed; trace hash %016llx\n",
-              static_cast<unsigned long long>(*args.seed),
-              static_cast<unsigned long long>(run.trace_hash));
-  print_totals(run.requests, run.length, run.events, started_at);
-  return saved ? exit_passed : exit_usage;
+  return error.empty() ? exit_passed : exit_failed;
 }
 
 int simulate(const simulate_options& args) {
-  auto options = default_run_options();
-  if (!args.config.empty()) {
-    auto loaded = load_run_options(args.config);
-    if (!loaded) {
-      std::cerr << loaded.error().text << std::endl;
-      return exit_usage;
-    }
-    options = std::move(*loaded);
-  }
+  auto options = args.config.empty() ? run_options{} : load_run_options(args.config);
+  if (!options) throw std::invalid_argument{options.error().text};
   if (!args.plan.empty()) {
     auto plan = understudy::load_fault_plan(args.plan);
-    if (!plan) {
-      std::cerr << plan.error().text << std::endl;
-      return exit_usage;
-    }
-    options.cluster.plan = std::move(*plan);
+    if (!plan) throw std::invalid_argument{plan.error().text};
+    (*options).cluster.plan = std::move(*plan);
   }
-  return args.seed ? run_one(args, std::move(options)) : sweep(args, options);
+  return args.seed ? run_one(args, *options) : sweep(args, *options);
 }
 
 constexpr const char* simulate_footer =
@@ -220,7 +192,9 @@ void add_simulate_command(CLI::App& app, int& exit_code) {
                    "Write the client history to this file, for lab check")
       ->needs(seed);
   command->footer(simulate_footer);
-  command->callback([args, &exit_code] { exit_code = simulate(*args); });
+  command->callback([args, &exit_code] {
+    exit_code = understudy::compare::exit_code_of([&] { return simulate(*args); });
+  });
 }
 
 }  // namespace lab

@@ -7,8 +7,6 @@ namespace lab {
 
 namespace {
 
-using namespace std::chrono_literals;
-
 std::uint32_t read_count(const understudy::toml_reader& reader, const char* key,
                          std::int64_t maximum, std::uint32_t default_value) {
   return static_cast<std::uint32_t>(reader.integer_or(key, 1, maximum, default_value));
@@ -16,15 +14,15 @@ std::uint32_t read_count(const understudy::toml_reader& reader, const char* key,
 
 run_options read_run(const understudy::toml_reader& reader) {
   reader.allow_only({"simulation", "length", "fault", "generate"});
-  auto run = default_run_options();
+  run_options run;
   if (const auto table = reader.table("simulation")) {
     table->allow_only({"nodes", "partitions", "clients", "requests_per_second", "keys"});
     run.cluster.nodes = read_count(*table, "nodes", 26, 5);
     run.cluster.partitions = read_count(*table, "partitions", 64, run.cluster.partitions);
-    run.load.clients = read_count(*table, "clients", 10'000, run.load.clients);
-    run.load.requests_per_second =
-        read_count(*table, "requests_per_second", 1'000'000, run.load.requests_per_second);
-    run.load.keys = read_count(*table, "keys", 1'000'000, run.load.keys);
+    run.clients = read_count(*table, "clients", 10'000, run.clients);
+    run.requests_per_second =
+        read_count(*table, "requests_per_second", 1'000'000, run.requests_per_second);
+    run.keys = read_count(*table, "keys", 1'000'000, run.keys);
   }
   if (reader.has("length") || reader.has("fault") || reader.has("generate"))
     run.cluster.plan = understudy::read_plan(reader);
@@ -32,14 +30,6 @@ run_options read_run(const understudy::toml_reader& reader) {
 }
 
 }  // namespace
-
-run_options default_run_options() {
-  run_options run;
-  run.cluster.nodes = 5;
-  run.cluster.fault_intensity = understudy::intensity::rough;
-  run.cluster.fault_duration = 10s;
-  return run;
-}
 
 understudy::result<run_options> load_run_options(const std::string& file) {
   return understudy::load_toml(file, read_run);

@@ -20,10 +20,6 @@
 
 namespace lab {
 
-/// Returns the options that apply without a configuration file: five nodes, 200 requests per
-/// second, and ten seconds of faults of intensity `rough`.
-run_options default_run_options();
-
 /// Loads the run options from `file`. An error is one line with the file, the line number and the
 /// key.
 understudy::result<run_options> load_run_options(const std::string& file);

@@ -10,7 +10,6 @@
 #include "runtime/simulation/simulation_failure.hpp"
 
 #include <algorithm>
-#include <cstdio>
 #include <exception>
 #include <fstream>
 #include <functional>
@@ -107,15 +106,6 @@ experiment resolve_experiment(const command_options& args, experiment spec) {
   return spec;
 }
 
-/// Prints the progress to standard error. On a terminal, overwrites a single line. Otherwise prints
-/// a new line after each tenth of the runs.
-void print_progress(std::size_t done, std::size_t total) {
-  const bool terminal = isatty(STDERR_FILENO) == 1;
-  if (!terminal && done * 10 / total == (done - 1) * 10 / total) return;
-  std::fprintf(stderr, "%s%zu of %zu runs%s", terminal ? "\r" : "", done, total,
-               terminal && done < total ? "" : "\n");
-}
-
 /// Repeats the comparison with real processes. Skips the plans and combinations that this machine
 /// cannot run.
 comparison run_real_comparison(experiment spec) {
@@ -129,13 +119,16 @@ comparison run_real_comparison(experiment spec) {
   return run(spec);
 }
 
-void run_and_report(const command_options& args, const experiment& defaults) {
+int run_and_report(const command_options& args, const experiment& defaults) {
   auto spec = resolve_experiment(args, defaults);
   // Check early that the report file is writable. Append mode preserves an existing report until
   // the new report is ready.
   if (!args.html.empty() && !std::ofstream{args.html, std::ios::app})
     throw std::invalid_argument{args.html + ": cannot be written"};
-  if (!spec.progress) spec.progress = print_progress;
+  if (!spec.progress)
+    spec.progress = [](std::size_t finished, std::size_t total) {
+      print_progress(finished, total, "runs");
+    };
   const auto simulated = run(spec);
   std::cout << to_text(simulated) << std::flush;
   const auto clients = describe_clients(spec.clients);
@@ -148,26 +141,8 @@ void run_and_report(const command_options& args, const experiment& defaults) {
     std::cout << "\nWith processes on this machine:\n" << to_text(real) << "\n" << agreement;
     parts.push_back({"processes on one machine", real_setup_text + clients + agreement, &real});
   }
-  if (args.html.empty()) return;
-  std::ofstream page{args.html, std::ios::binary};
-  page << to_html(parts);
-  page.close();
-  if (!page) throw std::invalid_argument{args.html + ": cannot be written"};
-}
-
-/// Runs `work` and returns the exit code. Prints the message of any exception to standard error.
-int exit_code_of(const std::function<void()>& work) {
-  int code = exit_failed;
-  try {
-    work();
-    return exit_ok;
-  } catch (const std::invalid_argument& e) {
-    code = exit_usage;
-    std::cerr << e.what() << std::endl;
-  } catch (const std::exception& e) {
-    std::cerr << e.what() << std::endl;
-  }
-  return code;
+  if (!args.html.empty()) write_output(args.html, to_html(parts));
+  return exit_ok;
 }
 
 std::vector<std::string> plan_names() {
@@ -192,6 +167,32 @@ std::string footer() {
 }
 
 }  // namespace
+
+int exit_code_of(const std::function<int()>& work) {
+  try {
+    return work();
+  } catch (const std::invalid_argument& e) {
+    std::cerr << e.what() << std::endl;
+    return exit_usage;
+  } catch (const std::exception& e) {
+    std::cerr << e.what() << std::endl;
+    return exit_failed;
+  }
+}
+
+void print_progress(std::uint64_t finished, std::uint64_t total, const std::string& suffix) {
+  const bool terminal = isatty(STDERR_FILENO) == 1;
+  if (!terminal && finished * 10 / total == (finished - 1) * 10 / total) return;
+  std::cerr << (terminal ? "\r" : "") << finished << " of " << total << " " << suffix
+            << (terminal && finished < total ? "" : "\n");
+}
+
+void write_output(const std::string& file, const std::string& content) {
+  std::ofstream out{file, std::ios::binary};
+  out << content;
+  out.close();
+  if (!out) throw std::invalid_argument{file + ": cannot be written"};
+}
 
 void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
   const auto args = std::make_shared<command_options>();
@@ -228,8 +229,9 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
       "--html", args->html,
       "Also write an HTML report with timelines, faults and lost writes to this file");
   command.footer(footer());
-  command.callback(
-      [args, &exit_code, spec] { exit_code = exit_code_of([&] { run_and_report(*args, spec); }); });
+  command.callback([args, &exit_code, spec] {
+    exit_code = exit_code_of([&] { return run_and_report(*args, spec); });
+  });
 }
 
 int main(int argc, char** argv, const experiment& spec) {

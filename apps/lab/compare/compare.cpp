@@ -1,14 +1,13 @@
 #include <understudy/lab.hpp>
 
 #include "apps/lab/compare/combinations.hpp"
+#include "apps/lab/compare/parallel.hpp"
 #include "apps/lab/compare/real/baselines/baselines.hpp"
 #include "apps/lab/compare/real/run.hpp"
 #include "apps/lab/compare/simulated/run.hpp"
 #include "runtime/simulation/simulation_failure.hpp"
 
 #include <algorithm>
-#include <atomic>
-#include <exception>
 #include <mutex>
 #include <set>
 #include <stdexcept>
@@ -73,15 +72,11 @@ class runner {
   }
 
   comparison run() {
-    const auto processors = std::max(1u, std::jthread::hardware_concurrency());
-    std::vector<std::jthread> workers;
+    const auto jobs = spec_.jobs == 0 ? std::jthread::hardware_concurrency() : spec_.jobs;
     // Real runs execute one at a time on the calling thread, because parallel clusters would
     // compete for the CPUs and because signals are delivered to the calling thread.
-    if (spec_.real_processes) run_worker();
-    for (unsigned i = 0; i < (spec_.jobs == 0 ? processors : spec_.jobs); ++i)
-      workers.emplace_back([this] { run_worker(); });
-    workers.clear();
-    if (first_error_) std::rethrow_exception(first_error_);
+    run_in_parallel(run_count_, spec_.real_processes ? 1 : jobs,
+                    [this](std::size_t number) { execute_or_skip(number); });
     for (const auto combo_index : failed_)
       std::erase_if(result_.rows, [&](const comparison_row& each) {
         return each.name == combinations_[combo_index].name();
@@ -93,31 +88,19 @@ class runner {
   }
 
  private:
-  void run_worker() {
-    for (auto i = next_run_++; i < run_count_; i = next_run_++) try {
-        if (!failed_.contains(i % combinations_.size())) execute_run(i);
-      } catch (const system_unavailable& e) {
-        skip_combination(i % combinations_.size(), e.what());
-      } catch (...) {
-        abort_all();
-      }
-  }
-
-  /// Stores the current exception, unless an earlier exception is stored, and cancels the remaining
-  /// runs. run() rethrows the exception after all workers have stopped.
-  void abort_all() {
-    const std::lock_guard lock{mutex_};
-    if (!first_error_) first_error_ = std::current_exception();
-    next_run_ = run_count_;
-  }
-
-  /// Drops an unavailable baseline system (etcd, Redis) from the comparison. An unavailable
-  /// Understudy cluster aborts the whole comparison instead. Must be called from a catch block.
-  void skip_combination(std::size_t combo_index, const std::string& reason) {
-    if (find_baseline(combinations_[combo_index]) == nullptr) return abort_all();
-    failed_.insert(combo_index);
-    result_.skipped.push_back(combinations_[combo_index].name() +
-                              " is skipped: " + reason.substr(0, reason.find('\n')));
+  /// Executes a run, or drops an unavailable baseline system (etcd, Redis) from the comparison. An
+  /// unavailable Understudy cluster aborts the whole comparison instead.
+  void execute_or_skip(std::size_t number) {
+    const auto combo_index = number % combinations_.size();
+    try {
+      if (!failed_.contains(combo_index)) execute_run(number);
+    } catch (const system_unavailable& e) {
+      if (find_baseline(combinations_[combo_index]) == nullptr) throw;
+      const std::string reason = e.what();
+      failed_.insert(combo_index);
+      result_.skipped.push_back(combinations_[combo_index].name() +
+                                " is skipped: " + reason.substr(0, reason.find('\n')));
+    }
   }
 
   /// Executes the run with the given number. The first run of each combination measures resource
@@ -169,11 +152,9 @@ class runner {
   const experiment& spec_;
   const std::vector<combination> combinations_;
   std::size_t run_count_ = 0;
-  std::atomic<std::size_t> next_run_{0};
   std::mutex mutex_;
   comparison result_;
   std::size_t completed_runs_ = 0;
-  std::exception_ptr first_error_;
   /// Indexes of the baseline systems that were unavailable. Needs no lock, because real runs
   /// execute one at a time.
   std::set<std::size_t> failed_;

@@ -27,19 +27,17 @@ failure listen_error(const endpoint& address, const std::string& label, int erro
           "cannot listen on " + subject + ": " + std::generic_category().message(error_number)};
 }
 
-owned_socket bind_socket(const addrinfo& socket_address) {
-  const bool stream = socket_address.ai_socktype == SOCK_STREAM;
+result<owned_socket> bind_to(const endpoint& address, const std::string& label, bool stream) {
+  auto resolved = resolve_address(address, label);
+  if (!resolved) return resolved.error();
   const int type = stream ? SOCK_STREAM | SOCK_NONBLOCK : SOCK_DGRAM;
-  owned_socket s{::socket(socket_address.ai_family, type | SOCK_CLOEXEC, 0)};
+  owned_socket s{::socket(resolved->storage.ss_family, type | SOCK_CLOEXEC, 0)};
   int on = 1;
   // Set SO_REUSEADDR only for TCP. For UDP, the option would let several sockets share the port.
   if (!s || (stream && ::setsockopt(s.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
-      ::bind(s.get(), socket_address.ai_addr, socket_address.ai_addrlen) != 0 ||
-      (stream && ::listen(s.get(), backlog) != 0)) {
-    auto error_number = errno;
-    s = owned_socket{};
-    errno = error_number;
-  }
+      ::bind(s.get(), resolved->get(), resolved->size) != 0 ||
+      (stream && ::listen(s.get(), backlog) != 0))
+    return listen_error(address, label, errno);
   return s;
 }
 
@@ -54,13 +52,9 @@ owned_socket::~owned_socket() {
   if (descriptor_ >= 0) ::close(descriptor_);
 }
 
-namespace {
-
-result<owned_socket> bind_to(const endpoint& address, const std::string& label, int type) {
+result<resolved_address> resolve_address(const endpoint& address, const std::string& label) {
   addrinfo hints{};
   hints.ai_family = AF_UNSPEC;
-  hints.ai_socktype = type;
-  hints.ai_flags = AI_PASSIVE;
   addrinfo* found = nullptr;
   auto error =
       ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
@@ -68,19 +62,18 @@ result<owned_socket> bind_to(const endpoint& address, const std::string& label, 
     return failure{errc::invalid_config, label + " " + to_string(address) +
                                              " cannot be resolved: " + ::gai_strerror(error)};
   std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
-  auto s = bind_socket(*addresses);
-  if (!s) return listen_error(address, label, errno);
-  return s;
+  resolved_address first;
+  first.size = addresses->ai_addrlen;
+  std::memcpy(&first.storage, addresses->ai_addr, first.size);
+  return first;
 }
 
-}  // namespace
-
 result<owned_socket> listen_on(const endpoint& address, const std::string& label) {
-  return bind_to(address, label, SOCK_STREAM);
+  return bind_to(address, label, /*stream=*/true);
 }
 
 result<owned_socket> bind_datagrams(const endpoint& address, const std::string& label) {
-  return bind_to(address, label, SOCK_DGRAM);
+  return bind_to(address, label, /*stream=*/false);
 }
 
 std::uint16_t bound_port(const owned_socket& s) {

@@ -35,6 +35,22 @@ class owned_socket {
   int descriptor_ = -1;
 };
 
+/// An IPv4 or IPv6 address with a port, in the form that the socket system calls use.
+struct resolved_address {
+  sockaddr_storage storage{};  ///< The address, starting with the address family.
+  /// The number of used bytes in `storage`. The default lets a system call fill in any address.
+  socklen_t size = sizeof storage;
+
+  /// Returns `storage` as the argument of a system call that writes an address.
+  sockaddr* get() { return reinterpret_cast<sockaddr*>(&storage); }
+  /// Returns `storage` as the argument of a system call that reads an address.
+  const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
+};
+
+/// Returns the first IP address of a host. Blocks if the host name must be looked up. Error
+/// messages refer to the address by `label`.
+result<resolved_address> resolve_address(const endpoint& address, const std::string& label);
+
 /// Opens a listening TCP socket. Blocks if the host name must be resolved. Error messages refer to
 /// the address by `label`, as in "address 127.0.0.1:7101 is in use ...". With port 0, the kernel
 /// chooses a port.

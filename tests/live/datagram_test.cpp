@@ -36,7 +36,9 @@ struct Datagrams : testing::Test {
     options.network = created->network;
     options.log = std::make_shared<test::recording_log_sink>(created->log);
     created->live = std::move(*make_live_node(system, config, own, options));
-    created->network->start(created->node(), {});
+    created->network->start(created->node(), [log = created->log](node_id peer) {
+      log->add("refused by " + std::to_string(peer.value));
+    });
     return created;
   }
 };
@@ -49,6 +51,13 @@ TEST_F(Datagrams, FromANodeOfTheClusterAreDelivered) {
             errc::none);
   EXPECT_TRUE(events->wait_for("received 1."));
   test::stop_actors(system, {listener});
+}
+
+// The process of node b is not running, so the kernel responds with "port unreachable".
+TEST_F(Datagrams, ToAClosedPortAreReportedAsRefused) {
+  auto a = start(0, "demo");
+  (void)a->node()->send(node_id_of("b"), test::make_heartbeat(a->node(), "x", "listener", 1));
+  EXPECT_TRUE(a->log->wait_for("refused by " + std::to_string(node_id_of("b").value)));
 }
 
 // Node a was started with the configuration file of another cluster.

@@ -4,8 +4,8 @@
 ///
 /// Each frame (serialized message) is sent on every configured path (physical network), so that
 /// communication survives the failure of one cable or switch. Receivers must therefore tolerate
-/// duplicates. The network owns one socket per path, and a thread that delivers received frames
-/// through the node's actor registry.
+/// duplicates. The network owns a datagram_transport with one socket per path. The transport's
+/// thread delivers received frames through the node's actor registry.
 ///
 /// A datagram is accepted only if the datagram comes from the configured address of the claimed
 /// sender, has a valid checksum and contains exactly one frame. Once per second, a Hello message
@@ -17,7 +17,7 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/net/socket.hpp"
+#include "runtime/net/datagrams/datagram_transport.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"
 
@@ -27,8 +27,6 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <sys/socket.h>
-#include <thread>
 #include <vector>
 
 namespace understudy {
@@ -42,13 +40,11 @@ struct datagram_path {
 
 class datagram_network final : public network {
  public:
-  static constexpr std::size_t datagram_max = 1400;
   using refused_callback = std::function<void(node_id)>;
 
   /// Creates the UDP network and binds one socket for each physical network in `paths`. On failure,
   /// the error names the address that cannot be used.
   static result<std::shared_ptr<datagram_network>> open(const std::vector<datagram_path>& paths);
-  ~datagram_network() override;
 
   /// Starts delivering received frames to the actors of `node`. `on_refused` runs on the receiver
   /// thread when a peer's machine reports "port unreachable".
@@ -60,8 +56,7 @@ class datagram_network final : public network {
 
  private:
   struct target {
-    sockaddr_storage socket_address{};
-    socklen_t size = 0;
+    resolved_address resolved;
     endpoint address;
     /// When this node last sent the peer a Hello, which identifies this node's cluster. Guarded by
     /// `hello_mutex_`.
@@ -71,32 +66,26 @@ class datagram_network final : public network {
     bool wrong_address_logged = false;
   };
   struct path {
-    owned_socket socket;
     endpoint local;
     std::map<node_id, target> peers;
   };
 
   datagram_network() = default;
   status add(const datagram_path& from);
-  void send_hello(const path& route, node_id to, target& destination);
-  static bool send_over(const path& route, const target& destination, const frame& f);
-  void run();
-  void receive(path& from);
-  void read_errors(const path& from);
-  void deliver(path& from, std::span<const std::byte> datagram, const sockaddr_storage& source);
+  void send_hello(std::size_t path_index, node_id to, target& destination);
+  void deliver(path& from, const resolved_address& source, const frame& f);
+  void count_dropped(std::string_view reason) const;
   void on_hello(const frame& hello, node_id source, target& from);
   void on_hello_from_unknown_address(const frame& hello, path& route,
-                                     const sockaddr_storage& source);
+                                     const resolved_address& source);
   void report_foreign_node(node_id node, const std::string& from, const std::string& reason,
                            bool should_log);
-  static node_id sender_of(const path& from, const sockaddr_storage& source);
+  static node_id sender_of(const path& from, const resolved_address& source);
 
-  std::vector<path> paths_;
+  std::vector<path> paths_;  ///< In the order of the sockets of `transport_`.
   std::mutex hello_mutex_;
-  owned_socket wakeup_;
   node_ptr node_;
-  refused_callback on_refused_;
-  std::thread thread_;
+  datagram_transport transport_;  ///< Declared last, so that the thread stops first.
 };
 
 }  // namespace understudy

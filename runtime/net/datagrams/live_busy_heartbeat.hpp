@@ -8,7 +8,7 @@
 /// data. The peer replies to each such datagram, because the peer's replies to regular heartbeats
 /// are delayed as well.
 ///
-/// The class owns the socket and the thread, which never waits for the event loop or the TCP links.
+/// The class owns a datagram_transport, whose thread never waits for the event loop or the links.
 /// In each pair of nodes, the node that opened the TCP link takes the peer's address from that
 /// link. The other node learns the address from received datagrams, so an idle node also sends
 /// occasional keepalive datagrams.
@@ -19,14 +19,13 @@
 
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/stall_detector.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/net/datagrams/datagram_transport.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
 
 #include <functional>
 #include <mutex>
-#include <sys/socket.h>
-#include <thread>
+#include <optional>
 #include <unordered_map>
 #include <vector>
 
@@ -34,8 +33,6 @@ namespace understudy {
 
 class live_busy_heartbeat final : public busy_heartbeat {
  public:
-  ~live_busy_heartbeat() override;
-
   /// Callbacks that report the state of the node to the heartbeat thread.
   struct sources {
     /// Returns true while the event loop is waiting for the disk.
@@ -60,8 +57,7 @@ class live_busy_heartbeat final : public busy_heartbeat {
 
  private:
   struct peer_state {
-    sockaddr_storage address{};
-    socklen_t size = 0;  ///< The length of `address`, or 0 while the address is unknown.
+    std::optional<resolved_address> address;  ///< nullopt while the address is unknown.
     /// The id of the peer's current process start. Datagrams with another id are ignored.
     std::uint64_t incarnation = 0;
     time_point incarnation_since;  ///< The time at which `incarnation` was set.
@@ -72,12 +68,10 @@ class live_busy_heartbeat final : public busy_heartbeat {
     time_point sent_at;
   };
 
-  void run();
-  void receive();
-  void on_datagram(const frame& f, const sockaddr_storage& source, socklen_t size);
+  void receive(const resolved_address& from, const frame& f);
   void send_heartbeats();
   bool is_congested(node_id to) const;
-  void send(const peer_state& to, std::chrono::milliseconds busy) const;
+  void send(const resolved_address& to, std::chrono::milliseconds busy) const;
   /// Returns the live peers from which no UDP datagram has arrived within 15 s after
   /// set_incarnation() registered the peer's current process. Each process start (incarnation) of a
   /// peer is returned only once.
@@ -85,8 +79,6 @@ class live_busy_heartbeat final : public busy_heartbeat {
 
   node_ptr node_;
   sources sources_;
-  owned_socket socket_;
-  owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
   stall_detector stall_detector_;
   /// True if the event loop has made no progress for longer than timing.stall_timeout or is blocked
   /// on the disk. The node then sends no heartbeat datagrams, so that the other nodes treat the
@@ -94,7 +86,7 @@ class live_busy_heartbeat final : public busy_heartbeat {
   bool stalled_ = false;
   mutable std::mutex mutex_;
   std::unordered_map<node_id, peer_state> peers_;
-  std::thread thread_;
+  datagram_transport transport_;  ///< Declared last, so that the thread stops first.
 };
 
 }  // namespace understudy

@@ -1,0 +1,128 @@
+#include "runtime/net/datagrams/datagram_transport.hpp"
+
+#include "runtime/live/live_clock.hpp"
+#include "runtime/live/posix_error.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <linux/errqueue.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// The maximum number of datagrams that one poll iteration reads from a socket, so that one socket
+/// cannot starve the other sockets and the timer.
+constexpr int datagrams_per_poll_max = 64;
+
+/// Returns true if `control` reports the ICMP error "port unreachable", which comes from the peer's
+/// machine. An unroutable peer is detected by a heartbeat timeout instead.
+bool is_port_unreachable(const cmsghdr& control) {
+  const bool is_error = (control.cmsg_level == IPPROTO_IP && control.cmsg_type == IP_RECVERR) ||
+                        (control.cmsg_level == IPPROTO_IPV6 && control.cmsg_type == IPV6_RECVERR);
+  if (!is_error) return false;
+  sock_extended_err error{};
+  std::memcpy(&error, CMSG_DATA(&control), sizeof error);
+  return error.ee_errno == ECONNREFUSED && error.ee_origin != SO_EE_ORIGIN_LOCAL;
+}
+
+}  // namespace
+
+status datagram_transport::bind(const endpoint& local) {
+  if (!stop_) stop_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  if (!stop_) return posix_failure("create", "an eventfd", errno);
+  auto socket = bind_datagrams(local, "UDP address");
+  if (!socket) return socket.error();
+  // Request the ICMP errors. The option for the other IP version may fail, which is harmless.
+  const int on = 1;
+  (void)::setsockopt((*socket).get(), IPPROTO_IP, IP_RECVERR, &on, sizeof on);
+  (void)::setsockopt((*socket).get(), IPPROTO_IPV6, IPV6_RECVERR, &on, sizeof on);
+  sockets_.push_back(std::move(*socket));
+  return done{};
+}
+
+void datagram_transport::start(callbacks handlers) {
+  handlers_ = std::move(handlers);
+  thread_ = std::thread{[this] { run(); }};
+}
+
+void datagram_transport::stop() {
+  if (!thread_.joinable()) return;
+  const std::uint64_t one = 1;
+  [[maybe_unused]] const auto written = ::write(stop_.get(), &one, sizeof one);
+  thread_.join();
+  handlers_ = callbacks{};
+}
+
+errc datagram_transport::send(std::size_t socket, const resolved_address& to,
+                              const frame& f) const {
+  std::vector<char> datagram;
+  append_frame(datagram, f);
+  if (datagram.size() > datagram_max) return errc::overloaded;
+  // Try twice, because the first attempt may only report the pending ICMP error of an earlier
+  // datagram. read_errors() handles that error.
+  for (int attempt = 0; attempt < 2; ++attempt)
+    if (::sendto(sockets_[socket].get(), datagram.data(), datagram.size(),
+                 MSG_DONTWAIT | MSG_NOSIGNAL, to.get(), to.size) >= 0)
+      return errc::none;
+  return errc::unreachable;
+}
+
+void datagram_transport::run() {
+  std::vector<pollfd> watched;
+  for (const auto& socket : sockets_) watched.push_back({socket.get(), POLLIN, 0});
+  watched.push_back({stop_.get(), POLLIN, 0});
+  auto timer_due = monotonic_now();
+  for (;;) {
+    const auto delay = std::chrono::ceil<std::chrono::milliseconds>(
+        std::max(timer_due - monotonic_now(), duration{0}));
+    const int timeout_ms = handlers_.on_timer ? static_cast<int>(delay.count()) : -1;
+    if (::poll(watched.data(), watched.size(), timeout_ms) < 0 && errno != EINTR) return;
+    if (watched.back().revents != 0) return;
+    for (std::size_t i = 0; i < sockets_.size(); ++i) {
+      if ((watched[i].revents & POLLERR) != 0) read_errors(i);
+      if (watched[i].revents != 0) receive(i);
+    }
+    if (const auto now = monotonic_now(); handlers_.on_timer && now >= timer_due)
+      timer_due = now + handlers_.on_timer();
+  }
+}
+
+void datagram_transport::receive(std::size_t socket) {
+  alignas(8) std::array<std::byte, datagram_max> buffer;
+  for (int i = 0; i < datagrams_per_poll_max; ++i) {
+    resolved_address from;
+    const auto received = ::recvfrom(sockets_[socket].get(), buffer.data(), buffer.size(),
+                                     MSG_DONTWAIT, from.get(), &from.size);
+    if (received < 0) return;
+    if (const auto f = read_datagram({buffer.data(), static_cast<std::size_t>(received)}))
+      handlers_.on_frame(socket, from, *f);
+    else if (handlers_.on_malformed)
+      handlers_.on_malformed();
+  }
+}
+
+void datagram_transport::read_errors(std::size_t socket) {
+  for (int i = 0; i < datagrams_per_poll_max; ++i) {
+    resolved_address to;
+    alignas(cmsghdr) std::array<char, 512> control;
+    msghdr header{};
+    header.msg_name = to.get();
+    header.msg_namelen = to.size;
+    header.msg_control = control.data();
+    header.msg_controllen = control.size();
+    if (::recvmsg(sockets_[socket].get(), &header, MSG_ERRQUEUE | MSG_DONTWAIT) < 0) return;
+    to.size = header.msg_namelen;
+    for (auto* each = CMSG_FIRSTHDR(&header); each != nullptr; each = CMSG_NXTHDR(&header, each))
+      if (is_port_unreachable(*each) && handlers_.on_refused) handlers_.on_refused(socket, to);
+  }
+}
+
+}  // namespace understudy

@@ -1,0 +1,66 @@
+#pragma once
+/// Sends and receives frames (serialized messages) as UDP datagrams. Every datagram between two
+/// nodes passes through this class: the frames of datagram_network and the busy heartbeats.
+///
+/// A datagram holds exactly one frame, preceded by the frame's size and checksum
+/// (messages/wire.hpp). The transport owns one socket per local address, and one thread that runs
+/// all callbacks. The thread never waits for the event loop. The transport does not know the peers,
+/// so the owner must check the sender of each frame.
+
+#include <understudy/config.hpp>
+
+#include "messages/wire.hpp"
+#include "runtime/net/socket.hpp"
+#include "runtime/ports/clock.hpp"
+
+#include <functional>
+#include <thread>
+#include <vector>
+
+namespace understudy {
+
+class datagram_transport {
+ public:
+  /// The size limit of a datagram in bytes, which avoids IP fragmentation on Ethernet.
+  static constexpr std::size_t datagram_max = 1400;
+
+  /// The callbacks of the transport's thread. `socket` counts the calls of bind() from 0. All
+  /// callbacks except `on_frame` may be empty.
+  struct callbacks {
+    std::function<void(std::size_t socket, const resolved_address& from, const frame&)> on_frame;
+    /// Reports a datagram that does not hold exactly one valid frame.
+    std::function<void()> on_malformed = {};
+    /// Reports the ICMP error "port unreachable" for an earlier datagram. The error shows that the
+    /// machine at `to` is up, but that no process has opened the port.
+    std::function<void(std::size_t socket, const resolved_address& to)> on_refused = {};
+    /// Runs when the thread starts, and returns the delay until the callback runs again.
+    std::function<duration()> on_timer = {};
+  };
+
+  ~datagram_transport() { stop(); }
+
+  /// Opens one more socket, which is bound to `local`. Must not be called after start(). On
+  /// failure, the error names the address.
+  status bind(const endpoint& local);
+  /// Starts the thread. Requires a successful call of bind().
+  void start(callbacks handlers);
+  /// Stops the thread, if the thread is running, and destroys the callbacks.
+  void stop();
+
+  /// Sends `f` without blocking. Thread-safe.
+  /// @returns errc::overloaded if the datagram would exceed `datagram_max`, and errc::unreachable
+  /// if the kernel does not accept the datagram.
+  errc send(std::size_t socket, const resolved_address& to, const frame& f) const;
+
+ private:
+  void run();
+  void receive(std::size_t socket);
+  void read_errors(std::size_t socket);
+
+  std::vector<owned_socket> sockets_;
+  owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
+  callbacks handlers_;
+  std::thread thread_;
+};
+
+}  // namespace understudy

@@ -1,9 +1,6 @@
-#include "actors/node/admin/admin_api.hpp"
 #include "actors/node/program.hpp"
+#include "apps/cli/command_parser.hpp"
 #include "apps/cli/commands/commands.hpp"
-#include "runtime/config/command_line.hpp"
-
-#include <CLI/CLI.hpp>
 
 #include <utility>
 
@@ -13,9 +10,6 @@ namespace {
 
 /// The parsed command-line options of all subcommands.
 struct cli_options {
-  std::string config;
-  std::string log_format = "text";
-  std::string log_level;
   run_options run;
   status_options status;
   losses_options losses;
@@ -43,32 +37,6 @@ config_schema config_language_of(const app& application) {
   return language;
 }
 
-CLI::App* add_command(CLI::App& parser, cli_options& cli, const char* name, const char* text) {
-  auto* command = parser.add_subcommand(name, text);
-  command
-      ->add_option("-c,--config", cli.config,
-                   "The cluster's configuration file (default: $UNDERSTUDY_CONFIG)")
-      ->capture_default_str();
-  return command;
-}
-
-void add_log_options(CLI::App* command, cli_options& cli, const char* default_level) {
-  command
-      ->add_option("--log-format", cli.log_format,
-                   "Log format: text, or json (one object per line)")
-      ->check(CLI::IsMember({"text", "json"}))
-      ->capture_default_str();
-  command
-      ->add_option("--log-level", cli.log_level,
-                   "Log level: debug, info, warning, error, or event (cluster events only)")
-      ->check(CLI::IsMember({"debug", "info", "warning", "error", "event"}))
-      ->default_str(default_level);
-}
-
-logging_options logging_options_of(const cli_options& cli, severity fallback) {
-  return {cli.log_format == "json", severity_of(cli.log_level).value_or(fallback)};
-}
-
 // Splits the positional arguments of `call`, which are "TYPE JSON" or "SERVICE TYPE JSON".
 void parse_call_args(cli_options& cli) {
   auto& args = cli.call_args;
@@ -88,33 +56,19 @@ std::string call_help_text(const app& application) {
   return text;
 }
 
-std::string help_footer(const app& application) {
-  const auto& name = application.name;
-  return "Start here:\n"
-         "  " +
-         name + " cluster --config " + name +
-         ".toml      run one process per node on this machine\n"
-         "  " +
-         name + " status --config " + name +
+std::string help_examples(const std::string& name) {
+  return "Start here:\n  " + name + " cluster --config " + name +
+         ".toml      run one process per node on this machine\n  " + name + " status --config " +
+         name +
          ".toml       show leaders and replication lag\n"
-         "On several machines, with the same file on each:\n"
-         "  " +
-         name + " run --config " + name +
-         ".toml --node a\n"
-         "Without --config the file is " +
-         name +
-         ".toml in the working directory, or the file that\n"
-         "UNDERSTUDY_CONFIG names. '" +
-         name +
-         " COMMAND --help' shows the options of a command.\n"
-         "Exit codes: 0 success, 1 runtime failure, 2 invalid usage or configuration.";
+         "On several machines, with the same file on each:\n  " +
+         name + " run --config " + name + ".toml --node a\n";
 }
 
-void add_losses_command(CLI::App& parser, cli_options& cli) {
+void add_losses_command(command_parser& parser, cli_options& cli) {
   auto& losses = cli.losses;
-  auto* command =
-      add_command(parser, cli, "losses",
-                  "List or replay the lost writes in the loss journals of data directories");
+  auto* command = parser.add_command(
+      "losses", "List or replay the lost writes in the loss journals of data directories");
   command->add_option("--data", losses.data_directories, "A node's data directory")->required();
   command->add_flag("--json", losses.json, "Print JSON, including the requests");
   auto* replay = command->add_flag("--replay", losses.replay,
@@ -143,10 +97,10 @@ void add_losses_command(CLI::App& parser, cli_options& cli) {
       "The exit code is 1 if a request was skipped or could not be replayed, otherwise 0.");
 }
 
-void add_members_command(CLI::App& parser, cli_options& cli) {
+void add_members_command(command_parser& parser, cli_options& cli) {
   auto& members = cli.members;
-  auto* command = add_command(parser, cli, "members",
-                              "List, add, promote or remove members of a replicated service");
+  auto* command =
+      parser.add_command("members", "List, add, promote or remove members of a replicated service");
   command->add_option("ACTION", members.action, "list, add, promote or remove")
       ->check(CLI::IsMember({"list", "add", "promote", "remove"}))
       ->capture_default_str();
@@ -166,21 +120,14 @@ void add_members_command(CLI::App& parser, cli_options& cli) {
       "1.");
 }
 
-void add_commands(CLI::App& parser, cli_options& cli, const app& application) {
-  auto* run = add_command(parser, cli, "run", "Run nodes in this process");
-  run->add_option("-n,--node", cli.run.node, "Only this node (default: all configured nodes)")
-      ->check([](const std::string& name) {  // For example, from an unset shell variable.
-        return name.empty() ? std::string{"the name is empty"} : std::string{};
-      });
-  run->add_option("--ready-fd", cli.run.ready_fd)->group("");
-  add_log_options(run, cli, "info");
+void add_commands(command_parser& parser, cli_options& cli, const app& application) {
+  parser.add_run_command("Run nodes in this process", cli.run);
 
-  auto* cluster =
-      add_command(parser, cli, "cluster",
-                  "Run one process per node on this machine and restart processes that exit");
-  add_log_options(cluster, cli, "warning");
+  auto* cluster = parser.add_command(
+      "cluster", "Run one process per node on this machine and restart processes that exit");
+  parser.add_log_options(cluster, "warning");
 
-  auto* status = add_command(parser, cli, "status", "Show the status of every node");
+  auto* status = parser.add_command("status", "Show the status of every node");
   status->add_flag("--json", cli.status.json, "Print JSON");
   status->add_flag("--partitions", cli.status.partitions, "Print one row per partition");
   status->footer("The exit code is 0 if every service has a leader or active node, otherwise 1.");
@@ -188,7 +135,7 @@ void add_commands(CLI::App& parser, cli_options& cli, const app& application) {
   add_losses_command(parser, cli);
   add_members_command(parser, cli);
 
-  auto* lead = add_command(parser, cli, "lead", "Transfer leadership to another node");
+  auto* lead = parser.add_command("lead", "Transfer leadership to another node");
   lead->add_option("-n,--node", cli.lead.node, "The node that should become the leader")
       ->required();
   lead->add_option("-s,--service", cli.lead.service, "The service (default: the only service)");
@@ -201,8 +148,7 @@ void add_commands(CLI::App& parser, cli_options& cli, const app& application) {
       "does not take over within an election timeout, the current leader resumes.\n"
       "The exit code is 0 if the target is the leader.");
 
-  auto* call =
-      add_command(parser, cli, "call", "Send one request, given as JSON, and print the reply");
+  auto* call = parser.add_command("call", "Send one request, given as JSON, and print the reply");
   call->add_option("-n,--node", cli.call.node,
                    "Send the request to this node (default: the first reachable node)");
   call->add_option("--acknowledge", cli.call.acknowledge,
@@ -216,22 +162,21 @@ void add_commands(CLI::App& parser, cli_options& cli, const app& application) {
   call->footer(call_help_text(application));
 }
 
-int dispatch(const CLI::App& parser, cli_options& cli, const app& application,
+int dispatch(const command_parser& parser, cli_options& cli, const app& application,
              const app_factory& make_app) {
-  const bool losses = parser.got_subcommand("losses");
+  const bool losses = parser.is_selected("losses");
   if (losses && !cli.losses.replay) return list_losses(application, cli.losses);
-  auto config = load_config(cli.config, config_language_of(application));
+  auto config = load_config(parser.config_file(), config_language_of(application));
   if (!config) return usage_error(config.error().text);
   if (losses) return replay_losses(application, *config, cli.losses);
-  if (parser.got_subcommand("run")) {
-    cli.run.log = logging_options_of(cli, severity::info);
+  if (parser.is_selected("run")) {
+    cli.run.log = parser.logging(severity::info);
     return run_nodes(make_app, *config, cli.run);
   }
-  if (parser.got_subcommand("cluster"))
-    return run_cluster(*config, logging_options_of(cli, severity::warning));
-  if (parser.got_subcommand("status")) return show_status(*config, cli.status);
-  if (parser.got_subcommand("members")) return run_members_command(*config, cli.members);
-  if (parser.got_subcommand("lead")) return transfer_leadership(*config, cli.lead);
+  if (parser.is_selected("cluster")) return run_cluster(*config, parser.logging(severity::warning));
+  if (parser.is_selected("status")) return show_status(*config, cli.status);
+  if (parser.is_selected("members")) return run_members_command(*config, cli.members);
+  if (parser.is_selected("lead")) return transfer_leadership(*config, cli.lead);
   parse_call_args(cli);
   return call_service(application, *config, cli.call);
 }
@@ -242,27 +187,12 @@ int main(int argc, char** argv, const app_factory& make_app) {
   reserve_standard_descriptors();
   const auto application = make_app();
   cli_options cli;
-  // CLI11's environment support is not used here. CLI11 applies the variable after parsing, for the
-  // subcommands that were not selected, which would overwrite --config.
-  cli.config = default_config_file(application.name);
-  CLI::App parser{application.name + ": " + application.description + " (understudy " +
-                  std::string{version()} + ")"};
-  parser.name(application.name);
-  parser.footer(help_footer(application));
-  parser.set_version_flag("--version", std::string{version()});
-  parser.require_subcommand(1);
+  command_parser parser{application.name, application.description, help_examples(application.name)};
   add_commands(parser, cli, application);
-  try {
-    parser.parse(argc, argv);
-  } catch (const CLI::ParseError& e) {
-    return parser.exit(e) == 0 ? exit_ok : exit_usage;
-  }
-  try {
+  return parser.execute(argc, argv, [&] {
     validate_services(application);
     return dispatch(parser, cli, application, make_app);
-  } catch (const std::exception& e) {
-    return report_failure(application.name + ": " + e.what());
-  }
+  });
 }
 
 int main(int argc, char** argv, std::function<service()> single_service) {

@@ -1,7 +1,7 @@
 if(TARGET us_app)
   understudy_library(guard_parts
-    SOURCES guard_config.cpp hook_runner.cpp guard_node.cpp guard_program.cpp run_command.cpp status_command.cpp
+    SOURCES guard_config.cpp hook_runner.cpp guard_node.cpp status_command.cpp
     LINK understudy::app understudy::live
-    LINK_PRIVATE tomlplusplus::tomlplusplus)
+    LINK_PRIVATE fmt::fmt tomlplusplus::tomlplusplus)
   understudy_executable(guard SOURCES main.cpp LINK understudy::guard_parts)
 endif()

@@ -4,7 +4,6 @@
 
 #include "apps/cli/commands/commands.hpp"
 #include "apps/guard/guard_config.hpp"
-#include "runtime/live/output/live_log_sink.hpp"
 
 #include <string>
 
@@ -12,10 +11,9 @@ namespace guard {
 
 using understudy::exit_failed;
 using understudy::exit_ok;
-using understudy::exit_usage;
 
 /// Runs a node until a shutdown signal arrives or the node fails permanently.
-int run(const config& settings, const std::string& node, understudy::log_style style);
+int run(const config& settings, const understudy::run_options& options);
 /// Prints the status of every node. Returns exit_failed if no node is active.
 int show_status(const config& settings, bool json);
 /// Moves the virtual IPs from the active node to the highest-ranked passive node. Returns

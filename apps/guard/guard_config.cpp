@@ -2,6 +2,7 @@
 
 #include "runtime/config/address_config.hpp"
 #include "runtime/config/check_reader.hpp"
+#include "runtime/config/common_tables.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/toml_file.hpp"
 
@@ -26,17 +27,6 @@ milliseconds read_ms(const toml_reader& from, const char* key, understudy::durat
 
 std::vector<std::string> read_command(const toml_reader& from, const char* key) {
   return from.has(key) ? from.strings(key) : std::vector<std::string>{};
-}
-
-void read_cluster(const toml_reader& file, understudy::cluster_config& out) {
-  const auto from = file.table("cluster");
-  if (!from) file.fail("cluster", "missing; a configuration begins with [cluster]");
-  from->allow_only({"name", "profile", "insecure"});
-  out.name = from->string("name");
-  understudy::check_name(from->location("name"), out.name);
-  out.profile = from->choice_or("profile", {"local", "lan", "wan"}, out.profile);
-  out.timing = *understudy::timing::profile(out.profile);
-  out.insecure = from->boolean_or("insecure", false);
 }
 
 /// Returns the default timing of a profile. Failover takes up to 100 ms (local), 600 ms (lan) or 3
@@ -104,23 +94,11 @@ void read_hooks(const toml_reader& file, hook_settings& out) {
 }
 
 void read_node(const toml_reader& from, understudy::node_validator& checks, config& out) {
-  from.allow_only(
-      {"name", "address", "second_address", "admin", "data", "interface", "priority", "witness"});
-  understudy::node_config node;
-  node.name = from.string("name");
-  understudy::check_name(from.location("name"), node.name);
-  node.address = understudy::read_endpoint(from.location("address"), from.string("address"));
-  if (from.has("admin"))
-    node.admin = understudy::read_endpoint(from.location("admin"), from.string("admin"));
-  node.data = from.string("data");
-  if (node.data.empty()) from.fail("data", "must be a directory, is empty");
+  auto node =
+      understudy::read_node_table(from, {"second_address"}, {"interface", "priority", "witness"});
   node_settings local;
   local.paths.push_back(node.address);
-  if (from.has("second_address")) {
-    node.frontends["second_address"] =
-        understudy::read_endpoint(from.location("second_address"), from.string("second_address"));
-    local.paths.push_back(node.frontends["second_address"]);
-  }
+  if (from.has("second_address")) local.paths.push_back(node.frontends.at("second_address"));
   checks.add(from, node);
   local.witness = from.boolean_or("witness", false);
   if (local.witness && from.has("interface"))
@@ -147,7 +125,8 @@ config read_file(const toml_reader& from, const std::string& file) {
   from.allow_only({"cluster", "vip", "server", "hook", "node"});
   config parsed;
   parsed.cluster.file = file;
-  read_cluster(from, parsed.cluster);
+  understudy::read_cluster_table(from, {"name", "profile", "insecure"}, {"local", "lan", "wan"},
+                                 parsed.cluster);
   read_vip(from, parsed);
   read_servers(from, parsed);
   read_hooks(from, parsed.hooks);

@@ -1,119 +1,168 @@
-#include "apps/guard/guard_node.hpp"
-
+// One node of `guard`. The framework's `run` subcommand starts and stops the node.
+#include "actors/active_passive/role_supervisor.hpp"
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
-#include "actors/node/admin/admin_client.hpp"
-#include "actors/node/admin/admin_responses.hpp"
+#include "actors/node/admin/admin_actor.hpp"
+#include "actors/node/health/health_checker.hpp"
 #include "actors/node/vip_setup.hpp"
+#include "apps/cli/commands/node_assembly.hpp"
+#include "apps/guard/commands.hpp"
 #include "apps/guard/hook_runner.hpp"
+#include "runtime/cluster/cluster_id_actor.hpp"
+#include "runtime/cluster/node_status.hpp"
+#include "runtime/live/live_executor.hpp"
 #include "runtime/live/probes/live_prober.hpp"
+#include "runtime/net/datagrams/datagram_network.hpp"
+#include "runtime/supervision/supervisor.hpp"
+
+#include <caf/actor_system.hpp>
 
 #include <utility>
 
 namespace guard {
 
-understudy::result<std::unique_ptr<guard_node>> guard_node::open(understudy::live_system& system,
-                                                                 const config& settings,
-                                                                 const std::string& name,
-                                                                 understudy::log_style style) {
-  std::unique_ptr<guard_node> result{new guard_node{system, settings, name}};
-  if (auto prepared = result->prepare(std::move(style)); !prepared) return prepared.error();
-  return result;
+namespace {
+
+namespace ap = understudy::active_passive;
+using understudy::node_ptr;
+
+/// Sends `command` to the node's role supervisor. Returns false if that actor is not running.
+template <class Command>
+bool post_to_group(const node_ptr& node, Command command) {
+  const auto supervisor = node->registry->find(understudy::replica_key(group_name));
+  if (supervisor) understudy::post(supervisor, std::move(command));
+  return static_cast<bool>(supervisor);
 }
 
-understudy::status guard_node::prepare(understudy::log_style style) {
-  const auto& local = *settings_.cluster.find_node(name_);
-  if (local.admin.port != 0) {
-    auto bound = understudy::http_server::bind(local.admin, {local.address.host});
-    if (!bound) return bound.error();
-    admin_ = std::move(*bound);
+/// Owns the resources of guard's actors: the UDP sockets, the manager that adds and removes the
+/// virtual IPs, and the executor for the user's hook commands.
+class guard_node final : public understudy::node_assembly {
+ public:
+  guard_node(const config& settings, const std::string& name)
+      : settings_(settings), name_(name), local_(settings.nodes.at(name)) {
+    // A witness never holds the virtual IPs and therefore needs no health checks.
+    if (local_.witness) settings_.checks.clear();
   }
-  if (auto opened = open_network(); !opened) return opened;
-  understudy::live_node_options options;
-  options.style = std::move(style);
-  options.network = network_;
-  auto live = understudy::make_live_node(system_, settings_.cluster, local, options);
-  if (!live) return live.error();
-  live_ = std::move(*live);
-  return open_vip_manager();
-}
 
-understudy::status guard_node::open_network() {
-  const auto& local = settings_.nodes.at(name_);
-  std::vector<understudy::datagram_path> paths;
-  for (std::size_t i = 0; i < local.paths.size(); ++i) {
-    understudy::datagram_path path{local.paths[i], {}};
-    for (const auto& [other, peer_settings] : settings_.nodes)
-      if (other != name_ && i < peer_settings.paths.size())
-        path.peers[understudy::node_id_of(other)] = peer_settings.paths[i];
-    paths.push_back(std::move(path));
+  ~guard_node() override {
+    if (network_) network_->stop();
+    vip_.reset();
+    hook_executor_->finish();
   }
-  auto opened = understudy::datagram_network::open(paths);
-  if (!opened) return opened.error();
-  network_ = *opened;
-  return understudy::done{};
-}
 
-understudy::status guard_node::open_vip_manager() {
-  const auto& local = settings_.nodes.at(name_);
-  if (local.witness) return understudy::done{};
-  auto opened = understudy::open_vip_manager(
-      *node(), {local.interface, settings_.addresses, settings_.kernel_lifetime_s});
-  if (!opened) return opened.error();
-  vip_ = *opened;
-  return understudy::done{};
-}
+  understudy::status open_sockets(understudy::live_node_options& options) override {
+    std::vector<understudy::datagram_path> paths;
+    for (std::size_t i = 0; i < local_.paths.size(); ++i) {
+      understudy::datagram_path path{local_.paths[i], {}};
+      for (const auto& [other, peer_settings] : settings_.nodes)
+        if (other != name_ && i < peer_settings.paths.size())
+          path.peers[understudy::node_id_of(other)] = peer_settings.paths[i];
+      paths.push_back(std::move(path));
+    }
+    auto opened = understudy::datagram_network::open(paths);
+    if (!opened) return opened.error();
+    options.network = network_ = *opened;
+    return understudy::done{};
+  }
 
-guard_node::~guard_node() {
-  stop();
-}
+  understudy::status prepare(const node_ptr& node) override {
+    if (local_.witness) return understudy::done{};
+    auto opened = understudy::open_vip_manager(
+        *node, {local_.interface, settings_.addresses, settings_.kernel_lifetime_s});
+    if (!opened) return opened.error();
+    vip_ = *opened;
+    return understudy::done{};
+  }
 
-caf::actor guard_node::start() {
-  network_->start(node(), [node = node()](understudy::node_id peer) {
-    if (auto group_supervisor = node->registry->find(understudy::replica_key(group_name)))
-      understudy::post(group_supervisor, understudy::active_passive::peer_connection_refused{peer});
-  });
-  auto root = make_program(settings_, name_,
-                           {vip_, hook_executor_, std::make_shared<understudy::live_prober>()})(
-      system_.actors(), node());
-  api_ =
-      std::make_unique<understudy::admin_api>(node(), std::vector{understudy::service{group_name}});
-  if (admin_)
-    admin_->serve([this](understudy::http_request request, const understudy::http_reply& reply) {
-      handle_http(std::move(request), reply);
+  caf::actor start(caf::actor_system& system, const node_ptr& node) override {
+    network_->start(node, [node](understudy::node_id peer) {
+      post_to_group(node, ap::peer_connection_refused{peer});
     });
-  return root;
-}
+    return understudy::spawn_supervisor(system, node, root_spec(node)).root;
+  }
 
-void guard_node::stop() {
-  admin_.reset();
-  if (network_) network_->stop();
-  vip_.reset();
-  if (hook_executor_) hook_executor_->finish();
-  hook_executor_.reset();
-  if (live_) live_->stop();
-}
+  std::shared_ptr<understudy::admin_api> make_api(const node_ptr& node) override {
+    auto api =
+        std::make_shared<understudy::admin_api>(node, std::vector{understudy::service{group_name}});
+    api->add_action("/api/v1/handover",
+                    [node] { return post_to_group(node, ap::handover_command{}); });
+    api->add_action("/api/v1/maintenance/on",
+                    [node] { return post_to_group(node, ap::maintenance_changed{true}); });
+    api->add_action("/api/v1/maintenance/off",
+                    [node] { return post_to_group(node, ap::maintenance_changed{false}); });
+    return api;
+  }
 
-void guard_node::handle_http(understudy::http_request request,
-                             const understudy::http_reply& reply) const {
-  if (request.method != "POST") return api_->handle(std::move(request), reply);
-  const auto rejection = understudy::reject_if_misdirected(*node(), request);
-  reply.send(rejection ? *rejection : handle_post(request.path));
-}
+ private:
+  ap::group make_group(const node_ptr& node) const {
+    ap::group result;
+    result.name = group_name;
+    result.safety = settings_.safety;
+    result.timing = settings_.timing;
+    result.priority = local_.priority;
+    result.preempt = settings_.preempt;
+    result.witness = local_.witness;
+    result.vip = vip_;
+    result.fence = make_fence(node, settings_, hook_executor_);
+    result.listener = hook_runner_;
+    result.node_table = node_table_;
+    return result;
+  }
 
-understudy::http_response guard_node::handle_post(const std::string& path) const {
-  namespace ap = understudy::active_passive;
-  const auto group_supervisor = node()->registry->find(understudy::replica_key(group_name));
-  if (!group_supervisor) return understudy::error_response(503, "the node is not serving");
-  if (path == "/api/v1/handover")
-    understudy::post(group_supervisor, ap::handover_command{});
-  else if (path == "/api/v1/maintenance/on")
-    understudy::post(group_supervisor, ap::maintenance_changed{true});
-  else if (path == "/api/v1/maintenance/off")
-    understudy::post(group_supervisor, ap::maintenance_changed{false});
-  else
-    return understudy::error_response(404, "no such path");
-  return {202, "{\"status\":\"accepted\"}"};
+  /// Describes the supervisor of the actors that run the user's hook commands, check health, change
+  /// the failover role, keep the cluster id and serve the admin API.
+  understudy::supervisor_spec root_spec(const node_ptr& node) {
+    understudy::supervisor_spec spec;
+    spec.name = "node " + name_;
+    spec.strategy = understudy::strategy::rest_for_one;
+    spec.children.push_back(
+        {.name = "hook runner", .start = [this, node](caf::actor_system& system) {
+           hook_runner_ = spawn_hook_runner(system, node, settings_, hook_executor_);
+           return hook_runner_;
+         }});
+    if (!settings_.checks.empty())
+      spec.children.push_back({.name = "checker", .start = [this, node](caf::actor_system& system) {
+                                 return understudy::spawn_checker(system, node, prober_,
+                                                                  settings_.checks, hook_runner_);
+                               }});
+    spec.children.push_back(
+        {.name = "role supervisor", .start = [this, node](caf::actor_system& system) {
+           return ap::spawn_role_supervisor(system, node, make_group(node));
+         }});
+    spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
+                               return understudy::spawn_cluster_id_actor(system, node);
+                             }});
+    spec.children.push_back({.name = "admin", .start = [this, node](caf::actor_system& system) {
+                               return understudy::spawn_admin(
+                                   system, node, {understudy::reported_service{group_name}},
+                                   node_table_);
+                             }});
+    return spec;
+  }
+
+  config settings_;
+  const std::string name_;
+  const node_settings local_;
+  std::shared_ptr<understudy::datagram_network> network_;
+  /// Adds and removes the virtual IPs. Null on a witness, which never becomes active.
+  std::shared_ptr<understudy::vip_manager> vip_;
+  std::shared_ptr<understudy::live_executor> hook_executor_ =
+      std::make_shared<understudy::live_executor>();
+  std::shared_ptr<understudy::prober> prober_ = std::make_shared<understudy::live_prober>();
+  std::shared_ptr<understudy::node_status_table> node_table_ =
+      std::make_shared<understudy::node_status_table>();
+  /// The running hook runner. When the hook runner restarts, the actors that use this handle
+  /// restart afterwards.
+  caf::actor hook_runner_;
+};
+
+}  // namespace
+
+int run(const config& settings, const understudy::run_options& options) {
+  const auto assemble = [&](const understudy::node_config& node) {
+    return std::make_unique<guard_node>(settings, node.name);
+  };
+  return understudy::run_assembled_nodes(assemble, settings.cluster, options);
 }
 
 }  // namespace guard

@@ -1,18 +1,16 @@
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/json.hpp"
+#include "actors/node/status/cluster_view.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 
 #include <capnp/message.h>
+#include <fmt/format.h>
 
-#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <string>
 #include <thread>
-#include <vector>
-
-#include "messages/status.capnp.h"
 
 namespace guard {
 
@@ -24,95 +22,53 @@ constexpr std::chrono::milliseconds admin_timeout{2500};
 constexpr std::chrono::milliseconds handover_timeout{3000};
 constexpr std::chrono::milliseconds handover_poll_interval{50};
 
-understudy::result<std::string> fetch_status(const config& settings,
-                                             const understudy::node_config& node) {
-  if (node.admin.port == 0)
-    return understudy::failure{understudy::errc::not_found, "the node has no admin address"};
-  auto response =
-      understudy::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
-  if (!response) return response.error();
-  if (response->status != 200)
-    return understudy::failure{understudy::errc::unreachable,
-                               "the node responded with " + response->body};
-  return response->body;
-}
-
-/// The status of an active-passive group as reported by one node.
-struct group_row {
-  std::string role;
-  std::uint64_t epoch = 0;
-  std::string active;
+/// The result of asking one node for its status.
+struct node_report {
+  bool is_active = false;
+  std::string row;   ///< The node's line in the status table.
+  std::string json;  ///< The node's status, or the node's name and the error.
 };
 
-understudy::result<std::vector<group_row>> parse_groups(const understudy::node_config& node,
-                                                        const std::string& body) {
+node_report query(const config& settings, const understudy::node_config& node) {
   capnp::MallocMessageBuilder arena;
-  auto status = arena.initRoot<understudy::message::NodeStatus>();
-  if (auto parsed = understudy::from_json(body, status, understudy::unknown_fields::skip); !parsed)
-    return parsed.error();
-  const std::string responder = status.asReader().getNode();
-  if (responder != node.name)
-    return understudy::failure{understudy::errc::unreachable,
-                               "node " + responder + " responds at this node's address"};
-  std::vector<group_row> rows;
-  for (auto group : status.asReader().getServices())
-    rows.push_back({group.getRole().cStr(), group.getEpoch(), group.getLeader().cStr()});
-  return rows;
-}
-
-understudy::result<std::vector<group_row>> fetch_groups(const config& settings,
-                                                        const understudy::node_config& node) {
-  const auto body = fetch_status(settings, node);
-  if (!body) return body.error();
-  return parse_groups(node, *body);
-}
-
-bool has_active(const std::vector<group_row>& rows) {
-  return std::ranges::any_of(rows, [](const group_row& row) { return row.role == "active"; });
-}
-
-/// Prints the table rows of one node. Returns true if the node reports itself as active.
-bool print_rows(const std::string& name, const understudy::result<std::vector<group_row>>& rows) {
-  if (!rows) {
-    std::printf("%-12s  unreachable  %s\n", name.c_str(), rows.error().text.c_str());
-    return false;
+  auto response = arena.initRoot<understudy::message::ClusterStatus::Node>();
+  if (const auto queried = understudy::query_node_status(settings.cluster, node, response);
+      !queried)
+    return {false, fmt::format("{:12}  unreachable  {}\n", node.name, queried.error().text),
+            "{\"node\":" + understudy::to_json(node.name) +
+                ",\"error\":" + understudy::to_json(queried.error().text) + "}"};
+  const auto status = response.asReader().getStatus();
+  node_report report{false, "", understudy::to_json(status)};
+  for (const auto group : status.getServices()) {
+    report.is_active |= group.getRole() == "active";
+    report.row += fmt::format("{:12}  {:11}  {:<6}  {}\n", node.name, group.getRole().cStr(),
+                              group.getEpoch(),
+                              group.getLeader().size() == 0 ? "none" : group.getLeader().cStr());
   }
-  for (const auto& row : *rows)
-    std::printf("%-12s  %-11s  %-6llu  %s\n", name.c_str(), row.role.c_str(),
-                static_cast<unsigned long long>(row.epoch),
-                row.active.empty() ? "none" : row.active.c_str());
-  return has_active(*rows);
+  return report;
 }
 
 /// Returns the node that reports itself as active, or null if no node does.
 const understudy::node_config* find_active_node(const config& settings) {
   for (const auto& node : settings.cluster.nodes)
-    if (const auto rows = fetch_groups(settings, node); rows && has_active(*rows)) return &node;
+    if (query(settings, node).is_active) return &node;
   return nullptr;
 }
 
 }  // namespace
 
 int show_status(const config& settings, bool json) {
-  bool active = false;
-  if (!json) std::printf("%-12s  %-11s  %-6s  %s\n", "NODE", "ROLE", "EPOCH", "ACTIVE");
+  bool any_active = false;
+  std::string rows = fmt::format("{:12}  {:11}  {:6}  ACTIVE\n", "NODE", "ROLE", "EPOCH");
   std::string objects;
   for (const auto& node : settings.cluster.nodes) {
-    const auto body = fetch_status(settings, node);
-    const auto rows =
-        body ? parse_groups(node, *body) : understudy::result<std::vector<group_row>>{body.error()};
-    if (json) {
-      objects += (objects.empty() ? "" : ",") +
-                 (rows ? *body
-                       : "{\"node\":" + understudy::to_json(node.name) +
-                             ",\"error\":" + understudy::to_json(rows.error().text) + "}");
-      active = active || (rows && has_active(*rows));
-    } else {
-      active = print_rows(node.name, rows) || active;
-    }
+    const auto report = query(settings, node);
+    any_active |= report.is_active;
+    rows += report.row;
+    objects += (objects.empty() ? "" : ",") + report.json;
   }
-  if (json) std::printf("[%s]\n", objects.c_str());
-  return active ? exit_ok : exit_failed;
+  fmt::print("{}", json ? "[" + objects + "]\n" : rows);
+  return any_active ? exit_ok : exit_failed;
 }
 
 // Sends the request only to the active node. If every node received the request, the successor

@@ -1,5 +1,6 @@
 #include <understudy/config.hpp>
 
+#include "runtime/config/common_tables.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/toml_file.hpp"
 
@@ -43,18 +44,6 @@ void read_timing(const toml_reader& from, timing& out) {
                                              std::to_string(out.leader_heartbeat.count()) +
                                              "), is " +
                                              std::to_string(out.election_timeout_min.count()));
-}
-
-void read_cluster(const toml_reader& file, cluster_config& out) {
-  auto from = file.table("cluster");
-  if (!from) file.fail("cluster", "missing; a configuration begins with [cluster]");
-  from->allow_only({"name", "profile", "insecure", "existing"});
-  out.name = from->string("name");
-  check_name(from->location("name"), out.name);
-  out.profile = from->choice_or("profile", {"fast", "local", "lan", "wan"}, out.profile);
-  out.timing = *timing::profile(out.profile);
-  out.insecure = from->boolean_or("insecure", false);
-  out.existing = from->boolean_or("existing", false);
 }
 
 acknowledgement read_acknowledge(const toml_reader& from, acknowledgement fallback) {
@@ -190,30 +179,14 @@ bool uses_virtual_addresses(const cluster_config& config) {
   });
 }
 
-node_config read_node(const toml_reader& from, const config_schema& schema, bool allows_interface) {
-  std::vector<std::string> known{"name", "address", "admin", "data", "priority"};
-  if (allows_interface) known.emplace_back("interface");
-  known.insert(known.end(), schema.frontend_keys.begin(), schema.frontend_keys.end());
-  from.allow_only(known);
-  node_config node;
-  node.name = from.string("name");
-  check_name(from.location("name"), node.name);
-  node.address = read_endpoint(from.location("address"), from.string("address"));
-  if (from.has("admin")) node.admin = read_endpoint(from.location("admin"), from.string("admin"));
-  node.data = from.string("data");
-  if (node.data.empty()) from.fail("data", "must be a directory, is empty");
-  node.priority = static_cast<unsigned>(from.integer_or("priority", 0, 100, node.priority));
-  node.interface = from.string_or("interface", "");
-  for (const auto& key : schema.frontend_keys)
-    if (from.has(key)) node.frontends[key] = read_endpoint(from.location(key), from.string(key));
-  return node;
-}
-
 void read_nodes(const toml_reader& file, const config_schema& schema, cluster_config& out) {
+  std::vector<std::string> keys{"priority"};
+  if (uses_virtual_addresses(out)) keys.emplace_back("interface");
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
-    out.nodes.push_back(read_node(from, schema, uses_virtual_addresses(out)));
-    checks.add(from, out.nodes.back());
+    auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys));
+    node.priority = static_cast<unsigned>(from.integer_or("priority", 0, 100, node.priority));
+    checks.add(from, node);
   }
   if (out.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");
 }
@@ -326,7 +299,8 @@ cluster_config read_file(const toml_reader& from, const std::string& file,
   from.allow_only(known);
   cluster_config config;
   config.file = file;
-  read_cluster(from, config);
+  read_cluster_table(from, {"name", "profile", "insecure", "existing"},
+                     {"fast", "local", "lan", "wan"}, config);
   if (auto overrides = from.table("timing")) read_timing(*overrides, config.timing);
   if (auto link = from.table("link")) {
     link->allow_only({"max_inflight"});
@@ -347,6 +321,38 @@ cluster_config read_file(const toml_reader& from, const std::string& file,
 }
 
 }  // namespace
+
+void read_cluster_table(const toml_reader& file, const std::vector<std::string>& keys,
+                        const std::vector<std::string>& profiles, cluster_config& out) {
+  auto from = file.table("cluster");
+  if (!from) file.fail("cluster", "missing; a configuration begins with [cluster]");
+  from->allow_only(keys);
+  out.name = from->string("name");
+  check_name(from->location("name"), out.name);
+  out.profile = from->choice_or("profile", profiles, out.profile);
+  out.timing = *timing::profile(out.profile);
+  out.insecure = from->boolean_or("insecure", false);
+  out.existing = from->boolean_or("existing", false);
+}
+
+node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,
+                            const std::vector<std::string>& other_keys) {
+  std::vector<std::string> known{"name", "address", "admin", "data"};
+  known.insert(known.end(), other_keys.begin(), other_keys.end());
+  known.insert(known.end(), endpoint_keys.begin(), endpoint_keys.end());
+  from.allow_only(known);
+  node_config node;
+  node.name = from.string("name");
+  check_name(from.location("name"), node.name);
+  node.address = read_endpoint(from.location("address"), from.string("address"));
+  if (from.has("admin")) node.admin = read_endpoint(from.location("admin"), from.string("admin"));
+  node.data = from.string("data");
+  if (node.data.empty()) from.fail("data", "must be a directory, is empty");
+  node.interface = from.string_or("interface", "");
+  for (const auto& key : endpoint_keys)
+    if (from.has(key)) node.frontends[key] = read_endpoint(from.location(key), from.string(key));
+  return node;
+}
 
 const node_config* cluster_config::find_node(std::string_view node) const {
   auto it = std::find_if(nodes.begin(), nodes.end(),

@@ -202,6 +202,9 @@ void admin_api::handle_post(const http_request& request, const http_reply& reply
     return reply.send(handle_singleton_handover(path.substr(singletons_path.size())));
   if (path.starts_with(leaders_path))
     return handle_leader_transfer(std::string{path.substr(leaders_path.size())}, request, reply);
+  if (const auto action = actions_.find(request.path); action != actions_.end())
+    return reply.send(action->second() ? http_response{202, "{\"status\":\"accepted\"}"}
+                                       : error_response(503, "the node is not serving"));
   reply.send(error_response(404, "no such path"));
 }
 

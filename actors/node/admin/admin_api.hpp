@@ -15,6 +15,7 @@
 #include "runtime/node/context.hpp"
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -28,6 +29,12 @@ class admin_api {
   /// singleton or a virtual IP group, counts as unreplicated with one partition.
   admin_api(node_ptr node, std::vector<service> services,
             std::vector<service_config> service_configs = {}, status_extension extension = {});
+
+  /// Makes a POST request for `path` call `action` on an HTTP thread. The response is 202, or 503
+  /// if `action` returns false because the node is not serving. Call before the first request.
+  void add_action(const std::string& path, std::function<bool()> action) {
+    actions_[path] = std::move(action);
+  }
 
   /// Handles one request of the http_server. This object must outlive the server.
   void handle(http_request request, const http_reply& reply) const;
@@ -73,6 +80,7 @@ class admin_api {
   std::vector<service_config> service_configs_;
   std::vector<reported_service> reported_;
   status_extension extension_;
+  std::map<std::string, std::function<bool()>> actions_;  ///< Keyed by path.
 };
 
 /// The status page: one self-contained HTML document that loads data only from the serving node.

@@ -15,8 +15,18 @@ using cluster_status = message::ClusterStatus;
 
 constexpr std::chrono::milliseconds node_query_timeout{2500};
 
-status query_node(const cluster_config& config, const node_config& node,
-                  cluster_status::Node::Builder out) {
+/// Returns true if `group` is the status of the leader or active node, or of a follower whose
+/// leader was not queried.
+bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Reader node,
+                      message::ServiceStatus::Reader group) {
+  if (group.getRole() == "active" || is_led_by(group, node.getNode())) return true;
+  return group.getLeader().size() > 0 && !was_queried(cluster, group.getLeader());
+}
+
+}  // namespace
+
+status query_node_status(const cluster_config& config, const node_config& node,
+                         cluster_status::Node::Builder out) {
   if (node.admin.port == 0) return failure{errc::not_found, "the node has no admin address"};
   auto response = call_node(config, node, {"GET", "/api/v1/status", "", {{"partitions", "true"}}},
                             node_query_timeout);
@@ -34,16 +44,6 @@ status query_node(const cluster_config& config, const node_config& node,
   return done{};
 }
 
-/// Returns true if `group` is the status of the leader or active node, or of a follower whose
-/// leader was not queried.
-bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Reader node,
-                      message::ServiceStatus::Reader group) {
-  if (group.getRole() == "active" || is_led_by(group, node.getNode())) return true;
-  return group.getLeader().size() > 0 && !was_queried(cluster, group.getLeader());
-}
-
-}  // namespace
-
 bool was_queried(cluster_status::Reader cluster, capnp::Text::Reader name) {
   for (auto node : cluster.getNodes())
     if (node.getNode() == name) return true;
@@ -55,7 +55,7 @@ void collect_cluster_status(const cluster_config& config, cluster_status::Builde
   auto nodes = out.initNodes(static_cast<unsigned>(config.nodes.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
     nodes[i].setNode(config.nodes[i].name);
-    auto queried = query_node(config, config.nodes[i], nodes[i]);
+    auto queried = query_node_status(config, config.nodes[i], nodes[i]);
     nodes[i].setReachable(static_cast<bool>(queried));
     if (queried) continue;
     nodes[i].disownStatus();

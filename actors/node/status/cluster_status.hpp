@@ -16,6 +16,11 @@
 
 namespace understudy {
 
+/// Queries one node and stores the node's status in `out`. Returns an error if the node has no
+/// admin address or does not respond within 2.5 s, or if another node responds.
+status query_node_status(const cluster_config& config, const node_config& node,
+                         message::ClusterStatus::Node::Builder out);
+
 /// Queries the configured nodes sequentially. A node that does not respond is listed as
 /// unreachable, with the error.
 void collect_cluster_status(const cluster_config& config, message::ClusterStatus::Builder out);

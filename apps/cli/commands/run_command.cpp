@@ -3,6 +3,7 @@
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/node_assembly.hpp"
 #include "apps/cli/commands/shutdown_coordinator.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/live/live_node.hpp"
@@ -19,10 +20,57 @@ namespace understudy {
 
 namespace {
 
+/// The parts of a node that runs an `app`.
+class app_assembly final : public node_assembly {
+ public:
+  app_assembly(app application, const cluster_config& config, const node_config& local)
+      : application_(std::move(application)), config_(config), local_(local) {}
+
+  // Checks that the frontend ports are available before any actor starts. A frontend actor binds
+  // its own port, so the supervisor would otherwise keep retrying an error that only the operator
+  // can fix.
+  status open_sockets(live_node_options&) override {
+    for (const auto& [key, address] : local_.frontends)
+      if (auto available = listen_on(address, key); !available) return available.error();
+    return done{};
+  }
+
+  status prepare(const node_ptr& node) override {
+    if (auto valid = validate_data_directory(config_, *node->ports.disk); !valid) return valid;
+    for (const auto& service : config_.services) {
+      if (!service.addresses) continue;
+      auto vip = open_vip_manager(*node, {local_.interface, service.addresses->addresses,
+                                          service.addresses->kernel_lifetime_s});
+      if (!vip) return vip.error();
+      vip_managers_[service.name] = *vip;
+    }
+    return done{};
+  }
+
+  caf::actor start(caf::actor_system& system, const node_ptr& node) override {
+    const auto make_vip_manager = [managers = vip_managers_](const node_ptr&,
+                                                             const std::string& service) {
+      return managers.at(service);
+    };
+    return make_program(application_, config_, make_vip_manager)(system, node);
+  }
+
+  std::shared_ptr<admin_api> make_api(const node_ptr& node) override {
+    return std::make_shared<admin_api>(node, reported_services(application_, config_),
+                                       config_.services, application_.add_status);
+  }
+
+ private:
+  const app application_;
+  const cluster_config& config_;
+  const node_config& local_;
+  std::map<std::string, std::shared_ptr<vip_manager>> vip_managers_;  ///< Keyed by service name.
+};
+
 struct running_node {
   std::unique_ptr<http_server> admin;
-  std::map<std::string, std::shared_ptr<vip_manager>> vip_managers;  ///< Keyed by service name.
   std::unique_ptr<live_node> live;
+  std::unique_ptr<node_assembly> assembly;
   bool up = false;
 
   const node_context& node() const { return *live->node(); }
@@ -31,8 +79,9 @@ struct running_node {
 /// Starts the nodes of this process and runs until all nodes have exited.
 class node_runner {
  public:
-  node_runner(const app_factory& make_app, const cluster_config& config, const run_options& options)
-      : make_app_(make_app), config_(config), options_(options), shutdown_(options.ready_fd >= 0) {}
+  node_runner(const assembly_factory& assemble, const cluster_config& config,
+              const run_options& options)
+      : assemble_(assemble), config_(config), options_(options), shutdown_(options.ready_fd >= 0) {}
 
   status prepare(const node_config& node);
   int run();
@@ -41,7 +90,7 @@ class node_runner {
   void start(running_node& n);
   bool all_up();
 
-  const app_factory& make_app_;
+  const assembly_factory& assemble_;
   const cluster_config& config_;
   const run_options& options_;
   shutdown_coordinator shutdown_;  // Must be constructed before any thread starts.
@@ -50,18 +99,9 @@ class node_runner {
   std::deque<running_node> nodes_;
 };
 
-// Checks that the frontend ports are available before any actor starts. A frontend actor binds its
-// own port, so the supervisor would otherwise keep retrying an error that only the operator can
-// fix.
-status check_frontend_ports(const node_config& node) {
-  for (const auto& [key, address] : node.frontends)
-    if (auto available = listen_on(address, key); !available) return available.error();
-  return done{};
-}
-
 status node_runner::prepare(const node_config& node) {
   running_node n;
-  if (auto available = check_frontend_ports(node); !available) return available.error();
+  n.assembly = assemble_(node);
   if (node.admin.port != 0) {
     auto bound = http_server::bind(node.admin, {node.address.host});
     if (!bound) return bound.error();
@@ -70,33 +110,19 @@ status node_runner::prepare(const node_config& node) {
   live_node_options options;
   options.style = {options_.log.json, options_.log.level, node.name};
   if (options_.node.empty()) options.local = local_;
+  if (auto opened = n.assembly->open_sockets(options); !opened) return opened;
   auto live = make_live_node(system_, config_, node, options);
   if (!live) return live.error();
   n.live = std::move(*live);
-  if (auto valid = validate_data_directory(config_, *n.live->node()->ports.disk); !valid)
-    return valid.error();
-  for (const auto& service : config_.services) {
-    if (!service.addresses) continue;
-    auto vip = open_vip_manager(*n.live->node(), {node.interface, service.addresses->addresses,
-                                                  service.addresses->kernel_lifetime_s});
-    if (!vip) return vip.error();
-    n.vip_managers[service.name] = *vip;
-  }
+  if (auto prepared = n.assembly->prepare(n.live->node()); !prepared) return prepared;
   nodes_.push_back(std::move(n));
   return done{};
 }
 
 void node_runner::start(running_node& n) {
-  const auto make_vip_manager = [managers = n.vip_managers](const node_ptr&,
-                                                            const std::string& service) {
-    return managers.at(service);
-  };
-  const auto application = make_app_();
-  shutdown_.add(n.live->node(), make_program(application, config_, make_vip_manager)(
-                                    system_.actors(), n.live->node()));
+  shutdown_.add(n.live->node(), n.assembly->start(system_.actors(), n.live->node()));
   if (!n.admin) return;
-  auto api = std::make_shared<admin_api>(n.live->node(), reported_services(application, config_),
-                                         config_.services, application.add_status);
+  auto api = n.assembly->make_api(n.live->node());
   n.admin->serve([api](http_request request, const http_reply& reply) {
     api->handle(std::move(request), reply);
   });
@@ -107,7 +133,7 @@ int node_runner::run() {
   const auto code = shutdown_.wait([this] { return !all_up(); });
   for (auto& n : nodes_) {
     n.admin.reset();
-    n.vip_managers.clear();
+    n.assembly.reset();
     n.live->stop();
   }
   return code;
@@ -134,19 +160,27 @@ bool node_runner::all_up() {
 
 }  // namespace
 
-int run_nodes(const app_factory& make_app, const cluster_config& config,
-              const run_options& options) {
+int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,
+                        const run_options& options) {
   if (!options.node.empty() && config.find_node(options.node) == nullptr)
     return usage_error(unknown_node_message(config, options.node));
   if (options.node.empty())
     if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
-  node_runner runner{make_app, config, options};
+  node_runner runner{assemble, config, options};
   for (const auto& node : config.nodes) {
     if (!options.node.empty() && node.name != options.node) continue;
     if (auto prepared = runner.prepare(node); !prepared)
       return report_failure("node " + node.name + ": " + prepared.error().text);
   }
   return runner.run();
+}
+
+int run_nodes(const app_factory& make_app, const cluster_config& config,
+              const run_options& options) {
+  const auto assemble = [&](const node_config& node) {
+    return std::make_unique<app_assembly>(make_app(), config, node);
+  };
+  return run_assembled_nodes(assemble, config, options);
 }
 
 }  // namespace understudy

@@ -1,0 +1,25 @@
+#pragma once
+/// Reads the `[cluster]` table and the common keys of `[[node]]`, for load_config() and for a
+/// program with its own file format, such as `guard`. The functions throw config_error for invalid
+/// input, and are defined in config.cpp.
+
+#include <understudy/config.hpp>
+
+#include "runtime/config/toml_reader.hpp"
+
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+/// Reads the `[cluster]` table of `file` into `out`. Accepts only the given keys and timing
+/// profiles.
+void read_cluster_table(const toml_reader& file, const std::vector<std::string>& keys,
+                        const std::vector<std::string>& profiles, cluster_config& out);
+
+/// Reads a `[[node]]` table except for `priority`. The values of `endpoint_keys` are stored in
+/// node_config::frontends. The table may also contain `other_keys`.
+node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,
+                            const std::vector<std::string>& other_keys);
+
+}  // namespace understudy

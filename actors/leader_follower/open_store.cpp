@@ -8,6 +8,7 @@
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/manifest.hpp"
 
 #include <algorithm>
 
@@ -153,8 +154,7 @@ class startup_recovery {
   result<std::unique_ptr<replica_store>> run() {
     if (auto created = make_log_directory(*ports_.disk, directory_); !created)
       return created.error();
-    auto recovery =
-        retry_if_corrupted([this] { return load_recovery_state(*ports_.disk, recovery_path_); });
+    auto recovery = load_recovery_state(*ports_.disk, recovery_path_);
     const auto load_error = recovery ? errc::none : recovery.error().code;
     if (load_error == errc::corrupted) return rebuild(recovery.error().text, false);
     if (load_error != errc::none && load_error != errc::not_found) return recovery.error();
@@ -311,7 +311,7 @@ class startup_recovery {
 }  // namespace
 
 std::string recovery_state_file(const std::string& log_directory) {
-  return sibling_path(log_directory, "standing");
+  return manifest_path(parent_of(log_directory));
 }
 
 std::string snapshot_directory(const std::string& log_directory) {

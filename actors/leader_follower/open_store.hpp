@@ -27,7 +27,7 @@ std::string snapshot_directory(const std::string& log_directory);
 /// Returns the directory in which a disk-based engine stores records: "lists/log" ->
 /// "lists/records".
 std::string record_directory(const std::string& log_directory);
-/// Returns the path of the recovery state file: "lists/log" -> "lists/standing".
+/// Returns the path of the recovery state file: "lists/log" -> "lists/MANIFEST".
 std::string recovery_state_file(const std::string& log_directory);
 /// Returns the directory of the loss journal: "lists/log" -> "lists/losses".
 std::string loss_directory(const std::string& log_directory);

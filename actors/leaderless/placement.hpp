@@ -2,13 +2,12 @@
 /// The placement of a leaderless service: the nodes, the number of partitions and the replication
 /// factor, which together determine the replicas of each partition.
 ///
-/// A node stores the placement beside the service's data on the first start. Rebalancing is not
-/// supported, so a changed placement would route requests to replicas that lack the records. Nodes
-/// compare placements through ReplicaAvailability.placementHash. The file is text with one line
-/// each for format, version, partitions, replicas and node names.
+/// A node stores the placement in the manifest of the service's directory on the first start.
+/// Rebalancing is not supported, so a changed placement would route requests to replicas that lack
+/// the records. Nodes compare placements through ReplicaAvailability.placementHash.
 ///
-/// Errors: invalid_config if the configuration differs from the file, corrupted, newer_format, and
-/// disk errors.
+/// Errors: invalid_config if the configuration differs from the manifest, corrupted, newer_format,
+/// and disk errors.
 
 #include <understudy/error.hpp>
 

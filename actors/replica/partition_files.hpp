@@ -3,8 +3,8 @@
 /// changes for a data directory.
 ///
 /// A service "kv" with one partition stores its files directly in "kv/". A service with several
-/// partitions has one directory per partition in "kv/partitions/". The file "kv/partitions/count"
-/// has two lines: the format version and the partition count.
+/// partitions has one directory per partition in "kv/partitions/". The manifest of
+/// "kv/partitions/" holds the partition count.
 ///
 /// Errors: invalid_config if the directory was created with a different partition count, corrupted,
 /// newer_format, and disk errors.

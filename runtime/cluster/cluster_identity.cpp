@@ -1,30 +1,20 @@
 #include "runtime/cluster/cluster_identity.hpp"
 
 #include "runtime/mutants.hpp"
-#include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/manifest.hpp"
 
-#include <charconv>
 #include <cstdio>
-#include <string_view>
 
 namespace understudy {
 
 namespace {
 
-constexpr const char* id_file = "cluster_id";
+constexpr const char* id_directory = "cluster_id";
 constexpr std::size_t id_digits = 16;
 /// How long a contact with a foreign node is reported. A running foreign node reconnects at least
 /// once per second.
 constexpr std::chrono::seconds foreign_contact_ttl{10};
-
-cluster_id read_cluster_id(disk& storage) {
-  auto text = read_whole_file(storage, id_file, id_digits);
-  if (!text || text->size() < id_digits) return {};
-  const auto* end = text->data() + id_digits;
-  cluster_id found;
-  const auto [parsed_end, error] = std::from_chars(text->data(), end, found.value, 16);
-  return error == std::errc{} && parsed_end == end ? found : cluster_id{};
-}
 
 }  // namespace
 
@@ -41,12 +31,14 @@ std::string cluster_identity::foreign_reason(node_id node, time_point now) const
 }
 
 cluster_id load_cluster_id(disk& storage) {
-  const auto id = read_cluster_id(storage);
-  return read_cluster_id(storage) == id ? id : cluster_id{};
+  auto stored = read_manifest(storage, manifest_path(id_directory), message::Manifest::CLUSTER_ID);
+  return stored ? cluster_id{stored->content.getClusterId()} : cluster_id{};
 }
 
 status store_cluster_id(disk& storage, cluster_id id) {
-  return replace_file(storage, id_file, format_cluster_id(id) + "\n");
+  if (auto created = make_log_directory(storage, id_directory); !created) return created;
+  return write_manifest(storage, manifest_path(id_directory),
+                        [id](auto content) { content.setClusterId(id.value); });
 }
 
 std::string format_cluster_id(cluster_id id) {

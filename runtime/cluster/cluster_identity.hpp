@@ -2,8 +2,8 @@
 /// Identifies the cluster that a node belongs to. The cluster name is not sufficient, because a
 /// test cluster that was created from the production configuration file has the same name.
 ///
-/// All nodes of a cluster share a random id. Each node stores the id in the file `cluster_id` in
-/// the data directory and sends the id in every handshake. Nodes with different ids reject each
+/// All nodes of a cluster share a random id. Each node stores the id in the manifest of the
+/// directory `cluster_id` and sends the id in every handshake. Nodes with different ids reject each
 /// other. The id is generated once, when all nodes are reachable and no node has an id. A node
 /// without an id obtains the id from its peers (see cluster_id_actor.hpp).
 ///
@@ -52,9 +52,8 @@ class cluster_identity {
   std::map<node_id, foreign_contact> foreign_nodes_;
 };
 
-/// Reads the cluster id from the data directory. Returns the null id if the file is missing or
-/// corrupt, or if two consecutive reads differ. A null id is safe because the node then obtains the
-/// id from its peers, whereas all peers would reject a node with a wrong id.
+/// Reads the cluster id from the data directory. Returns the null id if the manifest is missing or
+/// unreadable. A null id is safe because the node then obtains the id from its peers.
 cluster_id load_cluster_id(disk& storage);
 /// Writes the cluster id to the data directory. The id is durable when the function returns.
 status store_cluster_id(disk& storage, cluster_id id);

@@ -70,9 +70,9 @@ class live_disk final : public disk {
   std::set<std::string> tracked_directories_;
 };
 
-/// Verifies that the file `identity` in the data directory names this cluster and node. Creates the
-/// file if the directory is empty. Returns wrong_owner if the directory belongs to another node or
-/// cluster, or contains unrelated files. The error text explains how to proceed.
+/// Verifies that the manifest of the data directory names this cluster and node. Creates the
+/// manifest if the directory is empty. Returns wrong_owner if the directory belongs to another node
+/// or cluster, or contains unrelated files. The error text explains how to proceed.
 status claim_directory(live_disk& storage, const std::string& cluster, const std::string& node);
 
 }  // namespace understudy

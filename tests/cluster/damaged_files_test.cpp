@@ -92,7 +92,7 @@ TEST_F(DamagedLog, IsNotAssumedAfterATransientReadError) {
       for (const auto& segment : files(node, "log", ".log"))
         if (const auto bytes = used_bytes(segment); bytes > 0) used = bytes;
       const auto at = std::to_string(used - 1);
-      disk(node).set("read flip /standing times=1\nread flip .log times=1 after=" +
+      disk(node).set("read flip kv/MANIFEST times=1\nread flip .log times=1 after=" +
                      std::to_string(after) + " at=" + at);
     }
     cluster_.start_all();

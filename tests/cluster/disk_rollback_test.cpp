@@ -147,7 +147,7 @@ TEST_P(DeletedDirectory, MakesTheLeaderStepDown) {
   EXPECT_TRUE(wait_for_log("a", "was deleted or replaced")) << cluster_.output("a");
   EXPECT_TRUE(wait_for_log("a", "has caught up and counts toward the quorum again"))
       << cluster_.output("a");
-  EXPECT_TRUE(fs::exists(data("a") / "identity"));
+  EXPECT_TRUE(fs::exists(data("a") / "MANIFEST"));
   cluster_.kill_hard("b");
   writes_.expect_kept("c");
 }

@@ -41,7 +41,7 @@ class CatchUp : public testing::Test {
   std::string a_follower() const { return cluster_.leader() == "a" ? "b" : "a"; }
   std::uint64_t reached(coverage_point point) { return cluster_.sim().coverage().count(point); }
   bool votes(const std::string& name) {
-    auto found = load_recovery_state(*cluster_.disk_of(name), "lists/standing");
+    auto found = load_recovery_state(*cluster_.disk_of(name), "lists/MANIFEST");
     return found && found->counts_for_quorum();
   }
   std::vector<std::string> files(const std::string& name, const std::string& directory) {

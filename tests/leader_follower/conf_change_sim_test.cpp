@@ -81,7 +81,7 @@ class MembershipChange : public testing::Test {
   bool votes(const std::string& name) {
     auto disk =
         sim::make_disk_port(std::make_shared<sim::disk_access>(cluster_.sim().node(name).disk()));
-    auto recovery = load_recovery_state(*disk, "lists/standing");
+    auto recovery = load_recovery_state(*disk, "lists/MANIFEST");
     return recovery && recovery->can_vote();
   }
   /// Returns the number of voters in the configuration of the node's replica.

@@ -39,7 +39,7 @@ class DiskRollback : public testing::TestWithParam<bool> {
     return backup;
   }
   bool counts_for_quorum(const std::string& name) {
-    auto found = load_recovery_state(*cluster_.disk_of(name), "lists/standing");
+    auto found = load_recovery_state(*cluster_.disk_of(name), "lists/MANIFEST");
     return found && found->counts_for_quorum();
   }
   void expect_counts_for_quorum(const std::string& name) {

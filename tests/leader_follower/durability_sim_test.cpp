@@ -33,7 +33,7 @@ class Durability : public testing::Test {
   std::uint64_t reached(coverage_point point) { return sim().coverage().count(point); }
   recovery_state recovery_state_of(const std::string& name) {
     auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim().node(name).disk()));
-    auto found = load_recovery_state(*disk, "lists/standing");
+    auto found = load_recovery_state(*disk, "lists/MANIFEST");
     if (!found) throw std::runtime_error{found.error().text};
     return *found;
   }

@@ -3,6 +3,8 @@
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
+#include "actors/leaderless/placement.hpp"
+#include "actors/replica/partition_files.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/storage/log/record_format.hpp"
 #include "runtime/storage/log/segment_files.hpp"
@@ -126,7 +128,7 @@ TEST_F(GoldenFiles, AcceptNewEntries) {
 }
 
 TEST_F(GoldenFiles, ContainRecoveryState) {
-  auto own = load_recovery_state(*disk_, "kv/standing");
+  auto own = load_recovery_state(*disk_, "kv/MANIFEST");
   ASSERT_TRUE(own) << own.error().text;
   EXPECT_EQ(own->disk_id, 0xd15cu);
   EXPECT_EQ(own->initial_members, (std::vector<initial_member>{{{1}, 0xd15c}, {{2}, 0xd25c}}));
@@ -152,6 +154,17 @@ TEST_F(GoldenFiles, ContainIdentityMembersAndLosses) {
   EXPECT_EQ(losses.front().keys, std::vector<std::string>{"z"});
   EXPECT_EQ(losses.front().reason, "leader b of epoch 2 does not have it");
   EXPECT_EQ(losses.front().body, "put z cut off   ");
+}
+
+TEST_F(GoldenFiles, ContainClusterIdPartitionCountAndPlacement) {
+  EXPECT_EQ(load_cluster_id(*disk_), cluster_id{0xc1d});
+  EXPECT_EQ(*stored_partition_count(*disk_, "tags/replicas"), 8u);
+  const auto verify = [this](std::size_t replicas) {
+    return leaderless::store_or_verify_placement(
+        *disk_, "tags/replicas", leaderless::make_placement({"a", "b", "c"}, replicas, 8));
+  };
+  EXPECT_EQ(verify(3).error().code, errc::invalid_config);
+  EXPECT_TRUE(verify(2));
 }
 
 // -- the generator of the golden directory
@@ -239,6 +252,10 @@ TEST(GoldenFilesGenerator, DISABLED_Regenerate) {
   auto disk = live_disk::open_directory(root);
   ASSERT_TRUE(disk) << disk.error().text;
   ASSERT_TRUE(claim_directory(**disk, "demo", "a"));
+  ASSERT_TRUE(store_cluster_id(**disk, {0xc1d}));
+  ASSERT_TRUE(ensure_partition_count(**disk, "tags", 8, "tags/replicas"));
+  ASSERT_TRUE(leaderless::store_or_verify_placement(
+      **disk, "tags/replicas", leaderless::make_placement({"a", "b", "c"}, 2, 8)));
   for (const auto* folder : {"/kv/log", "/kv/snapshots", "/kv/losses"})
     std::filesystem::create_directories(root + folder);
   const auto write = [&](const std::string& path, const std::string& bytes) {
@@ -247,7 +264,7 @@ TEST(GoldenFilesGenerator, DISABLED_Regenerate) {
   const segment_name segment{1, 0x5eed};
   write(path_in("kv/log", segment), sample_segment(segment));
   write("kv/snapshots/0000000000000002-0000000000005a17.installed", sample_snapshot());
-  ASSERT_TRUE(store_recovery_state(**disk, "kv/standing",
+  ASSERT_TRUE(store_recovery_state(**disk, "kv/MANIFEST",
                                    {.kind = recovery_kind::recovering,
                                     .disk_id = 0xd15c,
                                     .initial_members = {{{1}, 0xd15c}, {{2}, 0xd25c}},

@@ -2,7 +2,9 @@
 // records its partition count.
 #include "actors/leader_follower/group.hpp"
 #include "actors/replica/partition_files.hpp"
+#include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/storage/manifest.hpp"
 
 #include <gtest/gtest.h>
 
@@ -30,10 +32,10 @@ TEST_F(PartitionFiles, SinglePartitionUsesServiceDirectory) {
   EXPECT_EQ(log_directory_of("kv", {}), "kv/log");
   EXPECT_EQ(log_directory_of("kv", {5, 8}), "kv/partitions/5/log");
   EXPECT_EQ(partition_count_error(1), "");
-  EXPECT_TRUE(disk_->list("kv")->empty()) << "one partition needs no count file";
+  EXPECT_TRUE(disk_->list("kv")->empty()) << "one partition needs no partition count";
   EXPECT_TRUE(loss_directories(*disk_, "kv")->empty()) << "the service has no files yet";
   ASSERT_TRUE(disk_->make_directory("kv"));
-  write("kv/standing", "x");
+  write("kv/MANIFEST", "x");
   EXPECT_EQ(*loss_directories(*disk_, "kv"), std::vector<std::string>{"kv/losses"});
 }
 
@@ -53,43 +55,45 @@ TEST_F(PartitionFiles, PersistPartitionCount) {
 
 TEST_F(PartitionFiles, RejectPartitioningOfSinglePartitionData) {
   ASSERT_TRUE(disk_->make_directory("kv"));
-  write("kv/standing", "x");
+  write("kv/MANIFEST", "x");
   EXPECT_NE(partition_count_error(8).find("holds kv in 1 partition, and the configuration has 8"),
             std::string::npos)
       << partition_count_error(8);
   EXPECT_EQ(partition_count_error(1), "");
 }
 
-TEST_F(PartitionFiles, ReportCorruptedCountFile) {
+TEST_F(PartitionFiles, ReportCorruptedManifest) {
   ASSERT_EQ(partition_count_error(8), "");
-  const std::string head = "understudy partitions, format ";
-  for (const auto& text : std::vector<std::string>{
-           "", "8\n", head + "1\n", head + "1\n8", head + "1\nx\n", head + "1\n1\n",
-           head + "1\n99999\n", head + "1\n8\n8\n", head + "0\n8\n", head + "x\n8\n"}) {
-    write("kv/partitions/count", text);
-    EXPECT_NE(partition_count_error(8).find("kv/partitions/count: is damaged"), std::string::npos)
-        << text;
+  const std::string path = "kv/partitions/MANIFEST";
+  const auto intact = *read_whole_file(*disk_, path, 4096);
+  std::vector<std::string> damaged{"8\n", intact + "8", intact + intact};
+  for (std::size_t i = 0; i < intact.size(); ++i) {
+    damaged.push_back(intact.substr(0, i));
+    if (i > 8 && i < 12) continue;  // A higher format version is a different error.
+    damaged.push_back(intact);
+    damaged.back()[i] ^= 1;
   }
-}
-
-TEST_F(PartitionFiles, AreReadInFormat1) {
-  ASSERT_TRUE(disk_->make_directory("kv"));
-  ASSERT_TRUE(disk_->make_directory("kv/partitions"));
-  write("kv/partitions/count", "understudy partitions, format 1\n8\n");
-  EXPECT_EQ(partition_count_error(8), "");
-  EXPECT_NE(partition_count_error(16).find("holds kv in 8 partitions"), std::string::npos)
-      << partition_count_error(16);
+  for (const auto& bytes : damaged) {
+    write(path, bytes);
+    EXPECT_EQ(partition_count_error(8), path + ": is damaged");
+  }
+  for (const auto count : {1u, 99'999u}) {
+    ASSERT_TRUE(write_manifest(*disk_, path, [&](auto to) { to.setPartitionCount(count); }));
+    EXPECT_EQ(partition_count_error(8), path + ": is damaged") << count;
+  }
+  ASSERT_TRUE(write_manifest(*disk_, path, [](auto to) { to.setClusterId(8); }));
+  EXPECT_EQ(partition_count_error(8), path + ": is damaged") << "a manifest of another kind";
 }
 
 TEST_F(PartitionFiles, RejectNewerFormat) {
   ASSERT_EQ(partition_count_error(8), "");
-  write("kv/partitions/count", "understudy partitions, format 2\nwhatever that holds\n");
+  write("kv/partitions/MANIFEST", std::string{"MANIFEST\2\0\0\0", 12} + "whatever that holds\n");
   auto claimed = ensure_partition_count(*disk_, "kv", 8);
   ASSERT_FALSE(claimed);
   EXPECT_EQ(claimed.error().code, errc::newer_format);
   EXPECT_EQ(claimed.error().text,
-            "kv/partitions/count: written in format 2, this program knows up to 1; run the newer "
-            "program");
+            "kv/partitions/MANIFEST: written in format 2, this program knows up to 1; run the "
+            "newer program");
   EXPECT_EQ(loss_directories(*disk_, "kv").error().code, errc::newer_format);
 }
 

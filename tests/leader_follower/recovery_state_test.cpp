@@ -14,7 +14,7 @@ namespace {
 class RecoveryStateFile : public testing::Test {
  protected:
   void write(std::uint64_t offset, std::string_view bytes) {
-    auto file = disk_->open("standing", open_mode::read_write);
+    auto file = disk_->open("MANIFEST", open_mode::read_write);
     ASSERT_TRUE(file) << file.error().text;
     ASSERT_TRUE((*file)->write_at(offset, std::as_bytes(std::span{bytes})));
   }
@@ -26,8 +26,8 @@ class RecoveryStateFile : public testing::Test {
 };
 
 TEST_F(RecoveryStateFile, SurvivesRoundTrip) {
-  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
-  auto found = load_recovery_state(*disk_, "standing");
+  ASSERT_TRUE(store_recovery_state(*disk_, "MANIFEST", own_));
+  auto found = load_recovery_state(*disk_, "MANIFEST");
   ASSERT_TRUE(found) << found.error().text;
   EXPECT_EQ(found->kind, recovery_kind::member);
   EXPECT_EQ(found->disk_id, 7u);
@@ -35,28 +35,28 @@ TEST_F(RecoveryStateFile, SurvivesRoundTrip) {
 }
 
 TEST_F(RecoveryStateFile, RejectsNewerFormat) {
-  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
+  ASSERT_TRUE(store_recovery_state(*disk_, "MANIFEST", own_));
   write(8, std::string_view{"\2\0\0\0", 4});
-  auto found = load_recovery_state(*disk_, "standing");
+  auto found = load_recovery_state(*disk_, "MANIFEST");
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().code, errc::newer_format);
   EXPECT_EQ(found.error().text,
-            "standing: written in format 2, this program knows up to 1; run the newer program");
+            "MANIFEST: written in format 2, this program knows up to 1; run the newer program");
 }
 
 TEST_F(RecoveryStateFile, DetectsCopiedFile) {
-  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
-  EXPECT_FALSE(load_recovery_state(*disk_, "standing")->is_copy);
+  ASSERT_TRUE(store_recovery_state(*disk_, "MANIFEST", own_));
+  EXPECT_FALSE(load_recovery_state(*disk_, "MANIFEST")->is_copy);
   image_.restore(image_.back_up(), true);
-  EXPECT_TRUE(load_recovery_state(*disk_, "standing")->is_copy);
-  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
-  EXPECT_FALSE(load_recovery_state(*disk_, "standing")->is_copy);
+  EXPECT_TRUE(load_recovery_state(*disk_, "MANIFEST")->is_copy);
+  ASSERT_TRUE(store_recovery_state(*disk_, "MANIFEST", own_));
+  EXPECT_FALSE(load_recovery_state(*disk_, "MANIFEST")->is_copy);
 }
 
 TEST_F(RecoveryStateFile, ReportsCorruption) {
-  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
+  ASSERT_TRUE(store_recovery_state(*disk_, "MANIFEST", own_));
   write(16, "x");
-  auto found = load_recovery_state(*disk_, "standing");
+  auto found = load_recovery_state(*disk_, "MANIFEST");
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().code, errc::corrupted);
 }

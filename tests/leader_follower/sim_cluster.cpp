@@ -157,7 +157,7 @@ std::string sim_cluster::describe_replicas() {
   for (const auto& name : sim().nodes())
     for (const auto* replica : sim().node(name).replicas()) {
       const auto now = replica->view();
-      auto recovery = load_recovery_state(*disk_of(name), "lists/standing");
+      auto recovery = load_recovery_state(*disk_of(name), "lists/MANIFEST");
       text += "\n  " + name + ": " + std::string{now.role} + ", epoch " + to_string(now.epoch) +
               ", log up to " + to_string(now.last_index) + ", committed " +
               to_string(now.commit_index) +

@@ -97,8 +97,8 @@ TEST(RecoveryState, SurvivesRoundTrip) {
   sim::disk_image image{sim::random_stream{1}};
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(image));
   const auto round_trips = [&](const recovery_state& stored) {
-    EXPECT_TRUE(store_recovery_state(*disk, "standing", stored));
-    auto found = load_recovery_state(*disk, "standing");
+    EXPECT_TRUE(store_recovery_state(*disk, "MANIFEST", stored));
+    auto found = load_recovery_state(*disk, "MANIFEST");
     return found && found->kind == stored.kind && found->disk_id == stored.disk_id &&
            found->initial_members == stored.initial_members &&
            found->votes_intact == stored.votes_intact && found->boot_id == stored.boot_id &&

@@ -71,7 +71,7 @@ class Witness : public testing::Test {
     node.start();
   }
   bool is_marked_as_witness(const std::string& node) {
-    auto found = load_recovery_state(*cluster.disk_of(node), "lists/standing");
+    auto found = load_recovery_state(*cluster.disk_of(node), "lists/MANIFEST");
     return found && found->witness;
   }
   std::uint64_t reached(coverage_point what) { return cluster.sim().coverage().count(what); }

@@ -75,9 +75,9 @@ TEST_F(PlacementFile, RefusesAChangeOfTheNodesOrTheReplicationFactor) {
 
 TEST_F(PlacementFile, ReportsDamageInsteadOfAChangedPlacement) {
   EXPECT_EQ(verify(make_placement({"a"}, 0, 1)), "");
-  auto file = disk_->open("kv/placement/table", open_mode::create);
+  auto file = disk_->open("kv/placement/MANIFEST", open_mode::create);
   ASSERT_TRUE(file && (*file)->truncate(20));
-  EXPECT_EQ(verify(make_placement({"a"}, 0, 1)), "kv/placement/table: is damaged");
+  EXPECT_EQ(verify(make_placement({"a"}, 0, 1)), "kv/placement/MANIFEST: is damaged");
 }
 
 /// Restarts `node` with an empty disk and the configuration `options`.

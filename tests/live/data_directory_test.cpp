@@ -1,4 +1,4 @@
-// Tests the ownership rules of a node's data directory on real files: the identity file, the lock,
+// Tests the ownership rules of a node's data directory on real files: the manifest, the lock,
 // and the detection of deleted directories.
 #include "runtime/live/live_disk.hpp"
 #include "tests/live/temporary_directory.hpp"
@@ -51,18 +51,18 @@ TEST_F(DataDirectory, IsRejectedIfItContainsUnrelatedFiles) {
 }
 
 TEST_F(DataDirectory, IsClaimedAgainAfterACrashWhileClaiming) {
-  put("identity.new", "underst");
+  put("MANIFEST.new", "MANIF");
   EXPECT_TRUE(claim_directory(*opened(), "demo", "a"));
   EXPECT_TRUE(claim_directory(*opened(), "demo", "a"));
 }
 
 TEST_F(DataDirectory, IsRejectedIfItsFormatIsNewer) {
-  put("identity", "understudy data directory, format 2\ncluster demo\nnode a\n");
+  put("MANIFEST", std::string{"MANIFEST\2\0\0\0", 12} + "whatever that holds\n");
   EXPECT_EQ(claim_directory(*opened(), "demo", "a").error().code, errc::newer_format);
 }
 
-TEST_F(DataDirectory, IsRejectedIfItsIdentityFileIsUnreadable) {
-  put("identity", "x");
+TEST_F(DataDirectory, IsRejectedIfItsManifestIsUnreadable) {
+  put("MANIFEST", "x");
   EXPECT_EQ(claim_directory(*opened(), "demo", "a").error().code, errc::wrong_owner);
 }
 

@@ -1,7 +1,7 @@
 #pragma once
 /// The persistent recovery state of a Raft replica, which records whether the replica may vote and
-/// count toward quorums after a possible data loss. The state is stored in a file next to the
-/// change log.
+/// count toward quorums after a possible data loss. The state is stored in the manifest of the
+/// replica's directory.
 ///
 /// Raft assumes that a replica never forgets a vote or an acknowledged entry. If a replica that has
 /// forgotten were counted, the group could lose committed entries. This module handles three

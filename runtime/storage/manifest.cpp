@@ -1,0 +1,71 @@
+#include "runtime/storage/manifest.hpp"
+
+#include "runtime/bytes.hpp"
+#include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+
+#include <capnp/serialize.h>
+#include <xxhash.h>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::uint64_t manifest_magic = 0x54534546494e414d;  // "MANIFEST"
+constexpr std::uint32_t manifest_format_version = 1;
+constexpr std::uint64_t manifest_bytes_max = 1u << 20;
+
+result<manifest> read_manifest_once(disk& storage, const std::string& path,
+                                    message::Manifest::Which kind) try {
+  auto opened = storage.open(path, open_mode::read);
+  if (!opened) return opened.error();
+  const auto size = (*opened)->size();
+  if (!size) return size.error();
+  // The file consists of 8-byte words: two for the header, the message, and one for the checksum.
+  if (*size % 8 != 0 || *size < 24 || *size > manifest_bytes_max) return corrupted_manifest(path);
+  auto words = kj::heapArray<capnp::word>(*size / 8);
+  auto bytes = words.asChars();
+  const auto count =
+      (*opened)->read_at(0, std::as_writable_bytes(std::span{bytes.begin(), bytes.size()}));
+  if (!count) return count.error();
+  if (*count != *size || get_u64(bytes.begin()) != manifest_magic) return corrupted_manifest(path);
+  if (const auto version = get_u32(bytes.begin() + 8); version > manifest_format_version)
+    return newer_format_error(path, "written in format", version, manifest_format_version);
+  if (XXH3_64bits(bytes.begin(), *size - 8) != get_u64(bytes.end() - 8))
+    return corrupted_manifest(path);
+
+  capnp::FlatArrayMessageReader reader{words.slice(2, words.size() - 1)};
+  auto arena = std::make_unique<capnp::MallocMessageBuilder>();
+  arena->setRoot(reader.getRoot<message::Manifest>());
+  const auto content = arena->getRoot<message::Manifest>().asReader();
+  if (content.which() != kind) return corrupted_manifest(path);
+  return manifest{std::move(arena), content, is_copy(**opened, get_u32(bytes.begin() + 12))};
+} catch (const kj::Exception&) {
+  return corrupted_manifest(path);
+}
+
+}  // namespace
+
+result<manifest> read_manifest(disk& storage, const std::string& path,
+                               message::Manifest::Which kind) {
+  return retry_if_corrupted([&] { return read_manifest_once(storage, path, kind); });
+}
+
+status write_manifest(disk& storage, const std::string& path,
+                      const std::function<void(message::Manifest::Builder)>& fill) {
+  capnp::MallocMessageBuilder builder;
+  fill(builder.initRoot<message::Manifest>());
+  const auto words = capnp::messageToFlatArray(builder);
+  return replace_file(storage, path, [&](const file& target) {
+    std::string bytes;
+    put_u64(bytes, manifest_magic);
+    put_u32(bytes, manifest_format_version);
+    put_u32(bytes, file_id_of(target));
+    bytes.append(words.asChars().begin(), words.asChars().size());
+    put_u64(bytes, XXH3_64bits(bytes.data(), bytes.size()));
+    return bytes;
+  });
+}
+
+}  // namespace understudy

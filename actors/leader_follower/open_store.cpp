@@ -253,15 +253,22 @@ class startup_recovery {
   }
 
   /// Creates the recovery state file in a directory that has none. If `empty` is true, the
-  /// directory is new. Otherwise only the recovery state file was lost.
+  /// directory is new. Otherwise the file was lost. The lost file may have recorded a data loss, so
+  /// the replica must recover, as after a corruption of the file.
   result<std::unique_ptr<replica_store>> initialize(std::unique_ptr<replica_store> store,
                                                     bool empty) {
-    understudy::recovery_state initial{.kind = empty ? recovery_kind::fresh : recovery_kind::member,
-                                       .disk_id = new_disk_id(),
-                                       .initial_members = {},
-                                       .boot_id = boot_id_};
+    understudy::recovery_state initial{
+        .kind = empty ? recovery_kind::fresh : recovery_kind::recovering,
+        .disk_id = new_disk_id(),
+        .initial_members = {},
+        .boot_id = boot_id_};
     if (mutant(bug::votes_after_disk_loss)) initial.kind = recovery_kind::member;
-    if (maybe_rolled_back_) mark_rolled_back(initial);
+    if (maybe_rolled_back_)
+      mark_rolled_back(initial);
+    else if (!empty)
+      ports_.log->write(
+          severity::event,
+          recovery_path_ + ": is missing: this replica rejoins the quorum after catching up");
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, initial); !stored)
       return stored.error();
     return with_recovery_state(std::move(store), std::move(initial));

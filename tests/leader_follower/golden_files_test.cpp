@@ -137,6 +137,18 @@ TEST_F(GoldenFiles, ContainRecoveryState) {
   EXPECT_FALSE(own->witness);
 }
 
+// The lost manifest may have recorded that the replica lacks acknowledged entries or votes.
+TEST_F(GoldenFiles, OpenAsRecoveringWithoutTheReplicasManifest) {
+  ASSERT_TRUE(disk_->remove("kv/MANIFEST"));
+  for (int start = 0; start < 2; ++start) {
+    open();
+    EXPECT_EQ(store_->recovery.kind, recovery_kind::recovering);
+    EXPECT_FALSE(store_->recovery.can_vote());
+    EXPECT_EQ(store_->log->last_index(), log_index{4}) << "the log is kept";
+    close();
+  }
+}
+
 TEST_F(GoldenFiles, ContainIdentityMembersAndLosses) {
   EXPECT_TRUE(claim_directory(*disk_, "demo", "a"));
   EXPECT_EQ(claim_directory(*disk_, "demo", "b").error().code, errc::wrong_owner);

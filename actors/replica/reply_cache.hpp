@@ -13,13 +13,12 @@
 ///
 /// Source: Raft thesis (Ongaro 2014), 6.3.
 
+#include "actors/replica/session_table.hpp"
 #include "messages/ids.hpp"
 
 #include <cstddef>
-#include <list>
-#include <map>
+#include <optional>
 #include <string>
-#include <unordered_map>
 #include <utility>
 
 #include "messages/request.capnp.h"
@@ -55,7 +54,7 @@ class reply_cache {
       : limits_(limits), next_session_(first_session) {}
 
   session_id open();
-  bool contains(session_id session) const { return sessions_.contains(session); }
+  bool contains(session_id session) const { return sessions_.find(session) != nullptr; }
   /// Discards the session's requests below `first_open`, the lowest sequence number for which the
   /// client still awaits a reply.
   void advance(session_id session, request_sequence first_open);
@@ -72,38 +71,27 @@ class reply_cache {
   /// Returns the cached reply, or null if the request has not completed.
   const cached_reply* find(session_id session, request_sequence sequence) const;
   /// Marks a new request as in flight.
-  void start(session_id session, request_sequence sequence);
+  void start(session_id session, request_sequence sequence) { store(session, sequence, {}); }
   /// Caches the reply to a new or in-flight request. Does nothing if the session was evicted.
-  void complete(session_id session, request_sequence sequence, cached_reply reply);
-  /// Removes an in-flight request whose reply need not be cached.
-  void drop(session_id session, request_sequence sequence);
+  void complete(session_id session, request_sequence sequence, cached_reply reply) {
+    store(session, sequence, std::move(reply));
+  }
 
   std::size_t sessions() const { return sessions_.size(); }
-  std::size_t bytes() const { return bytes_; }
+  std::size_t bytes() const { return sessions_.bytes(); }
 
  private:
-  struct entry {
-    bool has_reply = false;
-    cached_reply reply;
-  };
-  struct session {
-    request_sequence first_open{1};
-    std::map<request_sequence, entry> requests;
-    std::list<session_id>::iterator lru_position;
-  };
+  using entry = std::optional<cached_reply>;  ///< Empty while the request is in flight.
 
-  static std::size_t cost(const entry& e) {
-    return 128 + e.reply.text.size() + e.reply.body.size();
+  static std::size_t size_of(const entry& reply) {
+    return 128 + (reply ? reply->text.size() + reply->body.size() : 0);
   }
-  void erase(session& owner, std::map<request_sequence, entry>::iterator it);
-  void evict(session_id session);
-  void evict_to_fit(session_id keep);
+  void store(session_id session, request_sequence sequence, entry reply);
 
   bounds limits_;
   std::uint64_t next_session_;
-  std::unordered_map<session_id, session> sessions_;
-  std::list<session_id> lru_;  ///< Least recently used first.
-  std::size_t bytes_ = 0;
+  session_table<entry, size_of> sessions_;
+  std::uint64_t use_count_ = 0;  ///< The logical time of `sessions_`.
 };
 
 /// Returns a rejection, which guarantees to the client that the request was not executed.

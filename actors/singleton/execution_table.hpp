@@ -11,11 +11,12 @@
 /// A request beyond the first two limits is not accepted. A result beyond the byte limit is sent
 /// once but not stored, so a duplicate of that request gets the outcome unknown.
 
+#include "actors/replica/session_table.hpp"
 #include "messages/ids.hpp"
 
 #include <compare>
 #include <cstddef>
-#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -75,26 +76,18 @@ class execution_table {
   const request_result* find_result(const request_id& id) const;
 
   /// Returns the total size of the stored results in bytes.
-  std::size_t bytes() const { return bytes_; }
+  std::size_t bytes() const { return origins_.bytes(); }
 
  private:
-  struct entry {
-    bool completed = false;
-    request_result result;
-  };
-  struct window {
-    request_sequence first_open{1};
-    std::map<request_sequence, entry> requests;
-  };
+  using entry = std::optional<request_result>;  ///< Empty while the request is in progress.
 
-  static std::size_t size_bytes(const entry& e) {
-    return e.result.text.size() + e.result.reply.size();
+  static std::size_t size_of(const entry& result) {
+    return result ? result->text.size() + result->reply.size() : 0;
   }
-  void advance(window& origin_window, request_sequence first_open);
 
   limits limits_;
-  std::map<origin, window> origins_;
-  std::size_t bytes_ = 0;
+  /// Holds one session per origin. No session is evicted, so the logical time is always 0.
+  session_table<entry, size_of> origins_;
 };
 
 }  // namespace understudy::singletons

@@ -32,8 +32,9 @@ TEST(ReplyCache, TracksInFlightRequests) {
   cache.start(session, {1});
   EXPECT_EQ(cache.state_of(session, {1}), request_state::in_flight);
   EXPECT_EQ(cache.find(session, {1}), nullptr);
-  cache.drop(session, {1});
-  EXPECT_EQ(cache.state_of(session, {1}), request_state::fresh);
+  cache.complete(session, {1}, reply("one"));
+  EXPECT_EQ(cache.state_of(session, {1}), request_state::completed);
+  cache.advance(session, {2});
   EXPECT_EQ(cache.bytes(), 0u);
 }
 

@@ -8,13 +8,12 @@
 namespace understudy {
 
 request_sequence client_sessions::first_open(session_id session) const {
-  auto it = sessions_.find(session);
-  return it == sessions_.end() ? request_sequence{} : it->second.first_open;
+  const auto* found = table_of(session).find(session);
+  return found == nullptr ? request_sequence{} : found->first_open;
 }
 
 const std::string* client_sessions::find(session_id session, request_sequence sequence) const {
-  auto it = sessions_.find(session);
-  return it == sessions_.end() ? nullptr : it->second.replies.find(sequence);
+  return table_of(session).find(session, sequence);
 }
 
 void client_sessions::open_or_advance(session_id session, request_sequence first_open,
@@ -23,45 +22,43 @@ void client_sessions::open_or_advance(session_id session, request_sequence first
   // session, because the revived session would have forgotten the executed requests.
   const bool opens = first_open <= request_sequence{1} || mutant(bug::expired_session_revived);
   if (!opens && !contains(session)) return;
-  auto& s = sessions_[session];
-  if (first_open > s.first_open) {
-    s.first_open = first_open;
-    s.replies.erase_below(first_open);
-    if (mutant(bug::replies_evicted_early)) s.replies.clear();
-  }
-  touch(session, s, index);
+  auto& sessions = table_of(session);
+  sessions.touch(session, index.value);
+  if (sessions.advance(session, first_open) && mutant(bug::replies_evicted_early))
+    sessions.discard_replies(session);
   evict();
 }
 
 void client_sessions::record(session_id session, request_sequence sequence, std::string reply,
                              log_index index) {
-  auto found = sessions_.find(session);
-  if (found == sessions_.end()) return;
-  if (is_idempotency_session(session)) idempotency_bytes_ += reply.size();
-  if (sequence >= found->second.first_open) found->second.replies.put(sequence, std::move(reply));
-  touch(session, found->second, index);
+  if (!contains(session)) return;
+  table_of(session).put(session, sequence, std::move(reply), index.value);
   if (is_idempotency_session(session)) evict();
 }
 
 void client_sessions::save(std::string& to) const {
-  for (const auto& [session, s] : sessions_) {
-    put_u64(to, session.value);
-    put_u64(to, s.first_open.value);
-    put_u64(to, s.last_used.value);
-    put_u32(to, static_cast<std::uint32_t>(s.replies.size()));
-    for (const auto& [sequence, reply] : s.replies) {
-      put_u64(to, sequence.value);
-      put_u32(to, static_cast<std::uint32_t>(reply.size()));
-      to.append(reply);
+  for (const auto* sessions : {&clients_, &idempotency_keys_})
+    for (const auto& [session, s] : *sessions) {
+      put_u64(to, session.value);
+      put_u64(to, s.first_open.value);
+      put_u64(to, s.last_used);
+      put_u32(to, static_cast<std::uint32_t>(s.replies.size()));
+      for (const auto& [sequence, reply] : s.replies) {
+        put_u64(to, sequence.value);
+        put_u32(to, static_cast<std::uint32_t>(reply.size()));
+        to.append(reply);
+      }
     }
-  }
 }
 
 bool client_sessions::load(std::string_view from) {
   while (!from.empty()) {
     if (from.size() < 28) return false;
     const session_id session{get_u64(from.data())};
-    session_state s{{get_u64(from.data() + 8)}, {get_u64(from.data() + 16)}, {}};
+    const auto last_used = get_u64(from.data() + 16);
+    auto& sessions = table_of(session);
+    sessions.touch(session, last_used);
+    sessions.advance(session, {get_u64(from.data() + 8)});
     const auto replies = get_u32(from.data() + 24);
     from.remove_prefix(28);
     for (std::uint32_t i = 0; i < replies; ++i) {
@@ -69,39 +66,18 @@ bool client_sessions::load(std::string_view from) {
       const request_sequence sequence{get_u64(from.data())};
       const auto length = get_u32(from.data() + 8);
       from.remove_prefix(12);
-      if (length > from.size()) return false;
-      if (!s.replies.is_newest(sequence)) return false;
-      if (is_idempotency_session(session)) idempotency_bytes_ += length;
-      s.replies.put(sequence, std::string{from.substr(0, length)});
+      if (length > from.size() || !sessions.find(session)->replies.is_newest(sequence))
+        return false;
+      sessions.put(session, sequence, std::string{from.substr(0, length)}, last_used);
       from.remove_prefix(length);
     }
-    lru_of(session).emplace(std::pair{s.last_used, session}, char{});
-    sessions_.insert_or_assign(session, std::move(s));
   }
   return true;
 }
 
-void client_sessions::touch(session_id session, session_state& s, log_index index) {
-  if (s.last_used == index) return;
-  auto& order = lru_of(session);
-  order.erase({s.last_used, session});
-  s.last_used = index;
-  order.emplace(std::pair{index, session}, char{});
-}
-
 void client_sessions::evict() {
-  while (session_lru_.size() > sessions_max_) evict_oldest(session_lru_);
-  while (idempotency_lru_.size() > idempotency_keys_max ||
-         (idempotency_bytes_ > idempotency_bytes_max && idempotency_lru_.size() > 1))
-    evict_oldest(idempotency_lru_);
-}
-
-void client_sessions::evict_oldest(lru_order& lru) {
-  const auto oldest = sessions_.find(lru.begin()->first.second);
-  if (&lru == &idempotency_lru_)
-    for (const auto& [sequence, reply] : oldest->second.replies) idempotency_bytes_ -= reply.size();
-  sessions_.erase(oldest);
-  lru.erase(lru.begin());
+  clients_.evict({.sessions_max = sessions_max_});
+  idempotency_keys_.evict({idempotency_keys_max, idempotency_bytes_max, /*keeps_newest=*/true});
 }
 
 }  // namespace understudy

@@ -13,15 +13,12 @@
 ///
 /// Source: Raft thesis (Ongaro 2014), 6.3.
 
-#include "actors/replica/sequence_map.hpp"
+#include "actors/replica/session_table.hpp"
 #include "messages/ids.hpp"
 
 #include <cstddef>
-#include <map>
 #include <string>
 #include <string_view>
-#include <unordered_map>
-#include <utility>
 
 namespace understudy {
 
@@ -43,7 +40,7 @@ class client_sessions {
 
   explicit client_sessions(std::size_t sessions_max = 16384) : sessions_max_(sessions_max) {}
 
-  bool contains(session_id session) const { return sessions_.contains(session); }
+  bool contains(session_id session) const { return table_of(session).find(session) != nullptr; }
   /// Returns the lowest sequence number for which the client may still be waiting for a reply, or 0
   /// for an unknown session.
   request_sequence first_open(session_id session) const;
@@ -56,7 +53,7 @@ class client_sessions {
   void open_or_advance(session_id session, request_sequence first_open, log_index index);
   void record(session_id session, request_sequence sequence, std::string reply, log_index index);
 
-  std::size_t size() const { return sessions_.size(); }
+  std::size_t size() const { return clients_.size() + idempotency_keys_.size(); }
 
   // Appends the snapshot encoding of all sessions to `to`.
   void save(std::string& to) const;
@@ -64,26 +61,21 @@ class client_sessions {
   [[nodiscard]] bool load(std::string_view from);
 
  private:
-  struct session_state {
-    request_sequence first_open{1};
-    log_index last_used;
-    sequence_map<std::string> replies;
-  };
+  static std::size_t size_of(const std::string& reply) { return reply.size(); }
+  using table = session_table<std::string, size_of>;
 
-  void touch(session_id session, session_state& s, log_index index);
+  table& table_of(session_id session) {
+    return is_idempotency_session(session) ? idempotency_keys_ : clients_;
+  }
+  const table& table_of(session_id session) const {
+    return is_idempotency_session(session) ? idempotency_keys_ : clients_;
+  }
   void evict();
 
-  using lru_order = std::map<std::pair<log_index, session_id>, char>;
-  lru_order& lru_of(session_id session) {
-    return is_idempotency_session(session) ? idempotency_lru_ : session_lru_;
-  }
-  void evict_oldest(lru_order& lru);
-
   std::size_t sessions_max_;
-  std::unordered_map<session_id, session_state> sessions_;
-  lru_order session_lru_;
-  lru_order idempotency_lru_;
-  std::size_t idempotency_bytes_ = 0;
+  // Separate tables keep idempotency keys from evicting clients. The logical time is the log index.
+  table clients_;
+  table idempotency_keys_;
 };
 
 }  // namespace understudy

@@ -14,13 +14,10 @@
 
 #include "actors/multi_writer/requests/request_metadata.hpp"
 #include "actors/replica/reply_cache.hpp"
-#include "actors/replica/sequence_map.hpp"
+#include "actors/replica/session_table.hpp"
 
 #include <algorithm>
 #include <cstddef>
-#include <deque>
-#include <list>
-#include <unordered_map>
 
 namespace understudy::multi_writer {
 
@@ -53,7 +50,9 @@ class executed_requests {
   void record_outcome(session_id session, request_sequence sequence, outcome stored,
                       crdt::hlc_timestamp now);
   /// Drops the outcomes below `first_pending`, which the client has received.
-  void advance(session_id session, request_sequence first_pending);
+  void advance(session_id session, request_sequence first_pending) {
+    sessions_.advance(session, first_pending);
+  }
   /// Declares that the outcomes of requests that were first sent until `last` may be missing.
   void mark_evicted_until(crdt::hlc_timestamp last) {
     evicted_until_ = std::max(evicted_until_, last);
@@ -62,33 +61,28 @@ class executed_requests {
   request_state state_of(session_id session, request_sequence sequence,
                          crdt::hlc_timestamp first_sent_at) const;
   /// Returns null if the request has no recorded outcome.
-  const outcome* find(session_id session, request_sequence sequence) const;
+  const outcome* find(session_id session, request_sequence sequence) const {
+    return sessions_.find(session, sequence);
+  }
   /// Returns null if no entry with this key is known.
-  const outcome* find_by_idempotency_key(std::uint64_t idempotency_key) const;
+  const outcome* find_by_idempotency_key(std::uint64_t idempotency_key) const {
+    return idempotency_keys_.find({idempotency_key}, {1});
+  }
 
   std::size_t sessions() const { return sessions_.size(); }
-  std::size_t bytes() const { return bytes_; }
+  std::size_t bytes() const { return sessions_.bytes(); }
 
  private:
-  struct session {
-    request_sequence first_pending{1};
-    crdt::hlc_timestamp latest;  ///< The timestamp of the session's newest outcome.
-    sequence_map<outcome> outcomes;
-    std::list<session_id>::iterator lru_position;
-  };
-
-  static std::size_t cost(const outcome& stored) {
+  static std::size_t size_of(const outcome& stored) {
     return 128 + stored.reply.text.size() + stored.reply.body.size();
   }
-  void evict_over_limit();
 
   bounds limits_;
-  std::unordered_map<session_id, session> sessions_;
-  std::list<session_id> lru_;  ///< Least recently used first.
-  std::size_t bytes_ = 0;
-  std::unordered_map<std::uint64_t, outcome> by_idempotency_key_;
-  std::deque<std::uint64_t> idempotency_keys_;  ///< Oldest first.
-  std::size_t idempotency_bytes_ = 0;
+  /// The logical time of a session is the timestamp of the session's newest outcome.
+  session_table<outcome, size_of> sessions_;
+  /// Each idempotency key is a session with one request. The logical time is `key_count_`.
+  session_table<outcome, size_of> idempotency_keys_;
+  std::uint64_t key_count_ = 0;
   crdt::hlc_timestamp evicted_until_;
 };
 

@@ -2,8 +2,6 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/replica/replies.hpp"
-
 #include <cstddef>
 
 namespace understudy {
@@ -37,14 +35,6 @@ void open_session(node_actor& self, reply_cache& cache, message::OpenSession::Re
                   const sender& client) {
   (void)self.node().send(client.node, make_session_opened({self.node().id, self.key()}, client, {},
                                                           request.getNonce(), cache.open()));
-}
-
-void send_single_reply(node_actor& self, const address& client, session_id session,
-                       request_sequence sequence, const reply_cache::cached_reply& reply) {
-  const auto frames = encode_replies(
-      {self.node().id, self.key()}, {client.node, client.actor, {}}, {}, {session, {}, {}},
-      {{sequence, reply.outcome, reply.reason, reply.text, reply.body}}, reply.body.size());
-  for (const auto& msg : frames) (void)self.node().send(client.node, msg);
 }
 
 acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch,

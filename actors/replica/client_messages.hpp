@@ -24,10 +24,6 @@ frame make_session_opened(const address& replica, const sender& client, understu
 void open_session(node_actor& self, reply_cache& cache, message::OpenSession::Reader request,
                   const sender& client);
 
-/// Sends the client a ReplyBatch that contains the reply to one request.
-void send_single_reply(node_actor& self, const address& client, session_id session,
-                       request_sequence sequence, const reply_cache::cached_reply& reply);
-
 /// Returns the acknowledgement mode that `batch` requests, or `default_mode` if the batch requests
 /// none.
 acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch,

@@ -86,6 +86,8 @@ class router : public std::enable_shared_from_this<router> {
                           std::size_t words_hint = 64);
   request_sequence submit(const fill_function& fill) { return submit(fill, request_options{}); }
 
+  /// Returns the id that the next request will get.
+  request_sequence next_id() const { return next_id_; }
   /// Returns the number of requests without an outcome.
   std::size_t pending_count() const { return calls_.size(); }
   /// Returns the number of targets that are currently healthy.

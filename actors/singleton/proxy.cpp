@@ -2,13 +2,12 @@
 
 #include <understudy/singleton.hpp>
 
-#include "actors/replica/client_messages.hpp"
+#include "actors/replica/forwarded_requests.hpp"
 #include "actors/singleton/keys.hpp"
 #include "actors/singleton/pending_requests.hpp"
 
 #include <caf/actor_system.hpp>
 
-#include <unordered_map>
 #include <utility>
 
 #include "messages/request.capnp.h"
@@ -19,7 +18,6 @@ namespace {
 
 using message::Outcome;
 using message::Reason;
-using std::chrono::milliseconds;
 
 reply_cache::cached_reply error_reply(Outcome outcome, Reason reason, std::string text) {
   return {outcome, reason, std::move(text), {}};
@@ -39,7 +37,7 @@ class proxy final : public node_actor {
       : node_actor(config, std::move(node)),
         config_(std::move(settings)),
         origin_(this->node().ports.random->next() | 1),
-        replies_(this->node().ports.random->next()),
+        requests_(*this, std::bind_front(&proxy::accept_request, this)),
         locator_(config_.heartbeat * config_.missed_heartbeats),
         pending_({.requests_max = config_.requests_max,
                   .retry_interval = config_.heartbeat,
@@ -49,78 +47,42 @@ class proxy final : public node_actor {
 
   const char* name() const override { return "singleton proxy"; }
 
-  void on_exit() override {
-    node_actor::on_exit();
-    callers_.clear();
-  }
-
  protected:
   caf::behavior make_behavior() override {
     register_as(singleton_key(config_.name));
     check_timeouts();
-    return serve(dispatch_table{
-        {on<message::OpenSession>([this](auto request, const understudy::sender& from) {
-           open_session(*this, replies_, request, from);
-         }),
-         on_frame<message::SubmitBatch>(std::bind_front(&proxy::handle_submit_batch, this)),
-         on<message::WatchLeader>([this](auto, const understudy::sender& from) {
-           send_leader_changed(*this, from.reply_address(), {.leader = node().id});
-         }),
+    return serve(requests_.with_session_handlers(
+        {on_frame<message::SubmitBatch>(std::bind_front(&proxy::handle_submit_batch, this)),
          on<message::SingletonLocation>(std::bind_front(&proxy::handle_location, this)),
-         on<message::SingletonReply>(std::bind_front(&proxy::handle_reply, this))}});
+         on<message::SingletonReply>(std::bind_front(&proxy::handle_reply, this))}));
   }
 
  private:
-  /// The client of a pending request, the client's original batch, and the request's index in that
-  /// batch.
-  struct caller {
-    understudy::address reply_to;
-    session_id session;
-    request_sequence sequence;
-    frame batch;
-    unsigned index = 0;
-  };
-
   // -- Clients
   void handle_submit_batch(const frame& f, const understudy::sender& from) {
     if (from.node != node().id) return report_dropped(node(), f, "not_of_this_node");
-    opened_frame opened{f};
-    const auto batch = opened.body<message::SubmitBatch>();
-    const session_id session{batch.getSession()};
-    replies_.advance(session, {batch.getFirstPending()});
-    // Time out 5% early, so that the outcome reaches the client before the client's own timeout.
-    const milliseconds timeout{batch.getTimeoutMillis() - batch.getTimeoutMillis() / 20};
-    const auto requests = batch.getRequests();
-    for (unsigned i = 0; i < requests.size(); ++i)
-      accept_request({from.reply_address(), session, {requests[i].getSequence()}, f, i},
-                     now() + timeout);
+    requests_.submit(f, from);
   }
 
-  void accept_request(caller sender, time_point deadline) {
-    const auto [is_new, cached] = replies_.check(sender.session, sender.sequence);
-    if (cached != nullptr)
-      send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, *cached);
-    if (!is_new) return;
-    replies_.start(sender.session, sender.sequence);
+  void accept_request(forwarded_requests::pending request, message::Request::Reader) {
+    const auto sequence = std::exchange(next_sequence_, next_sequence_.next());
+    const auto deadline = now() + request.timeout;
+    requests_.add(sequence, std::move(request));
     if (is_stopping())
-      return reply_to_caller(
-          sender, error_reply(Outcome::REJECTED, Reason::STOPPING, "this node is shutting down"));
+      return finish(sequence, rejected_reply(Reason::STOPPING, "this node is shutting down"));
     if (pending_.is_full())
-      return reply_to_caller(sender, error_reply(Outcome::REJECTED, Reason::OVERLOADED,
-                                                 "too many requests wait for an outcome"));
-    const auto sequence = next_sequence_;
-    next_sequence_ = next_sequence_.next();
+      return finish(sequence,
+                    rejected_reply(Reason::OVERLOADED, "too many requests wait for an outcome"));
     pending_.add(sequence, deadline);
-    callers_.emplace(sequence, std::move(sender));
     if (const auto to = locator_.live_instance(now()); !to.none()) send_to(sequence, to);
   }
 
   // -- Instances
   void send_to(request_sequence sequence, const instance_address& to) {
-    const auto& sender = callers_.at(sequence);
+    const auto& forwarded = requests_.at(sequence);
     pending_.mark_sent(sequence, to, now());
-    opened_frame opened{sender.batch};
-    const auto request = opened.body<message::SubmitBatch>().getRequests()[sender.index];
+    opened_frame opened{forwarded.batch};
+    const auto request = opened.body<message::SubmitBatch>().getRequests()[forwarded.index];
     (void)send_frame<message::SingletonRequest>(
         to.manager, to.epoch,
         [&](message::SingletonRequest::Builder out) {
@@ -192,19 +154,13 @@ class proxy final : public node_actor {
 
   void finish(request_sequence sequence, reply_cache::cached_reply result) {
     pending_.erase(sequence);
-    const auto sender = callers_.extract(sequence);
     if (result.outcome == Outcome::UNKNOWN)
       node()
           .metrics
           ->make_counter("understudy_singleton_unknown_total", "Requests of unknown outcome",
                          {{"singleton", config_.name}})
           .add();
-    reply_to_caller(sender.mapped(), std::move(result));
-  }
-
-  void reply_to_caller(const caller& sender, reply_cache::cached_reply result) {
-    send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, result);
-    replies_.complete(sender.session, sender.sequence, std::move(result));
+    requests_.finish(sequence, std::move(result));
   }
 
   void stop() {
@@ -217,11 +173,10 @@ class proxy final : public node_actor {
 
   singleton_config config_;
   std::uint64_t origin_;
-  reply_cache replies_;
+  forwarded_requests requests_;  ///< The client of each request.
   instance_locator locator_;
-  pending_requests pending_;
+  pending_requests pending_;  ///< The deadline and the instance of each request.
   request_sequence next_sequence_{1};
-  std::unordered_map<request_sequence, caller> callers_;
 };
 
 }  // namespace

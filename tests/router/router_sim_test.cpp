@@ -1,6 +1,10 @@
 // Tests the router in the simulator against three nodes that crash, hang, are partitioned, are slow
 // or shut down gracefully.
+#include <understudy/simulated_cluster.hpp>
+
+#include "actors/router/router_actor.hpp"
 #include "runtime/simulation/gtest.hpp"
+#include "tests/router/echo_service.hpp"
 #include "tests/router/routed_cluster.hpp"
 
 #include <gtest/gtest.h>
@@ -170,6 +174,27 @@ TEST(RouterStrategies, ConsistentHashingKeepsKeyOnOneNode) {
     if (r.submitted < 100ms) continue;
     auto [entry, added] = node_by_key.emplace(r.number % 64, r.node);
     EXPECT_EQ(entry->second, r.node) << "key " << r.number % 64;
+  }
+}
+
+// Both clients number their requests from 1, so the actor must tell the requests apart.
+TEST(RouterActor, SendsEachOutcomeToItsClient) {
+  const auto count = std::make_shared<executions>();
+  simulated_cluster cluster{{.seed = test_seed(), .replication = replication_pattern::none},
+                            [count] { return echo_service("", count); }};
+  simulated_client first{cluster.node("a"), "echo", 0, router_key("echo")};
+  simulated_client second{cluster.node("a"), "echo", 1, router_key("echo")};
+  std::vector<simulated_call<Echoed>> calls;
+  for (std::uint64_t i = 0; i < 10; ++i)
+    calls.push_back((i % 2 == 0 ? first : second).call<Charge, Echoed>([i](Charge::Builder charge) {
+      charge.setNumber(i);
+    }));
+  ASSERT_TRUE(cluster.advance_until(
+      [&] { return first.pending_count() + second.pending_count() == 0; }, 10s));
+  for (std::uint64_t i = 0; i < calls.size(); ++i) {
+    ASSERT_TRUE(calls[i].done()) << calls[i].error_message();
+    EXPECT_EQ(calls[i].reply().getNumber(), i);
+    EXPECT_EQ((*count)[i], 1);
   }
 }
 

@@ -28,29 +28,27 @@ void session_barrier::submit(const frame& request, const sender& from) {
   if (!seen)
     return execute_(request, from,
                     rejection{message::Reason::MALFORMED, multi_writer::malformed_vector_text});
-  held_request next{request, from, std::move(*seen), std::nullopt, {}};
+  held_request next{request, from, std::move(*seen), std::nullopt};
   if (batch.getReads() != message::ReadMode::LEADER && batch.getReads() != message::ReadMode::LOCAL)
     next.staleness_max = std::chrono::microseconds{batch.getStalenessMicros()};
   if (!check(next)) return execute_(request, from, std::nullopt);
-  if (bytes_ + request.size() > bytes_max_)
+  if (!held_requests_.has_room(request.size()))
     return execute_(
         request, from,
         rejection{message::Reason::OVERLOADED,
                   "too many requests are waiting for writes from other leaders, try again"});
-  next.deadline =
+  const auto deadline =
       !core_.is_merging() && core_.local_store().records().applied().covers(next.client_vector)
           ? self_.now() + 2 * self_.node().timing.leader_heartbeat
           : multi_writer::reply_deadline(self_.node(), batch, 0);
-  bytes_ += request.size();
-  held_requests_.push_back(std::move(next));
+  held_requests_.push(std::move(next), request.size(), deadline);
   core_.replication().refresh_staleness();
 }
 
 void session_barrier::release_ready() {
-  std::erase_if(held_requests_, [this](const held_request& each) {
+  held_requests_.release(self_.now(), [this](const held_request& each, bool overdue) {
     auto reason = check(each);
-    if (reason && self_.now() < each.deadline) return false;
-    bytes_ -= each.request.size();
+    if (reason && !overdue) return false;
     execute_(each.request, each.from, std::move(reason));
     return true;
   });

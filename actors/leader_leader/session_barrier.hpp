@@ -7,11 +7,11 @@
 /// one round of status queries, and is rejected if the replica is then still too stale.
 
 #include "actors/multi_writer/replica_core.hpp"
+#include "actors/replica/wait_queue.hpp"
 
 #include <functional>
 #include <optional>
 #include <utility>
-#include <vector>
 
 namespace understudy::leader_leader {
 
@@ -24,7 +24,7 @@ class session_barrier {
   /// `bytes_max` bounds the total size of the held requests.
   session_barrier(node_actor& self, multi_writer::replica_core& core, std::size_t bytes_max,
                   execute_callback execute)
-      : self_(self), core_(core), bytes_max_(bytes_max), execute_(std::move(execute)) {}
+      : self_(self), core_(core), execute_(std::move(execute)), held_requests_(bytes_max) {}
 
   /// Executes, holds or rejects a SubmitBatch frame. Requires an open core.
   void submit(const frame& request, const sender& from);
@@ -37,17 +37,14 @@ class session_barrier {
     sender from;
     crdt::version_vector client_vector;  ///< The entries that the client has seen.
     std::optional<duration> staleness_max;
-    time_point deadline;
   };
   /// Returns the reason why `held` cannot be executed now, or nullopt.
   std::optional<rejection> check(const held_request& held) const;
 
   node_actor& self_;
   multi_writer::replica_core& core_;
-  std::size_t bytes_max_;
   execute_callback execute_;
-  std::vector<held_request> held_requests_;
-  std::size_t bytes_ = 0;  ///< The total size of the held requests.
+  wait_queue<held_request> held_requests_;
 };
 
 }  // namespace understudy::leader_leader

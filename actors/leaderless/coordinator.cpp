@@ -21,6 +21,7 @@
 #include "actors/multi_writer/requests/write_quorum.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/replica_interface.hpp"
+#include "actors/replica/wait_queue.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
 
@@ -96,7 +97,6 @@ class coordinator final : public node_actor {
   /// A batch or a periodic task between steps 2 and 4.
   struct waiting_request {
     quorum_levels levels;
-    time_point deadline;
     std::uint64_t round = 0;  ///< The first round that starts after the request's arrival.
     crdt::version_vector client_vector = {};  ///< The entries that the client has seen.
     execute_batch command = {};
@@ -204,15 +204,15 @@ class coordinator final : public node_actor {
   void admit(const frame& request, message::SubmitBatch::Reader batch,
              const understudy::sender& from) {
     if (from.node != node().id) last_remote_request_at_ = now();
-    waiting_request next{levels_for(batch),
-                         multi_writer::reply_deadline(node(), batch, request.size())};
+    const auto deadline = multi_writer::reply_deadline(node(), batch, request.size());
+    waiting_request next{levels_for(batch)};
     next.command = {request, from, {}};
     auto& options = next.command.options;
     options.read_only = batch.getReadOnly();
     options.required = {.copies = next.levels.writes,
                         .reads_on_majority = next.levels.reads > 1,
                         .counted_by_client = batch.getClientCoordinates(),
-                        .deadline = next.deadline};
+                        .deadline = deadline};
     options.staleness = next.levels.reads > 1 ? duration{0} : staleness();
     if (auto bytes = text_of(batch.getMinVector()); !bytes.empty()) {
       auto seen = crdt::version_vector::decode(bytes);
@@ -220,10 +220,10 @@ class coordinator final : public node_actor {
         return execute(next, {{message::Reason::MALFORMED, multi_writer::malformed_vector_text}});
       next.client_vector = std::move(*seen);
     }
-    if (waiting_bytes_ + request.size() > group_.limits.pending_request_bytes)
+    if (!waiting_.has_room(request.size()))
       return execute(next, {{message::Reason::OVERLOADED,
                              "too many requests are waiting for a read quorum, try again"}});
-    enqueue(std::move(next));
+    enqueue(std::move(next), request.size(), deadline);
   }
 
   /// Runs a periodic task on the first replica, under the same R and W as the service's requests.
@@ -232,15 +232,14 @@ class coordinator final : public node_actor {
       if (notice_.leader != node().id || !is_serving()) return schedule_task(task, false);
       const auto levels =
           mutant(bug::periodic_task_without_quorum) ? quorum_levels{} : service_levels();
-      enqueue({.levels = levels, .deadline = now() + node().timing.request_timeout, .task = task});
+      enqueue({.levels = levels, .task = task}, 0, now() + node().timing.request_timeout);
     });
   }
 
-  void enqueue(waiting_request request) {
+  void enqueue(waiting_request request, std::size_t bytes, time_point deadline) {
     request.round = round_ + 1;
-    if (try_execute(request)) return;
-    waiting_bytes_ += request.command.batch.size();
-    waiting_.push_back(std::move(request));
+    if (try_execute(request, now() >= deadline)) return;
+    waiting_.push(std::move(request), bytes, deadline);
     if (std::exchange(round_wanted_, true)) return;
     defer([this] { start_round_if_due(); });  // Batches in the mailbox join the same round.
     arm_timer(deadline_timer_armed_, node().timing.leader_heartbeat);
@@ -259,13 +258,12 @@ class coordinator final : public node_actor {
   }
 
   /// Executes or rejects `request` and returns true, or returns false if the request must wait.
-  bool try_execute(waiting_request& request) {
+  bool try_execute(waiting_request& request, bool overdue) {
     const auto [reads, writes] = request.levels;
     const bool read_only = request.command.options.read_only;
     const auto confirmed = reads > 1 ? read_quorum_.confirmed(request.round) : 1;
     const bool has_client_vector = state_.progress.applied.covers(request.client_vector);
     const auto expected = availability_.expected(now());
-    const bool overdue = now() >= request.deadline;
     const bool awaits_replicas =
         !read_only && availability_.available() < writes && expected >= writes && !overdue;
     if (!is_serving())
@@ -336,12 +334,7 @@ class coordinator final : public node_actor {
     availability_.update(
         state_.progress, [this](node_id id) { return tracker_.is_suspected(id); }, now());
     update_routing();
-    std::erase_if(waiting_, [this](waiting_request& each) {
-      const auto bytes = each.command.batch.size();
-      if (!try_execute(each)) return false;
-      waiting_bytes_ -= bytes;
-      return true;
-    });
+    waiting_.release(now(), std::bind_front(&coordinator::try_execute, this));
     start_round_if_due();
     write_quorum_.release(state_.progress, now());
     if (!waiting_.empty()) arm_timer(deadline_timer_armed_, node().timing.leader_heartbeat);
@@ -423,8 +416,7 @@ class coordinator final : public node_actor {
   time_point last_routed_at_ = now();
   time_point last_remote_request_at_{};
 
-  std::vector<waiting_request> waiting_;
-  std::size_t waiting_bytes_ = 0;
+  wait_queue<waiting_request> waiting_{group_.limits.pending_request_bytes};
   quorum_availability availability_{node().timing.heartbeat_timeout};
   read_quorum read_quorum_;
   std::uint64_t round_ = 0;  ///< The newest round that has started.

@@ -32,14 +32,13 @@ bool is_read_durable(const executed_batch& batch, const replication_progress& pr
 }  // namespace
 
 void write_quorum::release(const replication_progress& progress, time_point now) {
-  std::erase_if(pending_, [&](const executed_batch& each) {
+  released_bytes_ += pending_.release(now, [&](const executed_batch& each, bool overdue) {
     if (is_read_durable(each, progress) && is_write_durable(each, progress))
       for (const auto& reply : each.replies) send_(each.client, reply);
-    else if (now >= each.required.deadline)
+    else if (overdue)
       report_unknown(each, progress);
     else
       return false;
-    released_bytes_ += each.bytes;
     return true;
   });
 }

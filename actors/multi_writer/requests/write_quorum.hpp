@@ -7,9 +7,9 @@
 
 #include "actors/multi_writer/replication/replication_progress.hpp"
 #include "actors/multi_writer/requests/executed_batch.hpp"
+#include "actors/replica/wait_queue.hpp"
 
 #include <functional>
-#include <vector>
 
 namespace understudy::multi_writer {
 
@@ -19,7 +19,11 @@ class write_quorum {
 
   explicit write_quorum(send_function send) : send_(std::move(send)) {}
 
-  void add(executed_batch batch) { pending_.push_back(std::move(batch)); }
+  void add(executed_batch batch) {
+    const auto bytes = batch.bytes;
+    const auto deadline = batch.required.deadline;
+    pending_.push(std::move(batch), bytes, deadline);
+  }
   /// Sends the replies that are ready, and the unknown outcomes of overdue batches.
   void release(const replication_progress& progress, time_point now);
 
@@ -32,7 +36,7 @@ class write_quorum {
   void report_unknown(const executed_batch& batch, const replication_progress& progress) const;
 
   send_function send_;
-  std::vector<executed_batch> pending_;
+  wait_queue<executed_batch> pending_;
   std::uint64_t released_bytes_ = 0;
 };
 

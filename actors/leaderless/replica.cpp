@@ -157,8 +157,7 @@ class replica final : public node_actor {
   bool may_join(const multi_writer::peer_table::summary& peers) const {
     if (peers.initialized == 0 && !placement_.has_quorum) return false;
     if (peers.uncontacted.empty() || mutant(bug::lost_disk_trusted)) return true;
-    const auto& timing = node().timing;
-    const auto ack_lifetime = std::max(timing.heartbeat_timeout, 10 * timing.leader_heartbeat);
+    const auto ack_lifetime = multi_writer::contact_timeout(node().timing);
     return peers.serving >= group_.majority() && core_->time_in_phase() >= 2 * ack_lifetime;
   }
 

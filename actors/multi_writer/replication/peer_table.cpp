@@ -139,9 +139,12 @@ duration peer_table::quiescent_interval() const {
   return std::max<duration>(std::chrono::seconds{1}, duration{node_.timing.heartbeat_timeout} / 3);
 }
 
+duration contact_timeout(const timing& intervals) {
+  return std::max(intervals.heartbeat_timeout, 10 * intervals.leader_heartbeat);
+}
+
 bool peer_table::is_recent(time_point when) const {
-  return when != time_point{} && now() - when <= std::max(node_.timing.heartbeat_timeout,
-                                                          10 * node_.timing.leader_heartbeat);
+  return when != time_point{} && now() - when <= contact_timeout(node_.timing);
 }
 
 /// A quiescent peer may stay silent for longer. After the local replica has left quiescence, the

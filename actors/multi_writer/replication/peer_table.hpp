@@ -20,6 +20,9 @@
 
 namespace understudy::multi_writer {
 
+/// Returns how long a peer that is not quiescent counts as reachable after its latest message.
+duration contact_timeout(const timing& intervals);
+
 struct peer_state {
   node_id id;
   std::uint64_t incarnation = 0;  ///< 0 until the first status arrives.

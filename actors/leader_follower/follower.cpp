@@ -258,7 +258,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
   auto next = self->store().recovery;
   const bool applies = from.epoch == self->epoch() && from.node == self->leader() &&
                        admitted.getDiskId() == next.disk_id && !next.counts_for_quorum();
-  if (!applies || s.admission_pending || s.stopping) return;
+  if (!applies || s.admission_pending) return;
   s.admission_pending = true;
   // Keep an existing vote: a replica with a rolled-back disk may have voted for another candidate
   // in this epoch.
@@ -275,8 +275,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
 
 void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader request,
                         const sender& from) {
-  if (!counts_for_quorum(self) || !election_timer::can_campaign(self) || self->state.stopping)
-    return;
+  if (!counts_for_quorum(self) || !election_timer::can_campaign(self)) return;
   const bool from_leader = from.epoch == self->epoch() && from.node == self->leader();
   if (!from_leader && !mutant(bug::stale_timeout_now_accepted)) return;
   if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();

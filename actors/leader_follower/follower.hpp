@@ -46,7 +46,6 @@ struct follower_state {
   std::uint64_t round = 0;
   /// True once an append from the current leader has passed the log consistency check.
   bool log_matched = false;
-  bool stopping = false;
   /// Created by the first snapshot chunk.
   std::optional<snapshot_reception> incoming_snapshot;
   pending_reads reads;

@@ -142,7 +142,7 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
       return self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
     case replicator::reply_effect::advanced: break;
   }
-  quiescence::on_append_reply(self, from.node, reply.getQuiescent(), reply.getRound());
+  quiescence::on_append_reply(self, reply.getQuiescent(), reply.getRound());
   commit_pipeline::advance_commit(self);
   replicator::send_missing_entries(self);
   resume_conf_change(self);
@@ -155,7 +155,10 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
 void discount_local_pause(leader_actor* self, duration pause) {
   auto& s = self->state;
   const auto now = self->now();
-  for (auto& f : s.followers) f.discount_local_pause(pause, now);
+  for (auto& f : s.followers) {
+    f.contact.discount_local_pause(pause, now);
+    f.sync.discount_local_pause(pause, now);
+  }
   s.local_disk.advanced_at = std::min(now, s.local_disk.advanced_at + pause);
   if (s.transfer) s.transfer->deadline += pause;
 }
@@ -175,8 +178,8 @@ void schedule_heartbeat(leader_actor* self) {
     if (!leadership_transfer::tick(self)) return;
     leader_balancer::tick(self);
     for (auto& f : s.followers) {
-      f.paused_for_space = false;  // Retry, in case the follower has freed disk space.
-      if (replicator::time_since_contact(self, f) > quorum_timeout) f.reset_inflight();
+      f.progress.retry_full_disk();
+      if (replicator::time_since_contact(self, f) > quorum_timeout) f.progress.reset_inflight();
     }
     conf_change::erase_removed_followers(self, quorum_timeout);
     quorum_loss_detector::tick(self);
@@ -276,14 +279,15 @@ entry_content make_epoch_start_entry(leader_actor* self) {
 
 }  // namespace
 
-follower_progress* leader_state::find(node_id node) {
-  const auto it = std::ranges::find(followers, node, &follower_progress::node);
+tracked_follower* leader_state::find(node_id node) {
+  const auto it = std::ranges::find(followers, node, &tracked_follower::node);
   return it == followers.end() ? nullptr : &*it;
 }
 
 void leader_state::check_invariants(const replica_store& store) const {
   const auto last = store.log->last_index();
-  for (const auto& f : followers) ensure(f.match <= last, f.match.value, last.value);
+  for (const auto& f : followers)
+    ensure(f.progress.match() <= last, f.progress.match().value, last.value);
   ensure(rounds.confirmed <= rounds.last_sent, rounds.confirmed, rounds.last_sent);
   ensure(linger.released_index <= last, linger.released_index.value, last.value);
   ensure(epoch_start_index <= last.next(), epoch_start_index.value, last.value);

@@ -32,8 +32,8 @@
 #include "actors/leader_follower/membership/conf_change.hpp"
 #include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/leader_follower/replication/commit_pipeline.hpp"
-#include "actors/leader_follower/replication/progress.hpp"
 #include "actors/leader_follower/replication/quiescence.hpp"
+#include "actors/leader_follower/replication/tracked_follower.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
 
@@ -45,12 +45,12 @@ struct leader_state {
   static constexpr role role_kind = role::leader;
   void check_invariants(const replica_store& store) const;
 
-  /// Returns the replication progress of `node`, or null if the leader does not track that node.
-  follower_progress* find(node_id node);
+  /// Returns the follower on `node`, or null if the leader does not track that node.
+  tracked_follower* find(node_id node);
 
   time_point started_at;
   log_index epoch_start_index;  ///< The index of the first entry that this leader appended.
-  std::vector<follower_progress> followers;
+  std::vector<tracked_follower> followers;
   heartbeat_rounds rounds;
 
   std::optional<uncommitted_state> uncommitted;

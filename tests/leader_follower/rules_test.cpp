@@ -3,11 +3,13 @@
 #include "actors/leader_follower/election/voting_rules.hpp"
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/replication/log_matching.hpp"
-#include "actors/leader_follower/replication/progress.hpp"
+#include "actors/leader_follower/replication/tracked_follower.hpp"
 #include "actors/leader_follower/roles.hpp"
 #include "tests/leader_follower/fake_log.hpp"
 
 #include <gtest/gtest.h>
+
+#include <array>
 
 namespace understudy::rules {
 namespace {
@@ -147,32 +149,30 @@ TEST(Roles, AllowOnlyValidTransitions) {
 }
 
 TEST(Progress, ProbesUntilAcceptedThenPipelinesWithinWindow) {
-  follower_progress p;
-  p.next = {5};
+  follower_progress p{progress_state::probing, {5}};
   EXPECT_TRUE(p.can_send(100));
   p.on_sent({6}, 60);
   EXPECT_FALSE(p.can_send(100)) << "probing: one at a time";
   p.on_acknowledged({6});
-  EXPECT_EQ(p.next, log_index{7});
+  EXPECT_EQ(p.next(), log_index{7});
   p.on_sent({7}, 60);
   EXPECT_TRUE(p.can_send(100));
   p.on_sent({8}, 60);
   EXPECT_FALSE(p.can_send(100)) << "the window is full";
   p.on_acknowledged({7});
-  EXPECT_EQ(p.inflight_bytes, 60u);
+  EXPECT_EQ(p.inflight_bytes(), 60u);
   EXPECT_TRUE(p.can_send(100));
 }
 
 TEST(Progress, RewindsToHintButNotBelowMatchIndex) {
   follower_progress p;
-  p.next = {1};
   p.on_acknowledged({4});
   p.on_sent({9}, 10);
   p.on_rejected({2}, false);
-  EXPECT_EQ(p.next, log_index{5});
-  EXPECT_EQ(p.inflight_bytes, 0u);
+  EXPECT_EQ(p.next(), log_index{5});
+  EXPECT_EQ(p.inflight_bytes(), 0u);
   p.on_rejected({99}, false);
-  EXPECT_EQ(p.next, log_index{5}) << "a hint beyond what was sent does not skip entries";
+  EXPECT_EQ(p.next(), log_index{5}) << "a hint beyond what was sent does not skip entries";
   EXPECT_TRUE(p.can_send(100));
 }
 
@@ -192,10 +192,111 @@ TEST(Progress, PausesForUnreachableFollowerUntilItReplies) {
   p.on_acknowledged({4});
   p.on_sent({9}, 10);
   p.reset_inflight();
-  EXPECT_EQ(p.next, log_index{5});
+  EXPECT_EQ(p.next(), log_index{5});
   EXPECT_FALSE(p.can_send(100));
   p.on_acknowledged({4});
   EXPECT_TRUE(p.can_send(100));
+}
+
+/// Returns a progress in `state` with the match index 4 and the next index 10.
+follower_progress progress_in(progress_state state) {
+  follower_progress p;
+  p.on_acknowledged({4});
+  p.on_sent({state == progress_state::replicating ? 9u : 20u}, 10);
+  if (state == progress_state::replicating) return p;
+  p.on_rejected({state == progress_state::probing ? 10u : 9u}, false);
+  if (state == progress_state::probe_sent) p.on_sent({9}, 10);
+  return p;
+}
+
+TEST(Progress, FollowsTheTransitionTable) {
+  using enum progress_state;
+  struct transition {
+    const char* event;
+    void (*apply)(follower_progress&);
+    std::array<progress_state, 3> to;  ///< From probing, probe_sent and replicating.
+    log_index next;
+  };
+  const std::vector<transition> table{
+      {"sent", [](auto& p) { p.on_sent({12}, 1); }, {probe_sent, probe_sent, replicating}, {13}},
+      {"acknowledged",
+       [](auto& p) { p.on_acknowledged({6}); },
+       {replicating, replicating, replicating},
+       {10}},
+      {"rejected", [](auto& p) { p.on_rejected({7}, false); }, {probing, probing, probing}, {7}},
+      {"stale rejection",
+       [](auto& p) { p.on_rejected({4}, false); },
+       {probe_sent, probe_sent, probe_sent},
+       {5}},
+      {"timed out", [](auto& p) { p.reset_inflight(); }, {probe_sent, probe_sent, probe_sent}, {5}},
+      {"snapshot",
+       [](auto& p) { p.on_snapshot_installed({30}); },
+       {probing, probing, probing},
+       {31}},
+      {"stale snapshot",
+       [](auto& p) { p.on_snapshot_installed({3}); },
+       {probe_sent, probe_sent, probe_sent},
+       {5}},
+      {"log lost", [](auto& p) { p.on_log_lost(); }, {probing, probing, probing}, {1}},
+  };
+  for (const auto& row : table)
+    for (const auto from : {probing, probe_sent, replicating}) {
+      const auto column = static_cast<std::size_t>(from);
+      SCOPED_TRACE(std::string{row.event} + " in state " + std::to_string(column));
+      auto p = progress_in(from);
+      ASSERT_EQ(p.state(), from);
+      row.apply(p);
+      EXPECT_EQ(p.state(), row.to.at(column));
+      EXPECT_EQ(p.next(), row.next);
+      EXPECT_LT(p.match(), p.next());
+      EXPECT_EQ(p.can_send(100), p.state() != probe_sent);
+    }
+}
+
+TEST(Progress, PausesForFullDiskUntilRetryOrAcknowledgement) {
+  auto p = progress_in(progress_state::replicating);
+  p.on_rejected({5}, true);
+  EXPECT_FALSE(p.can_send(100));
+  p.retry_full_disk();
+  EXPECT_TRUE(p.can_send(100));
+  p.on_rejected({5}, true);
+  p.on_snapshot_installed({30});
+  EXPECT_FALSE(p.can_send(100)) << "a snapshot frees no disk space";
+  p.on_acknowledged({30});
+  EXPECT_TRUE(p.can_send(100));
+}
+
+TEST(Progress, PausesDuringLogReadInEveryState) {
+  auto p = progress_in(progress_state::probing);
+  p.begin_log_read();
+  EXPECT_FALSE(p.can_send(100));
+  p.on_acknowledged({9});
+  EXPECT_FALSE(p.can_send(100));
+  p.end_log_read();
+  EXPECT_TRUE(p.can_send(100));
+}
+
+TEST(FollowerContact, GrantsGracePeriodAfterQuiescenceUnlessSuspected) {
+  const time_point start{std::chrono::seconds{1}};
+  const auto later = start + std::chrono::seconds{60};
+  follower_contact contact{start};
+  contact.set_suspected(true);
+  EXPECT_FALSE(contact.restart_timeouts(later));
+  EXPECT_EQ(contact.round_sent_at(), start);
+  contact.set_suspected(false);
+  EXPECT_TRUE(contact.restart_timeouts(later));
+  EXPECT_EQ(contact.round_sent_at(), later);
+  EXPECT_EQ(contact.lease_granted_until(), time_point{}) << "only a reply extends the lease";
+}
+
+TEST(FollowerDisk, NeedsNewAdmissionAfterReplacement) {
+  follower_disk disk;
+  disk.on_report({.id = 1, .recovering = true});
+  disk.on_admission_requested({7, {9}});
+  ASSERT_TRUE(disk.admission().has_value());
+  disk.on_replaced(true);
+  EXPECT_FALSE(disk.admission().has_value());
+  EXPECT_TRUE(disk.has_lost_votes());
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ TEST(SyncLag, SlightlyLaggingFollowerStaysInSync) {
     follower.update({last > 20 ? last - 20 : 0}, {last}, now);
     ASSERT_EQ(follower.evaluate(now, now, bound, true), sync_change::none) << i;
   }
-  EXPECT_TRUE(follower.in_sync);
+  EXPECT_TRUE(follower.is_in_sync());
 }
 
 TEST(SyncLag, FollowerLackingOldEntryLeavesOnce) {

@@ -39,7 +39,7 @@ duration priority_delay(follower_actor* self) {
 void on_timer(follower_actor* self, time_point due) {
   auto& s = self->state;
   s.timer_armed = false;
-  if (self->is_ending() || s.stopping || s.quiescent) return;
+  if (self->is_ending() || s.quiescent) return;
   const auto now = self->now();
   // The timer fired late, so this node was paused and may have unprocessed leader messages. Restart
   // the timeout.
@@ -135,8 +135,8 @@ void on_node_status(follower_actor* self, const node_status_changed& change) {
       static_cast<duration::rep>(self->node().ports.random->between(0, jitter_max))};
   self->after(jitter + priority_delay(self), [self, leader = self->leader()] {
     auto& current = self->state;
-    if (self->is_ending() || current.stopping || self->leader() != leader ||
-        !current.leader_suspected || !can_campaign(self))
+    if (self->is_ending() || self->leader() != leader || !current.leader_suspected ||
+        !can_campaign(self))
       return;
     self->transition_to(role::candidate, current.suspicion_reason);
   });

@@ -76,8 +76,8 @@ duration election_timeout_min(const role_base& self) {
 bool is_eligible(leader_actor* self, node_id node) {
   if (node == self->node().id) return !self->log().is_full();
   const auto* f = self->state.find(node);
-  return f != nullptr && f->is_voter && !f->recovering && !f->disk_full && f->sync.in_sync &&
-         self->now() - f->last_contact < election_timeout_min(*self);
+  return f != nullptr && f->counts_for_quorum() && !f->disk.is_full() && f->sync.is_in_sync() &&
+         self->now() - f->contact.last_reply_at() < election_timeout_min(*self);
 }
 
 /// Returns the backoff plus a per-partition offset, so that partitions with the same preferred node

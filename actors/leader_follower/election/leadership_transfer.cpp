@@ -18,10 +18,10 @@ using namespace std::chrono_literals;
 /// Chosen to exceed the occasional latency spikes of healthy disks; see docs/leader-follower.md.
 constexpr int disk_stall_timeouts = 10;
 
-bool can_lead(leader_actor* self, const follower_progress& f) {
+bool can_lead(leader_actor* self, const tracked_follower& f) {
   const bool caught_up =
-      f.match == self->log().last_index() || mutant(bug::transfer_to_lagging_follower);
-  return caught_up && f.is_voter && !f.witness && !f.disk_full && !f.recovering &&
+      f.progress.match() == self->log().last_index() || mutant(bug::transfer_to_lagging_follower);
+  return caught_up && f.counts_for_quorum() && !f.witness && !f.disk.is_full() &&
          self->group().priority(f.node) > 0;
 }
 
@@ -59,7 +59,7 @@ void retry(leader_actor* self) {
   auto& attempt = *self->state.transfer;
   const duration timeout = self->node().timing.election_timeout_min;
   const auto* f = self->state.find(attempt.successor);
-  if (f != nullptr && self->now() - f->last_contact < timeout / 2)
+  if (f != nullptr && self->now() - f->contact.last_reply_at() < timeout / 2)
     return send_timeout_now(self, attempt);
   attempt.successor = {};
   pick_successor(self);
@@ -78,7 +78,7 @@ bool should_yield_for_disk_space(leader_actor* self) {
   if (!self->log().is_full()) return false;
   const auto& followers = self->state.followers;
   return std::any_of(followers.begin(), followers.end(),
-                     [&](const follower_progress& f) { return can_lead(self, f); });
+                     [&](const tracked_follower& f) { return can_lead(self, f); });
 }
 
 /// Returns true if the leader's disk has pending writes but has made no progress for
@@ -123,18 +123,18 @@ std::string start_to(leader_actor* self, node_id target, bool pinned) {
                                         : "a leadership transfer to another node is in progress";
   const auto* f = s.find(target);
   if (f == nullptr) return name + " is not a member of this group";
-  if (!f->is_voter) return name + " does not vote in this group: promote it first";
+  if (!f->is_voter()) return name + " does not vote in this group: promote it first";
   if (f->witness) return name + " is a witness: it stores no records and cannot lead";
   if (self->group().priority(target) == 0 && !mutant(bug::transfer_to_priority_zero))
     return name + " has priority = 0 in the configuration file: it never leads";
-  if (f->recovering) return name + " has lost its disk and has not caught up yet";
-  if (f->disk_full) return "the disk of " + name + " is full";
+  if (f->disk.is_recovering()) return name + " has lost its disk and has not caught up yet";
+  if (f->disk.is_full()) return "the disk of " + name + " is full";
   const duration timeout = self->node().timing.election_timeout_min;
-  if (self->now() - std::max(f->last_contact, s.started_at) > timeout)
+  if (self->now() - std::max(f->contact.last_reply_at(), s.started_at) > timeout)
     return name + " is unreachable";
-  if (!f->sync.in_sync)
+  if (!f->sync.is_in_sync())
     return name + " lacks entries (" +
-           std::to_string(self->log().last_index().value - f->match.value) +
+           std::to_string(self->log().last_index().value - f->progress.match().value) +
            "): try again when it has caught up";
   self->node().ports.log->write(
       self->group().partition_event_severity(),

@@ -42,8 +42,9 @@ conf_change_context make_context(leader_actor* self, const conf_change_request& 
   const duration timeout = 2 * self->node().timing.election_timeout_min;
   for (const auto& f : s.followers)
     context.followers.push_back(
-        {f.node, self->now() - f.last_contact <= timeout && f.round >= request.round, f.recovering,
-         f.sync.lag(f.last_contact, self->now())});
+        {f.node,
+         self->now() - f.contact.last_reply_at() <= timeout && f.contact.round() >= request.round,
+         f.disk.is_recovering(), f.sync.lag(f.contact.last_reply_at(), self->now())});
   return context;
 }
 
@@ -125,10 +126,10 @@ std::optional<conf_change_request> take_confirmed(leader_actor* self) {
   auto& pending = self->state.conf_changes.pending;
   if (!pending) return std::nullopt;
   const auto target = node_id_of(pending->change->name);
-  const auto has_confirmed = [&](const follower_progress& f) {
+  const auto has_confirmed = [&](const tracked_follower& f) {
     const bool remains_voter =
-        f.node == target ? pending->change->action == conf_change_action::promote : f.is_voter;
-    return !remains_voter || f.round >= pending->round;
+        f.node == target ? pending->change->action == conf_change_action::promote : f.is_voter();
+    return !remains_voter || f.contact.round() >= pending->round;
   };
   if (!std::ranges::all_of(self->state.followers, has_confirmed) && self->now() < pending->deadline)
     return std::nullopt;
@@ -138,25 +139,21 @@ std::optional<conf_change_request> take_confirmed(leader_actor* self) {
 void apply_configuration(leader_actor* self) {
   auto& s = self->state;
   const auto& current = self->configuration();
-  for (const auto& member : current.members()) {
-    const auto is_member = [&](const follower_progress& f) { return f.node == member.node; };
-    if (member.node == self->node().id || std::ranges::any_of(s.followers, is_member)) continue;
-    follower_progress follower;
-    follower.node = member.node;
-    follower.next = self->log().last_index().next();
-    follower.sync = lag_tracker{s.started_at};
-    follower.tracked_since = self->now();
-    // A new leader optimistically assumes that the existing followers are caught up and pipelines
-    // immediately. A member added later starts in probing mode.
-    follower.probing = !s.epoch_start_index.is_none();
-    s.followers.push_back(std::move(follower));
-  }
+  // A new leader optimistically assumes that the existing followers are caught up and pipelines
+  // immediately. A member added later starts in probing mode.
+  const follower_progress initial{
+      s.epoch_start_index.is_none() ? progress_state::replicating : progress_state::probing,
+      self->log().last_index().next()};
+  for (const auto& member : current.members())
+    if (member.node != self->node().id && s.find(member.node) == nullptr)
+      s.followers.push_back(
+          {member.node, initial, follower_contact{self->now()}, lag_tracker{s.started_at}});
   for (auto& f : s.followers) {
-    f.is_voter = current.is_voter(f.node);
-    if (current.find(f.node) != nullptr) f.witness = current.is_witness(f.node);
-    f.leaving = current.find(f.node) == nullptr;
-    f.removal_sent = false;
-    if (!f.is_voter || f.witness) f.sync.in_sync = false;
+    f.membership = current.find(f.node) == nullptr ? follower_membership::removed
+                   : current.is_voter(f.node)      ? follower_membership::voter
+                                                   : follower_membership::learner;
+    if (!f.is_removed()) f.witness = current.is_witness(f.node);
+    if (!f.is_voter() || f.witness) f.sync.exclude();
   }
   in_sync::update_gauge(self);
   self->publish_member_addresses();
@@ -179,12 +176,15 @@ void erase_removed_followers(leader_actor* self, duration timeout) {
   auto& s = self->state;
   const auto removal_index = self->configuration().index();
   if (removal_index > self->store().commit) return;
-  std::erase_if(s.followers, [&](follower_progress& f) {
-    if (!f.leaving) return false;
-    const bool unreachable = self->now() - std::max(f.last_contact, f.tracked_since) > timeout;
-    if (!unreachable && !std::exchange(f.removal_sent, f.match >= removal_index)) return false;
-    snapshot_sender::cancel(self, f.node);
-    return true;
+  std::erase_if(s.followers, [&](tracked_follower& f) {
+    if (!f.is_removed()) return false;
+    const bool is_done = f.membership == follower_membership::removal_sent ||
+                         self->now() - f.contact.silent_since() > timeout;
+    if (is_done)
+      snapshot_sender::cancel(self, f.node);
+    else if (f.progress.match() >= removal_index)
+      f.membership = follower_membership::removal_sent;
+    return is_done;
   });
 }
 

@@ -46,7 +46,7 @@ void tick(leader_actor* self) {
   auto& s = self->state;
   s.quorum_loss.recovering.clear();
   for (const auto& f : s.followers)
-    if (f.is_voter && f.recovering) s.quorum_loss.recovering.insert(f.node);
+    if (f.is_voter() && f.disk.is_recovering()) s.quorum_loss.recovering.insert(f.node);
   evaluate(*self, s.quorum_loss);
 }
 

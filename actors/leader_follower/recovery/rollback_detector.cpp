@@ -68,7 +68,7 @@ std::vector<durable_mark> new_marks(const leader_actor& self) {
   };
   add_mark(self.node().id, store.incarnation, store.log->durable_index());
   for (const auto& f : self.state.followers)
-    if (f.is_voter && !f.recovering) add_mark(f.node, f.incarnation, f.match);
+    if (f.counts_for_quorum()) add_mark(f.node, f.disk.incarnation(), f.progress.match());
   return found;
 }
 
@@ -98,8 +98,8 @@ std::vector<durable_position> positions_from_log(const role_base& self) {
 std::vector<durable_position> positions_from_progress(const leader_actor& self) {
   std::vector<durable_position> positions;
   for (const auto& f : self.state.followers) {
-    if (f.recovering) continue;
-    auto durable = position_at(self, f.match);
+    if (f.disk.is_recovering()) continue;
+    auto durable = position_at(self, f.progress.match());
     if (const auto* mark = self.store().marks.find(f.node))
       if (mark->durable.index > durable.index) durable = mark->durable;
     if (!durable.index.is_none()) positions.push_back({f.node, durable});

@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-void report_change(leader_actor* self, const follower_progress& follower, sync_change change,
+void report_change(leader_actor* self, const tracked_follower& follower, sync_change change,
                    duration lag) {
   const auto& node = self->node();
   const bool left = change == sync_change::left;
@@ -43,8 +43,8 @@ void report_change(leader_actor* self, const follower_progress& follower, sync_c
 void update_gauge(leader_actor* self) {
   if (!self->node().metrics) return;
   const auto& followers = self->state.followers;
-  const auto in_sync_count =
-      std::count_if(followers.begin(), followers.end(), [](auto& f) { return f.sync.in_sync; });
+  const auto in_sync_count = std::count_if(followers.begin(), followers.end(),
+                                           [](auto& f) { return f.sync.is_in_sync(); });
   self->node()
       .metrics
       ->make_gauge(
@@ -54,8 +54,8 @@ void update_gauge(leader_actor* self) {
       .set(static_cast<double>(in_sync_count));
 }
 
-void update(leader_actor* self, follower_progress& follower) {
-  follower.sync.update(follower.match, self->log().last_index(), self->now());
+void update(leader_actor* self, tracked_follower& follower) {
+  follower.sync.update(follower.progress.match(), self->log().last_index(), self->now());
 }
 
 bool update_set(leader_actor* self) {
@@ -63,10 +63,10 @@ bool update_set(leader_actor* self) {
   bool changed = false;
   for (auto& f : s.followers) {
     update(self, f);
-    const auto last_contact = std::max(f.last_contact, s.started_at);
+    const auto last_contact = std::max(f.contact.last_reply_at(), s.started_at);
     const auto change =
         f.sync.evaluate(last_contact, self->now(), self->group().acknowledge.in_sync_lag,
-                        f.is_voter && !f.witness && !f.recovering);
+                        f.counts_for_quorum() && !f.witness);
     if (change == sync_change::none) continue;
     report_change(self, f, change, f.sync.lag(last_contact, self->now()));
     changed = true;
@@ -79,7 +79,7 @@ log_index min_match(leader_actor* self) {
   auto lowest = self->log().durable_index();
   if (mutant(bug::ack_all_ignores_followers)) return lowest;
   for (const auto& f : self->state.followers)
-    if (f.sync.in_sync) lowest = std::min(lowest, f.match);
+    if (f.sync.is_in_sync()) lowest = std::min(lowest, f.progress.match());
   return lowest;
 }
 

@@ -20,12 +20,14 @@ bool is_enabled(leader_actor* self) {
   return !self->group().partition.is_sole() && self->group().monitor;
 }
 
-bool is_caught_up(leader_actor* self, const follower_progress& f) {
+bool is_caught_up(leader_actor* self, const tracked_follower& f) {
   const duration recent = 3 * duration{self->node().timing.leader_heartbeat};
-  return !f.leaving && !f.recovering && !f.disk_full && !f.probing && !f.reading_log &&
-         (f.match == self->log().last_index() || mutant(bug::quiesces_with_uncommitted)) &&
-         (f.inflight_bytes == 0 || mutant(bug::quiesces_with_uncommitted)) &&
-         self->now() - f.last_contact <= recent;
+  return !f.is_removed() && !f.disk.is_recovering() && !f.disk.is_full() &&
+         f.progress.state() == progress_state::replicating && !f.progress.is_reading_log() &&
+         (f.progress.match() == self->log().last_index() ||
+          mutant(bug::quiesces_with_uncommitted)) &&
+         (f.progress.inflight_bytes() == 0 || mutant(bug::quiesces_with_uncommitted)) &&
+         self->now() - f.contact.last_reply_at() <= recent;
 }
 
 bool is_idle(leader_actor* self) {
@@ -43,7 +45,7 @@ bool is_idle(leader_actor* self) {
          (committed || mutant(bug::quiesces_with_uncommitted)) && store.applied == store.commit &&
          store.commit >= s.epoch_start_index &&
          std::ranges::all_of(s.followers,
-                             [self](const follower_progress& f) { return is_caught_up(self, f); });
+                             [self](const tracked_follower& f) { return is_caught_up(self, f); });
 }
 
 }  // namespace
@@ -59,8 +61,8 @@ bool try_quiesce(leader_actor* self) {
     q = {};
     return false;
   }
-  if (q.request_round > 0 && std::ranges::all_of(s.followers, [&q](const follower_progress& f) {
-        return f.quiesce_round >= q.request_round;
+  if (q.request_round > 0 && std::ranges::all_of(s.followers, [&q](const tracked_follower& f) {
+        return f.contact.quiesce_round() >= q.request_round;
       })) {
     q.quiescent = true;
     coverage_mark(coverage_point::group_quiesced);
@@ -71,9 +73,8 @@ bool try_quiesce(leader_actor* self) {
   return false;
 }
 
-void on_append_reply(leader_actor* self, node_id from, bool agreed, std::uint64_t round) {
+void on_append_reply(leader_actor* self, bool agreed, std::uint64_t round) {
   const auto& q = self->state.quiescence;
-  if (auto* f = self->state.find(from)) f->quiesce_round = agreed ? round : 0;
   if (q.quiescent && !agreed && round >= q.request_round) unquiesce(self);
 }
 
@@ -84,13 +85,10 @@ void unquiesce(leader_actor* self) {
   s.quiescence = {};
   if (!was_quiescent) return;
   s.local_disk.advanced_at = self->now();
-  // Followers sent no replies while the group was quiescent, so reset the contact times. Followers
-  // on suspected nodes get no such grace period.
   for (auto& f : s.followers) {
-    if (f.suspected) continue;
-    f.last_contact = f.acked_round_sent_at = self->now();
+    if (!f.contact.restart_timeouts(self->now())) continue;
     if (mutant(bug::lease_renewed_by_quiescence))
-      f.lease_granted_until = self->now() + self->lease_grant_duration();
+      f.contact.extend_lease(self->now() + self->lease_grant_duration());
     in_sync::update(self, f);
   }
   start_heartbeats(self);
@@ -99,7 +97,7 @@ void unquiesce(leader_actor* self) {
 void on_node_status(leader_actor* self, const node_status_changed& change) {
   auto* f = self->state.find(change.node);
   if (f == nullptr) return;
-  f->suspected = change.state == node_state::suspected;
+  f->contact.set_suspected(change.state == node_state::suspected);
   unquiesce(self);
 }
 

@@ -52,7 +52,7 @@ bool try_quiesce(leader_actor* self);
 
 /// Records whether the follower `from`, replying to heartbeat number `round`, agreed that the idle
 /// group may stop heartbeats.
-void on_append_reply(leader_actor* self, node_id from, bool agreed, std::uint64_t round);
+void on_append_reply(leader_actor* self, bool agreed, std::uint64_t round);
 
 /// Marks the group as active by resetting the count of idle heartbeat intervals. If heartbeats had
 /// stopped, resumes them immediately.

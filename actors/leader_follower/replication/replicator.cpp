@@ -52,7 +52,7 @@ void set_entries(message::AppendRequest::Builder to, const std::vector<log_entry
 }
 
 /// Returns true if the follower can never lead: a witness or a node with priority 0.
-bool is_unelectable(leader_actor* self, const follower_progress& follower) {
+bool is_unelectable(leader_actor* self, const tracked_follower& follower) {
   return follower.witness || self->group().priority(follower.node) == 0;
 }
 
@@ -64,12 +64,12 @@ log_index unelectable_send_limit(leader_actor* self) {
   log_index limit;
   if (self->configuration().is_voter(self->node().id)) limit = self->log().durable_index();
   for (const auto& f : self->state.followers)
-    if (f.is_voter && !is_unelectable(self, f)) limit = std::max(limit, f.match);
+    if (f.is_voter() && !is_unelectable(self, f)) limit = std::max(limit, f.progress.match());
   return limit;
 }
 
 encoded_append encode_append(leader_actor* self, log_index previous, std::vector<log_entry> entries,
-                             const follower_progress& follower, bool overtakes = false) {
+                             const tracked_follower& follower, bool overtakes = false) {
   if (!entries.empty() && is_unelectable(self, follower)) {
     const auto limit = unelectable_send_limit(self);
     std::erase_if(entries, [limit](const log_entry& entry) { return entry.index > limit; });
@@ -110,47 +110,51 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
   return {previous, entries.empty() ? previous : entries.back().index, bytes, std::move(request)};
 }
 
-void send_entries(leader_actor* self, follower_progress& peer, const encoded_append& batch) {
+void send_entries(leader_actor* self, tracked_follower& peer, const encoded_append& batch) {
   (void)self->node().send(peer.node, batch.request);
-  peer.on_sent(batch.last, batch.bytes);
+  peer.progress.on_sent(batch.last, batch.bytes);
+}
+
+/// Sends the entries from index `first` that were read from disk for the follower on `node`, unless
+/// the follower's position has changed during the read.
+void on_entries_read(leader_actor* self, node_id node, log_index first,
+                     result<std::vector<log_entry>> entries) {
+  if (self->is_ending()) return;
+  auto* follower = self->state.find(node);
+  if (follower == nullptr) return;  // The follower was removed during the read.
+  follower->progress.end_log_read();
+  const bool compacted = !entries && entries.error().code == errc::not_found;
+  if (!entries && !compacted) throw std::runtime_error{entries.error().text};
+  const bool useful = entries && !entries->empty() && follower->progress.next() == first &&
+                      self->log().epoch_at(first.previous());
+  if (useful)
+    send_entries(self, *follower,
+                 encode_append(self, first.previous(), std::move(*entries), *follower));
+  send_missing_entries(self);
 }
 
 /// Reads entries that are no longer cached from the disk on a background thread, then sends the
 /// entries to `peer`.
-void read_entries_from_disk(leader_actor* self, follower_progress& peer) {
-  peer.reading_log = true;
-  const auto node = peer.node;
-  const auto first = peer.next;
+void read_entries_from_disk(leader_actor* self, tracked_follower& peer) {
+  peer.progress.begin_log_read();
+  const auto first = peer.progress.next();
   // Read at most one snapshot chunk's worth of bytes, because processing the result blocks the
   // actor's thread.
   const auto& limits = self->group().limits;
   self->log().read(first, std::min(limits.append_bytes, limits.snapshot_chunk_bytes),
-                   [self, node, first](result<std::vector<log_entry>> entries) {
-                     if (self->is_ending()) return;
-                     auto* follower = self->state.find(node);
-                     if (follower == nullptr) return;  // The follower was removed during the read.
-                     follower->reading_log = false;
-                     const bool compacted = !entries && entries.error().code == errc::not_found;
-                     if (!entries && !compacted) throw std::runtime_error{entries.error().text};
-                     const bool useful = entries && !entries->empty() && follower->next == first &&
-                                         self->log().epoch_at(first.previous());
-                     if (!useful) return send_missing_entries(self);
-                     send_entries(
-                         self, *follower,
-                         encode_append(self, first.previous(), std::move(*entries), *follower));
-                     send_missing_entries(self);
-                   });
+                   std::bind_front(on_entries_read, self, peer.node, first));
 }
 
 /// Sends the follower's missing entries up to `last`. Reuses the encoded request `shared` if that
 /// request starts at the same index, and otherwise replaces `shared`.
-void send_up_to(leader_actor* self, follower_progress& follower, log_index last,
+void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
                 encoded_append& shared) {
   const auto& limits = self->group().limits;
-  while (follower.next <= last && follower.can_send(limits.window_bytes)) {
-    const auto previous = follower.next.previous();
+  const auto& progress = follower.progress;
+  while (progress.next() <= last && progress.can_send(limits.window_bytes)) {
+    const auto previous = progress.next().previous();
     if (shared.request.empty() || shared.previous != previous) {
-      auto entries = self->log().read_cached(follower.next, limits.append_bytes);
+      auto entries = self->log().read_cached(progress.next(), limits.append_bytes);
       if (entries.empty()) {
         coverage_mark(coverage_point::read_from_disk);
         return read_entries_from_disk(self, follower);
@@ -159,8 +163,8 @@ void send_up_to(leader_actor* self, follower_progress& follower, log_index last,
     }
     send_entries(self, follower, shared);
   }
-  const bool has_more = follower.next <= last && !follower.probing;
-  if (has_more && follower.inflight_bytes >= limits.window_bytes)
+  const bool has_more = progress.next() <= last && progress.state() == progress_state::replicating;
+  if (has_more && progress.inflight_bytes() >= limits.window_bytes)
     coverage_mark(coverage_point::window_full);
 }
 
@@ -173,7 +177,7 @@ void send_missing_entries(leader_actor* self) {
   encoded_append for_unelectable;
   encoded_append for_witnesses;
   for (auto& follower : self->state.followers) {
-    if (follower.next < self->log().first_index())
+    if (follower.progress.next() < self->log().first_index())
       snapshot_sender::maybe_start(self, follower);
     else if (is_unelectable(self, follower))
       send_up_to(self, follower, limit, follower.witness ? for_witnesses : for_unelectable);
@@ -197,7 +201,7 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
   // witness flag would permanently turn into a witness.
   std::array<encoded_append, 2> in_order;
   std::array<encoded_append, 2> overtaking;
-  const auto send = [self](const follower_progress& to, log_index previous, bool overtakes,
+  const auto send = [self](const tracked_follower& to, log_index previous, bool overtakes,
                            encoded_append& shared) {
     if (shared.request.empty() || shared.previous != previous)
       shared = encode_append(self, previous, {}, to, overtakes);
@@ -205,54 +209,59 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
   };
   const auto first = self->log().first_index();
   for (const auto& follower : s.followers) {
+    const auto& progress = follower.progress;
     // Let the heartbeat overtake large in-flight entries, because reads are waiting for this round.
     // Use the match index as the previous index: a rejection would make the leader resend the large
     // entries.
-    const bool blocked = follower.inflight_bytes > self->group().limits.append_bytes &&
-                         follower.match >= std::max(log_index{1}, first.previous());
-    if (blocked) send(follower, follower.match, true, overtaking[follower.witness]);
+    const bool blocked = progress.inflight_bytes() > self->group().limits.append_bytes &&
+                         progress.match() >= std::max(log_index{1}, first.previous());
+    if (blocked) send(follower, progress.match(), true, overtaking[follower.witness]);
     if (blocked && !probe_inflight) continue;
     // A follower that needs compacted entries rejects this heartbeat. The rejection still counts as
     // contact.
     const auto previous =
-        follower.next < first ? self->log().last_index() : follower.next.previous();
+        progress.next() < first ? self->log().last_index() : progress.next().previous();
     send(follower, previous, false, in_order[follower.witness]);
   }
 }
 
 namespace {
 
-/// Updates the follower's disk id and recovering flag from `reply`. Returns false if the reply was
-/// sent from a data directory that the follower has since lost.
-bool check_disk_id(follower_progress& follower, message::AppendReply::Reader reply) {
-  const auto disk = reply.getDiskId();
-  if (follower.disk_id != 0 && disk != follower.disk_id) {
-    if (!reply.getRecovering()) coverage_mark(coverage_point::reply_from_lost_disk);
-    if (!reply.getRecovering()) return mutant(bug::reply_from_lost_disk_counted);
-    follower.on_disk_replaced(disk);
-    follower.votes_lost = !reply.getLastVoteIntact();
+/// Records the state of the follower's disk from `reply`. Returns false if the reply was sent from
+/// a data directory that the follower has since lost.
+bool record_disk(tracked_follower& follower, message::AppendReply::Reader reply) {
+  follower_disk::report disk{reply.getDiskId(), reply.getIncarnation(), reply.getDiskFull(),
+                             reply.getRecovering() && !mutant(bug::recovering_counted)};
+  const bool is_other_disk = follower.disk.id() != 0 && disk.id != follower.disk.id();
+  if (is_other_disk && reply.getRecovering()) {
+    follower.disk.on_replaced(!reply.getLastVoteIntact());
+    follower.progress.on_log_lost();
+    follower.contact.forget_round();
+  } else if (is_other_disk) {
+    coverage_mark(coverage_point::reply_from_lost_disk);
+    if (!mutant(bug::reply_from_lost_disk_counted)) return false;
+    // Only the mutant gets here: the reply counts, but the follower keeps the current disk.
+    disk.id = follower.disk.id();
+    disk.recovering = follower.disk.is_recovering();
   }
-  follower.disk_id = disk;
-  follower.recovering = reply.getRecovering() && !mutant(bug::recovering_counted);
+  follower.disk.on_report(disk);
   return true;
 }
 
 /// Records the heartbeat round and the lease grant in `reply`. The reply may have been delayed, so
 /// times are measured from when the leader sent the round.
-void record_round(leader_actor* self, follower_progress& follower,
+void record_round(leader_actor* self, tracked_follower& follower,
                   message::AppendReply::Reader reply) {
   if (reply.getRound() > self->state.rounds.last_sent)
     return;  // Ignore a round that the leader has not sent yet.
-  follower.round = std::max(follower.round, reply.getRound());
   const auto sent_at = self->state.rounds.send_times.sent_at(reply.getRound());
-  if (!sent_at) return;
-  follower.acked_round_sent_at = std::max(follower.acked_round_sent_at, *sent_at);
-  if (reply.getLeaseGrantMicros() == 0) return;
+  follower.contact.on_round_acknowledged(reply.getRound(), sent_at);
+  if (!sent_at || reply.getLeaseGrantMicros() == 0) return;
   const duration grant = std::chrono::microseconds{reply.getLeaseGrantMicros()};
   const auto lease = mutant(bug::lease_outlives_grant)
                          ? 4 * grant
                          : lease_duration(grant, self->group().acknowledge.clock_drift_ppm);
-  follower.lease_granted_until = std::max(follower.lease_granted_until, *sent_at + lease);
+  follower.contact.extend_lease(*sent_at + lease);
 }
 
 /// Returns true if an admission quorum of the voters in `members`, counting the leader, has
@@ -261,7 +270,8 @@ bool is_round_confirmed_by(leader_actor* self, const group_configuration& member
                            std::uint64_t round) {
   std::size_t confirmed = members.is_voter(self->node().id) ? 1 : 0;
   for (const auto& f : self->state.followers)
-    if (members.is_voter(f.node) && !f.recovering && f.round >= round) ++confirmed;
+    if (members.is_voter(f.node) && !f.disk.is_recovering() && f.contact.round() >= round)
+      ++confirmed;
   return confirmed >= rules::admission_quorum(members.voter_count());
 }
 
@@ -273,31 +283,29 @@ bool is_round_confirmed_by(leader_actor* self, const group_configuration& member
 /// Condition 2 is waived for a follower with intact votes, because such a follower never accepts a
 /// leader older than the epochs in which the follower acknowledged entries. The condition is also
 /// waived if this leader was elected unanimously after too many disks were rolled back.
-void maybe_admit(leader_actor* self, follower_progress& follower,
+void maybe_admit(leader_actor* self, tracked_follower& follower,
                  message::AppendReply::Reader reply) {
-  if (!follower.recovering || !reply.getRequestsAdmission()) return;
+  if (!follower.disk.is_recovering() || !reply.getRequestsAdmission()) return;
   const auto commit = self->store().commit;
   const bool elected_unanimously =
-      self->store().lossy_election_epoch == self->epoch() && !follower.votes_lost;
+      self->store().lossy_election_epoch == self->epoch() && !follower.disk.has_lost_votes();
   const bool skips_confirmation = reply.getVotesIntact() || elected_unanimously;
   // Wait until an entry of this epoch is committed. Only then does the leader know which
   // configurations a newer leader could have used: the committed configuration or the latest
   // configuration. Followers with intact votes skip the wait, because a majority of such followers
   // would otherwise block every commit.
   if (commit < self->state.epoch_start_index && !skips_confirmation) return;
-  if (follower.admission_round == 0) {
-    follower.admission_round = self->state.rounds.last_sent + 1;
-    follower.admission_index = self->log().last_index();
-    return;
-  }
+  const auto& barrier = follower.disk.admission();
+  if (!barrier)
+    return follower.disk.on_admission_requested(
+        {self->state.rounds.last_sent + 1, self->log().last_index()});
   const bool confirmed =
       skips_confirmation ||
-      (is_round_confirmed_by(self, self->configuration(), follower.admission_round) &&
-       is_round_confirmed_by(self, self->store().configurations.at(commit),
-                             follower.admission_round));
-  if (!confirmed || follower.match < follower.admission_index) return;
+      (is_round_confirmed_by(self, self->configuration(), barrier->round) &&
+       is_round_confirmed_by(self, self->store().configurations.at(commit), barrier->round));
+  if (!confirmed || follower.progress.match() < barrier->index) return;
   self->send_to<message::Admitted>(follower.node, [&](message::Admitted::Builder admitted) {
-    admitted.setDiskId(follower.disk_id);
+    admitted.setDiskId(follower.disk.id());
   });
 }
 
@@ -309,7 +317,7 @@ log_index quorum_value(leader_actor* self, log_index local_value, Value&& value)
   values.reserve(self->configuration().voter_count());
   if (self->configuration().is_voter(self->node().id)) values.push_back(local_value);
   for (const auto& f : self->state.followers)
-    if (f.is_voter) values.push_back(f.recovering ? log_index{} : value(f));
+    if (f.is_voter()) values.push_back(f.disk.is_recovering() ? log_index{} : value(f));
   return rules::majority_match(std::move(values));
 }
 
@@ -321,21 +329,19 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   // Ignore non-members, even with a newer epoch.
   if (follower == nullptr) return reply_effect::none;
   if (from.epoch > self->epoch())
-    return follower->leaving ? reply_effect::none : reply_effect::newer_epoch;
+    return follower->is_removed() ? reply_effect::none : reply_effect::newer_epoch;
   if (from.epoch < self->epoch()) return reply_effect::none;
-  if (!check_disk_id(*follower, reply)) return reply_effect::none;
-  follower->last_contact = self->now();
-  follower->incarnation = reply.getIncarnation();
+  if (!record_disk(*follower, reply)) return reply_effect::none;
+  follower->contact.on_reply(self->now(), reply.getQuiescent() ? reply.getRound() : 0);
   record_round(self, *follower, reply);
-  follower->disk_full = reply.getDiskFull();
-  const log_index match{mutant(bug::leader_counts_sent) ? follower->next.previous().value
+  const log_index match{mutant(bug::leader_counts_sent) ? follower->progress.next().previous().value
                                                         : reply.getMatch()};
   if (reply.getRejected()) {
     coverage_mark(coverage_point::follower_probed);
-    follower->on_rejected({reply.getRejectHint()}, reply.getDiskFull());
+    follower->progress.on_rejected({reply.getRejectHint()}, reply.getDiskFull());
     // No valid follower reports a match beyond the leader's log.
   } else if (match <= self->log().last_index())
-    follower->on_acknowledged(match);
+    follower->progress.on_acknowledged(match);
   in_sync::update(self, *follower);
   maybe_admit(self, *follower, reply);
   return reply_effect::advanced;
@@ -346,14 +352,14 @@ std::optional<log_index> committable_index(leader_actor* self) {
   const auto local_match =
       mutant(bug::leader_counts_undurable) ? self->log().last_index() : self->log().durable_index();
   const auto index =
-      quorum_value(self, local_match, [](const follower_progress& f) { return f.match; });
+      quorum_value(self, local_match, [](const tracked_follower& f) { return f.progress.match(); });
   if (!rules::can_commit(index, self->store().commit, self->log().epoch_at(index), self->epoch()))
     return std::nullopt;
   return index;
 }
 
 std::uint64_t confirmed_round(leader_actor* self) {
-  const auto round = [](const follower_progress& f) { return log_index{f.round}; };
+  const auto round = [](const tracked_follower& f) { return log_index{f.contact.round()}; };
   return quorum_value(self, {self->state.rounds.last_sent}, round).value;
 }
 
@@ -364,9 +370,9 @@ bool holds_lease(leader_actor* self) {
   const auto as_index = [](time_point time) {
     return log_index{static_cast<std::uint64_t>(time.time_since_epoch().count())};
   };
-  const auto lease_end =
-      quorum_value(self, as_index(time_point::max()),
-                   [&](const follower_progress& f) { return as_index(f.lease_granted_until); });
+  const auto lease_end = quorum_value(
+      self, as_index(time_point::max()),
+      [&](const tracked_follower& f) { return as_index(f.contact.lease_granted_until()); });
   return as_index(self->now()) < lease_end;
 }
 
@@ -376,14 +382,13 @@ bool has_quorum_contact(leader_actor* self, duration timeout) {
   std::size_t reachable = self->configuration().is_voter(self->node().id) ? 1 : 0;
   for (const auto& f : self->state.followers) {
     const auto busy_at = self->node().ports.busy_heartbeat->last_busy_at(f.node);
-    if (f.is_voter && now - std::max({f.acked_round_sent_at, f.tracked_since, busy_at}) <= timeout)
-      ++reachable;
+    if (f.is_voter() && now - std::max(f.contact.round_sent_at(), busy_at) <= timeout) ++reachable;
   }
   return reachable >= rules::majority(self->configuration().voter_count());
 }
 
-duration time_since_contact(leader_actor* self, const follower_progress& follower) {
-  return self->now() - std::max(follower.last_contact,
+duration time_since_contact(leader_actor* self, const tracked_follower& follower) {
+  return self->now() - std::max(follower.contact.last_reply_at(),
                                 self->node().ports.busy_heartbeat->last_busy_at(follower.node));
 }
 
@@ -394,12 +399,13 @@ void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& f = self->state.followers[i];
     list[i].setNode(self->name_of(f.node));
-    list[i].setMatchIndex(f.match.value);
-    list[i].setLagEntries(last - f.match.value);
+    list[i].setMatchIndex(f.progress.match().value);
+    list[i].setLagEntries(last - f.progress.match().value);
     list[i].setSnapshotPercent(snapshot_sender::percent_sent(*self, f.node));
-    list[i].setInSync(f.sync.in_sync);
-    list[i].setRecovering(f.recovering);
-    const auto lag = f.sync.lag(std::max(f.last_contact, self->state.started_at), self->now());
+    list[i].setInSync(f.sync.is_in_sync());
+    list[i].setRecovering(f.disk.is_recovering());
+    const auto lag =
+        f.sync.lag(std::max(f.contact.last_reply_at(), self->state.started_at), self->now());
     list[i].setLagMillis(self->state.quiescence.quiescent ? 0
                                                           : static_cast<std::uint64_t>(lag / 1ms));
   }

@@ -49,7 +49,7 @@ bool has_quorum_contact(leader_actor* self, duration timeout);
 
 /// Returns the time since the follower's last reply. Time in which the follower's node was known to
 /// be busy, or receiving a large frame, counts as contact.
-duration time_since_contact(leader_actor* self, const follower_progress& follower);
+duration time_since_contact(leader_actor* self, const tracked_follower& follower);
 
 /// Adds the replication progress of each follower to `status`.
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status);

@@ -94,14 +94,15 @@ void start(leader_actor* self, node_id follower, bool is_witness) {
 
 }  // namespace
 
-void maybe_start(leader_actor* self, follower_progress& peer) {
+void maybe_start(leader_actor* self, tracked_follower& peer) {
   auto* manager = self->store().snapshots.get();
   if (!peer.witness && (manager == nullptr || manager->request_sendable() == nullptr)) return;
   if (auto* transfer = find_transfer(self, peer.node)) {
     if (transfer->upload->is_active()) return;
     finish(self, *transfer);  // The follower installed a snapshot, but needs another.
   }
-  if (self->now() - peer.last_contact > 2 * self->node().timing.election_timeout_min) return;
+  if (self->now() - peer.contact.last_reply_at() > 2 * self->node().timing.election_timeout_min)
+    return;
   if (peer.witness) return start(self, peer.node, /*is_witness=*/true);
   const auto running =
       std::ranges::count_if(self->state.snapshot_transfers, [](const outgoing_snapshot& transfer) {
@@ -124,7 +125,7 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
   } else if (upload.current_state() == upload_state::installed) {
     transfer->catch_up_index = self->log().last_index();
     if (auto* follower = self->state.find(from.node))
-      follower->on_snapshot_installed(upload.id().index);
+      follower->progress.on_snapshot_installed(upload.id().index);
     replicator::send_missing_entries(self);
   }
 }
@@ -138,7 +139,7 @@ void tick(leader_actor* self, duration timeout) {
     const bool unreachable = replicator::time_since_contact(self, *follower) > timeout;
     if (unreachable) coverage_mark(coverage_point::snapshot_transfer_aborted);
     const auto needed_until = std::max(transfer.catch_up_index, upload.id().index);
-    if (unreachable || follower->match >= needed_until ||
+    if (unreachable || follower->progress.match() >= needed_until ||
         upload.current_state() == upload_state::unreadable)
       finish(self, transfer);
     else

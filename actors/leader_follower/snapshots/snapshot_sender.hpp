@@ -15,7 +15,7 @@
 
 namespace understudy {
 
-struct follower_progress;
+struct tracked_follower;
 
 /// The leader's state for one snapshot transfer.
 struct outgoing_snapshot {
@@ -31,7 +31,7 @@ namespace snapshot_sender {
 
 /// Starts a snapshot transfer to `peer`, which needs compacted entries. Does nothing if the
 /// follower is unreachable, no snapshot is ready or the limit on concurrent transfers is reached.
-void maybe_start(leader_actor* self, follower_progress& peer);
+void maybe_start(leader_actor* self, tracked_follower& peer);
 void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from);
 /// Checks all snapshot transfers to followers. If a transfer has stalled, asks the follower how
 /// many bytes it has. Ends a transfer if the follower has caught up or has been unreachable for

@@ -102,7 +102,7 @@ void start_pre_vote(candidate_actor* self) {
   if (s.tally.grant(self->node().id, is_vote_certain(self))) return campaign(self);
   schedule_retry(self);
   request_votes(self, true);
-  quorum_loss_detector::poll_voters(self);
+  s.quorum_loss.poll_voters(*self, s.attempt);
 }
 
 /// Starts a pre-vote as soon as the read lease that this replica granted to a leader has expired.
@@ -158,8 +158,9 @@ caf::behavior candidate(candidate_actor* self) {
   self->announce_leader({});
   dispatch_table table{rival_handlers(self)};
   table.add(on<message::VoteReply>(std::bind_front(handle_vote_reply, self)));
-  table.add(
-      on<message::RecoveryStateReply>(std::bind_front(quorum_loss_detector::handle_reply, self)));
+  table.add(on<message::RecoveryStateReply>([self](auto reply, const sender& from) {
+    self->state.quorum_loss.handle_reply(*self, reply, from);
+  }));
   table.add(on_frame<message::SubmitBatch>(std::bind_front(handle_submit, self)));
   self->state.by_transfer = self->started_by_transfer();
   if (self->started_by_transfer())
@@ -168,7 +169,7 @@ caf::behavior candidate(candidate_actor* self) {
     campaign_after_lease(self);
   return self->serve_role(
       std::move(table), {.on_status = [self](message::ServiceStatus::Builder status) {
-        if (const auto reason = quorum_loss_detector::no_leader_reason(*self); !reason.empty())
+        if (const auto reason = self->state.quorum_loss.reason(*self); !reason.empty())
           status.setReason(reason);
       }});
 }

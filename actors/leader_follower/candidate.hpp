@@ -40,7 +40,7 @@ struct candidate_state {
   pending_reads reads;
   /// Counts election attempts, so that a retry timer from an earlier attempt is ignored.
   std::uint64_t attempt = 0;
-  quorum_loss_state quorum_loss;
+  quorum_loss_detector quorum_loss;
 };
 
 /// Starts the election and returns the message handlers of the candidate role.

@@ -1,14 +1,9 @@
 #include "actors/leader_follower/leader.hpp"
 
-#include "actors/leader_follower/election/leader_balancer.hpp"
-#include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
-#include "actors/leader_follower/membership/conf_change.hpp"
 #include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/leader_follower/recovery/rollback_detector.hpp"
-#include "actors/leader_follower/replication/commit_pipeline.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
-#include "actors/leader_follower/replication/quiescence.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
 #include "actors/replica/periodic_tasks.hpp"
@@ -39,18 +34,17 @@ void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const 
   if (batch.getReads() == message::ReadMode::LOCAL && has_applied) {
     const auto as_of = store.staleness.as_of();
     const auto age = as_of ? std::optional{self->now() - *as_of} : std::nullopt;
-    return commit_pipeline::enqueue_reply(
-        self, {{},
-               0,
-               from.reply_address(),
-               follower_reads::execute_reads(self, batch, from, age, self->group_time_ms())});
+    return s.pipeline.enqueue_reply(
+        {{},
+         0,
+         from.reply_address(),
+         follower_reads::execute_reads(self, batch, from, age, self->group_time_ms())});
   }
   const auto last = self->log().last_index();
   const auto index = s.batch->empty() ? last : last.next();
-  commit_pipeline::enqueue_reply(
-      self, {index, 0, from.reply_address(),
-             follower_reads::execute_reads(self, *s.uncommitted, batch, from, index),
-             acknowledgement::quorum});
+  s.pipeline.enqueue_reply({index, 0, from.reply_address(),
+                            follower_reads::execute_reads(self, *s.uncommitted, batch, from, index),
+                            acknowledgement::quorum});
 }
 
 /// Replies to a follower's ReadIndex request once the leadership is confirmed (Raft thesis, 6.4).
@@ -68,69 +62,31 @@ void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, c
       },
       8);
   if (mutant(bug::read_index_unconfirmed)) return (void)self->node().send(from.node, reply_frame);
-  commit_pipeline::enqueue_reply(
-      self, {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
+  self->state.pipeline.enqueue_reply(
+      {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
 }
 
 void handle_submit_batch(leader_actor* self, message::SubmitBatch::Reader batch,
                          const sender& from) {
   if (batch.getReads() != message::ReadMode::LEADER) return handle_reads(self, batch, from);
-  const auto flush_entry = [self] {
+  auto& s = self->state;
+  const auto flush_entry = [&] {
     coverage_mark(coverage_point::batch_split);
-    commit_pipeline::append(self, self->state.batch->seal());
+    s.pipeline.append_batch();
     return self->log().last_index().next();
   };
-  commit_pipeline::enqueue_reply(
-      self, self->state.batch->execute(batch, from, self->epoch(), self->log().last_index().next(),
-                                       commit_pipeline::current_limits(self), flush_entry));
+  s.pipeline.enqueue_reply(s.batch->execute(batch, from, self->epoch(),
+                                            self->log().last_index().next(),
+                                            s.pipeline.current_limits(), flush_entry));
 }
 
 void handle_open_session(leader_actor* self, message::OpenSession::Reader request,
                          const sender& from) {
-  const auto limits = commit_pipeline::current_limits(self);
+  auto& s = self->state;
+  const auto limits = s.pipeline.current_limits();
   if (limits.stopping || limits.is_overloaded()) return;  // The client will retry.
-  commit_pipeline::enqueue_reply(self,
-                                 self->state.batch->open_session(request, from, self->epoch(),
-                                                                 self->log().last_index().next()));
-}
-
-/// Evaluates a membership change and proposes the change if allowed. If the change is already in
-/// effect, the reply still waits until the configuration is committed and the leadership is
-/// confirmed.
-void handle_conf_change(leader_actor* self, conf_change_request request) {
-  const auto decision = conf_change::evaluate(self, request);
-  if (conf_change::needs_confirmation(self, request, decision)) {
-    conf_change::await_confirmation(self, std::move(request));
-    return replicator::broadcast_heartbeat(self);
-  }
-  const auto reply_frame = conf_change::make_reply(self, request, decision);
-  if (decision.verdict == conf_change_verdict::propose) {
-    auto& batch = *self->state.batch;
-    // The open batch has already reserved the next log index.
-    if (!batch.empty()) commit_pipeline::propose(self, batch.seal());
-    entry_content content;
-    content.created_ms = self->group_time_ms();
-    content.leader = self->node().id;
-    content.members = decision.new_members;
-    commit_pipeline::propose(self, content);
-  }
-  const bool done = decision.verdict == conf_change_verdict::propose ||
-                    decision.verdict == conf_change_verdict::already_applied;
-  if (done)
-    return commit_pipeline::enqueue_reply(
-        self, {std::max(self->configuration().index(), self->state.epoch_start_index),
-               0,
-               request.from,
-               {reply_frame},
-               acknowledgement::quorum});
-  (void)self->node().send(request.from.node, reply_frame);
-  if (decision.verdict == conf_change_verdict::transfer_leadership)
-    leadership_transfer::start_to_any(self);
-}
-
-void resume_conf_change(leader_actor* self) {
-  if (auto request = conf_change::take_confirmed(self))
-    handle_conf_change(self, std::move(*request));
+  s.pipeline.enqueue_reply(
+      s.batch->open_session(request, from, self->epoch(), self->log().last_index().next()));
 }
 
 void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
@@ -142,11 +98,12 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
       return self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
     case replicator::reply_effect::advanced: break;
   }
-  quiescence::on_append_reply(self, reply.getQuiescent(), reply.getRound());
-  commit_pipeline::advance_commit(self);
+  auto& s = self->state;
+  s.quiescence.on_append_reply(reply.getQuiescent(), reply.getRound());
+  s.pipeline.advance_commit();
   replicator::send_missing_entries(self);
-  resume_conf_change(self);
-  leadership_transfer::resume(self);
+  s.conf_changes.resume();
+  s.transfer.resume();
 }
 
 /// Shifts the leader's timeouts by `pause`, the time for which this node was busy or not scheduled.
@@ -159,8 +116,14 @@ void discount_local_pause(leader_actor* self, duration pause) {
     f.contact.discount_local_pause(pause, now);
     f.sync.discount_local_pause(pause, now);
   }
-  s.local_disk.advanced_at = std::min(now, s.local_disk.advanced_at + pause);
-  if (s.transfer) s.transfer->deadline += pause;
+  s.transfer.discount_local_pause(pause);
+}
+
+std::set<node_id> recovering_voters(const leader_state& state) {
+  std::set<node_id> voters;
+  for (const auto& f : state.followers)
+    if (f.is_voter() && f.disk.is_recovering()) voters.insert(f.node);
+  return voters;
 }
 
 void schedule_heartbeat(leader_actor* self) {
@@ -175,19 +138,19 @@ void schedule_heartbeat(leader_actor* self) {
                                                      std::to_string(quorum_timeout / 1ms) + " ms");
     }
     auto& s = self->state;
-    if (!leadership_transfer::tick(self)) return;
-    leader_balancer::tick(self);
+    if (!s.transfer.tick()) return;
+    s.balancer.tick();
     for (auto& f : s.followers) {
       f.progress.retry_full_disk();
       if (replicator::time_since_contact(self, f) > quorum_timeout) f.progress.reset_inflight();
     }
-    conf_change::erase_removed_followers(self, quorum_timeout);
-    quorum_loss_detector::tick(self);
+    s.conf_changes.erase_removed_followers(quorum_timeout);
+    s.quorum_loss.set_recovering(*self, recovering_voters(s));
     snapshot_sender::tick(self, quorum_timeout);
-    resume_conf_change(self);
-    if (in_sync::update_set(self)) commit_pipeline::release_replies(self);
+    s.conf_changes.resume();
+    if (in_sync::update_set(self)) s.pipeline.release_replies();
     rollback_detector::tick(self);
-    if (quiescence::try_quiesce(self)) return;
+    if (s.quiescence.try_quiesce()) return;
     replicator::broadcast_heartbeat(self, true);
     replicator::send_missing_entries(self);
     schedule_heartbeat(self);
@@ -197,14 +160,14 @@ void schedule_heartbeat(leader_actor* self) {
 std::optional<periodic_task_result> run_periodic_task(leader_actor* self,
                                                       const service::periodic_task& periodic) {
   if (self->is_ending()) return std::nullopt;
-  const auto limits = commit_pipeline::current_limits(self);
+  const auto limits = self->state.pipeline.current_limits();
   if (limits.is_overloaded() || limits.disk_full || limits.stopping)
     return periodic_task_result{};  // Skip this run of the task.
   auto& batch = *self->state.batch;
   auto outcome = batch.run_periodic_task(periodic, self->log().last_index().next(), limits);
   if (!batch.empty()) {
-    quiescence::unquiesce(self);
-    commit_pipeline::schedule_flush(self);
+    self->state.quiescence.unquiesce();
+    self->state.pipeline.schedule_flush();
   }
   return outcome;
 }
@@ -213,9 +176,8 @@ void handle_transfer_request(leader_actor* self, message::TransferRequest::Reade
                              const sender& from) {
   if (from.node != self->node().id) return;
   const node_id target{request.getNode()};
-  const bool pins_self = target == self->node().id && leader_balancer::is_enabled(*self);
-  if (pins_self) leader_balancer::pin_leader(self);
-  const auto reason = pins_self ? std::string{} : leadership_transfer::start_to(self, target, true);
+  const bool pins_self = target == self->node().id && self->state.balancer.pin_leader();
+  const auto reason = pins_self ? std::string{} : self->state.transfer.start_to(target, true);
   send_transfer_reply(self, request.getNonce(), reason, from);
 }
 
@@ -224,7 +186,7 @@ std::vector<typed_handler> leader_handlers(leader_actor* self) {
       on<message::SubmitBatch>(std::bind_front(handle_submit_batch, self)),
       on<message::ReadIndex>(std::bind_front(handle_read_index, self)),
       on_frame<message::ConfChangeRequest>([self](const frame& f, const sender& from) {
-        handle_conf_change(self, conf_change::read_request(f, from));
+        self->state.conf_changes.handle_request(f, from);
       }),
       on<message::AppendReply>(std::bind_front(handle_append_reply, self)),
       on<message::OpenSession>(std::bind_front(handle_open_session, self)),
@@ -256,10 +218,7 @@ void init_leader_state(leader_actor* self) {
   auto& s = self->state;
   ensure(self->log().last_index() >= self->store().consistent_index, self->log().last_index().value,
          self->store().consistent_index.value);
-  s.started_at = s.local_disk.advanced_at = s.rounds.last_sent_at = self->now();
-  const auto& members = self->configuration();
-  if (members.index() <= self->store().commit) s.conf_changes.reported_index = members.index();
-  conf_change::apply_configuration(self);
+  s.conf_changes.apply_configuration();
   start_group_clock(self);
   s.uncommitted.emplace(self->store());
   s.batch.emplace(self->node(), self->group(), *s.uncommitted);
@@ -271,13 +230,20 @@ void init_leader_state(leader_actor* self) {
 /// initial members.
 entry_content make_epoch_start_entry(leader_actor* self) {
   entry_content content;
-  content.created_ms = self->group_time_ms();
-  content.leader = self->node().id;
   if (self->configuration().index().is_none()) content.members = self->configuration().members();
   return content;
 }
 
 }  // namespace
+
+leader_state::leader_state(leader_actor* self)
+    : started_at(self->now()),
+      rounds(started_at, self->node().timing.election_timeout_min),
+      pipeline(self),
+      conf_changes(self),
+      transfer(self),
+      balancer(self),
+      quiescence(self) {}
 
 tracked_follower* leader_state::find(node_id node) {
   const auto it = std::ranges::find(followers, node, &tracked_follower::node);
@@ -288,8 +254,8 @@ void leader_state::check_invariants(const replica_store& store) const {
   const auto last = store.log->last_index();
   for (const auto& f : followers)
     ensure(f.progress.match() <= last, f.progress.match().value, last.value);
-  ensure(rounds.confirmed <= rounds.last_sent, rounds.confirmed, rounds.last_sent);
-  ensure(linger.released_index <= last, linger.released_index.value, last.value);
+  ensure(rounds.confirmed() <= rounds.last_sent(), rounds.confirmed(), rounds.last_sent());
+  ensure(pipeline.released_index() <= last, pipeline.released_index().value, last.value);
   ensure(epoch_start_index <= last.next(), epoch_start_index.value, last.value);
   // At most one membership change proposed by this leader may be uncommitted.
   const auto changes = store.configurations.count_after(std::max(store.commit, epoch_start_index));
@@ -300,34 +266,36 @@ void leader_state::check_invariants(const replica_store& store) const {
 
 caf::behavior leader(leader_actor* self) {
   init_leader_state(self);
-  self->attach_log([self] {
-    commit_pipeline::flush_batch(self);
+  auto& s = self->state;
+  self->attach_log([self, &s] {
+    s.pipeline.flush();
     // Witnesses and priority-0 nodes receive entries only after the entries are durable.
     if (!self->is_ending()) replicator::send_missing_entries(self);
   });
   self->announce_leader(self->node().id);
   finish_recovery(self);
-  commit_pipeline::propose(self, make_epoch_start_entry(self));
+  s.pipeline.propose(make_epoch_start_entry(self));
   in_sync::update_gauge(self);
   start_heartbeats(self);
-  quiescence::subscribe(self);
+  s.quiescence.subscribe();
   start_periodic_tasks(
       *self, self->group().service, self->group().name,
       [self](const service::periodic_task& periodic) { return run_periodic_task(self, periodic); });
   return self->serve_role(
-      quiescence::unquiescing_handlers(self, leader_handlers(self)),
+      s.quiescence.unquiescing_handlers(leader_handlers(self)),
       {.on_node_status =
-           [self](const node_status_changed& change) { quiescence::on_node_status(self, change); },
+           [&s](const node_status_changed& change) { s.quiescence.on_node_status(change); },
        .on_stop =
-           [self] {
-             quiescence::unquiesce(self);
-             leadership_transfer::start_to_any(self);
+           [&s] {
+             s.quiescence.unquiesce();
+             s.transfer.start_to_any();
            },
        .on_status = [self](auto status) { replicator::fill_status(self, status); },
        .on_view_changed = [self] { quiescence::unquiesce(self); }});
 }
 
 void start_heartbeats(leader_actor* self) {
+  self->state.transfer.restart_disk_stall_timeout();
   replicator::broadcast_heartbeat(self);
   schedule_heartbeat(self);
 }

@@ -41,7 +41,11 @@
 
 namespace understudy {
 
+/// The components of the leader. Each component owns its state, and reaches the store and the other
+/// components through the leader actor.
 struct leader_state {
+  explicit leader_state(leader_actor* self);
+
   static constexpr role role_kind = role::leader;
   void check_invariants(const replica_store& store) const;
 
@@ -55,18 +59,14 @@ struct leader_state {
 
   std::optional<uncommitted_state> uncommitted;
   std::optional<understudy::request_batch> batch;
-  understudy::flush_state flush;
-  linger_state linger;
-  commit_backlog backlog;
-  reply_queue pending_replies;
+  commit_pipeline pipeline;
 
   std::vector<outgoing_snapshot> snapshot_transfers;
-  conf_change_state conf_changes;
-  quorum_loss_state quorum_loss;
-  std::optional<transfer_attempt> transfer;
-  disk_progress local_disk;
-  understudy::balancer_state balance{};
-  quiescence_state quiescence;
+  conf_changer conf_changes;
+  quorum_loss_detector quorum_loss;
+  leadership_transfer transfer;
+  leader_balancer balancer;
+  understudy::quiescence quiescence;
 };
 
 /// Appends the first entry of the epoch, starts heartbeats and returns the message handlers of the

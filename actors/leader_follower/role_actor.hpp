@@ -187,7 +187,7 @@ class role_actor final : public role_base {
   role_actor(caf::actor_config& config, role_args args, behavior_function make)
       : role_base(config, std::move(args), State::role_kind), make_behavior_(make) {}
 
-  State state;
+  State state = make_state();
 
   void check_invariants() const override {
     store().check_invariants();
@@ -198,6 +198,13 @@ class role_actor final : public role_base {
   caf::behavior make_behavior() override { return make_behavior_(this); }
 
  private:
+  /// Passes this actor to a state whose components need the actor.
+  State make_state() {
+    if constexpr (std::is_default_constructible_v<State>)
+      return State();
+    else
+      return State{this};
+  }
   void drain_pending(std::vector<frame>& out) override {
     if constexpr (requires { state.reads; }) state.reads.drain(out);
     if constexpr (requires { state.incoming_snapshot; }) state.incoming_snapshot.reset();

@@ -1,6 +1,5 @@
 #include "actors/leader_follower/election/leader_balancer.hpp"
 
-#include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "actors/leader_follower/leader.hpp"
 #include "runtime/mutants.hpp"
 
@@ -61,7 +60,7 @@ bool is_outranked(node_id self, const std::vector<node_id>& voters,
 
 }  // namespace understudy::rules
 
-namespace understudy::leader_balancer {
+namespace understudy {
 
 namespace {
 
@@ -73,58 +72,63 @@ duration election_timeout_min(const role_base& self) {
   return self.node().timing.election_timeout_min;
 }
 
-bool is_eligible(leader_actor* self, node_id node) {
+bool is_eligible_leader(leader_actor* self, node_id node) {
   if (node == self->node().id) return !self->log().is_full();
   const auto* f = self->state.find(node);
   return f != nullptr && f->counts_for_quorum() && !f->disk.is_full() && f->sync.is_in_sync() &&
          self->now() - f->contact.last_reply_at() < election_timeout_min(*self);
 }
 
-/// Returns the backoff plus a per-partition offset, so that partitions with the same preferred node
-/// do not all move at once.
-duration transfer_delay(leader_actor* self, const balancer_state& balancer) {
-  const auto step = self->group().partition.index % stagger_steps;
-  return balancer.backoff + step * duration{self->node().timing.leader_heartbeat};
+/// Returns true if the group has a preferred leader: the service has several partitions, or
+/// priorities are configured.
+bool has_preferred_leader(const group& spec) {
+  return !spec.partition.is_sole() || !spec.priorities().empty();
 }
 
 }  // namespace
 
-bool is_enabled(const role_base& self) {
-  return !self.group().partition.is_sole() || !self.group().priorities().empty();
-}
-
-void tick(leader_actor* self) {
-  auto& s = self->state;
-  const auto partition = self->group().partition;
-  const auto priorities = self->group().priorities();
-  if (!is_enabled(*self) || s.transfer || self->store().pinned_epoch == self->epoch()) return;
-  const auto local_node = self->node().id;
+void leader_balancer::tick() {
+  const auto& spec = self_->group();
+  auto& transfer = self_->state.transfer;
+  if (!has_preferred_leader(spec) || transfer.is_active() ||
+      self_->store().pinned_epoch == self_->epoch())
+    return;
+  const auto local_node = self_->node().id;
   auto preferred = rules::preferred_leader(
-      partition.index, self->configuration().voters(),
-      [self](node_id node) { return is_eligible(self, node); }, priorities);
+      spec.partition.index, self_->configuration().voters(),
+      [this](node_id node) { return is_eligible_leader(self_, node); }, spec.priorities());
   // A single partition needs no balancing, so the current leader stays unless another node has a
   // higher priority.
-  if (partition.is_sole() &&
-      self->group().priority(preferred) == self->group().priority(local_node) &&
-      is_eligible(self, local_node))
+  if (spec.partition.is_sole() && spec.priority(preferred) == spec.priority(local_node) &&
+      is_eligible_leader(self_, local_node))
     preferred = local_node;
-  auto& balancer = s.balance;
-  if (balancer.preferred != preferred)
-    balancer = {preferred, self->now(), backoff_timeouts_min * election_timeout_min(*self)};
-  if (preferred.is_none() || preferred == local_node) return;
-  if (self->now() - balancer.eligible_since < transfer_delay(self, balancer)) return;
-  balancer.eligible_since = self->now();
-  balancer.backoff =
-      std::min(2 * balancer.backoff, backoff_timeouts_max * election_timeout_min(*self));
+  if (std::exchange(preferred_, preferred) != preferred) {
+    eligible_since_ = self_->now();
+    backoff_ = backoff_timeouts_min * election_timeout_min(*self_);
+  }
+  // Add a per-partition offset, so that partitions with the same preferred node do not all move at
+  // once.
+  const auto step = spec.partition.index % stagger_steps;
+  const auto delay = backoff_ + step * duration{self_->node().timing.leader_heartbeat};
+  if (!is_rebalancing() || self_->now() - eligible_since_ < delay) return;
+  eligible_since_ = self_->now();
+  backoff_ = std::min(2 * backoff_, backoff_timeouts_max * election_timeout_min(*self_));
   // A rejected transfer is retried after the backoff.
-  (void)leadership_transfer::start_to(self, preferred, false);
+  (void)transfer.start_to(preferred, false);
 }
 
-void pin_leader(leader_actor* self) {
-  self->store().pinned_epoch = self->epoch();
+bool leader_balancer::pin_leader() {
+  if (!has_preferred_leader(self_->group())) return false;
+  self_->store().pinned_epoch = self_->epoch();
+  return true;
 }
 
-duration initial_campaign_delay(const role_base& self) {
+bool leader_balancer::is_rebalancing() const {
+  return !preferred_.is_none() && preferred_ != self_->node().id &&
+         self_->store().pinned_epoch != self_->epoch();
+}
+
+duration leader_balancer::initial_campaign_delay(const role_base& self) {
   const auto& partition = self.group().partition;
   if (partition.is_sole() || !self.epoch().is_none()) return duration{0};
   const auto first = rules::preferred_leader(
@@ -134,7 +138,8 @@ duration initial_campaign_delay(const role_base& self) {
   return first == self.node().id ? duration{0} : 2 * election_timeout_min(self);
 }
 
-duration priority_campaign_delay(const role_base& self, const std::function<bool(node_id)>& is_up) {
+duration leader_balancer::priority_campaign_delay(const role_base& self,
+                                                  const std::function<bool(node_id)>& is_up) {
   const auto priorities = self.group().priorities();
   if (priorities.empty()) return duration{0};
   const auto may_lead = [&](node_id node) {
@@ -145,4 +150,4 @@ duration priority_campaign_delay(const role_base& self, const std::function<bool
   return outranked ? election_timeout_min(self) : duration{0};
 }
 
-}  // namespace understudy::leader_balancer
+}  // namespace understudy

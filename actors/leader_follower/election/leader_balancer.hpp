@@ -58,37 +58,36 @@ bool is_outranked(node_id self, const std::vector<node_id>& voters,
 
 }  // namespace rules
 
-/// The leader's state for balancing one partition.
-struct balancer_state {
-  node_id preferred;  ///< The most preferred node that is currently eligible to lead.
-  /// When the node `preferred` became eligible to lead, or when the leader last tried to transfer
+/// The leader's balancer for one partition.
+class leader_balancer {
+ public:
+  explicit leader_balancer(leader_actor* self) : self_(self) {}
+
+  /// Starts a leadership transfer to the partition's preferred leader once that node has been
+  /// eligible for long enough. Call on every heartbeat.
+  void tick();
+  /// Stops automatic leadership transfers during the current epoch, because an operator chose the
+  /// current leader. Returns false, and does nothing, if the group has no preferred leader.
+  bool pin_leader();
+  /// Returns true if the leader intends to transfer leadership to the preferred leader.
+  bool is_rebalancing() const;
+
+  /// Returns the extra delay before a follower campaigns in a new group. The delay is zero for the
+  /// preferred leader, so that the preferred leader wins the partition's first election.
+  static duration initial_campaign_delay(const role_base& self);
+  /// Returns the extra delay before a follower campaigns while a voter with a higher priority is
+  /// alive, or zero if there is no such voter.
+  static duration priority_campaign_delay(const role_base& self,
+                                          const std::function<bool(node_id)>& is_up);
+
+ private:
+  leader_actor* self_;
+  node_id preferred_;  ///< The most preferred node that is currently eligible to lead.
+  /// When the node `preferred_` became eligible to lead, or when the leader last tried to transfer
   /// leadership to that node.
-  time_point eligible_since;
-  /// Delay from `eligible_since` to the next attempt to transfer leadership to `preferred`.
-  duration backoff;
+  time_point eligible_since_;
+  /// Delay from `eligible_since_` to the next attempt to transfer leadership to `preferred_`.
+  duration backoff_{};
 };
 
-namespace leader_balancer {
-
-/// Returns true if the group has a preferred leader: the service has several partitions, or
-/// priorities are configured.
-bool is_enabled(const role_base& self);
-
-/// Starts a leadership transfer to the partition's preferred leader once that node has been
-/// eligible for long enough. Call on every heartbeat.
-void tick(leader_actor* self);
-
-/// Stops automatic leadership transfers for load balancing during the current epoch, because an
-/// operator chose the current leader.
-void pin_leader(leader_actor* self);
-
-/// Returns the extra delay before a follower campaigns in a new group. The delay is zero for the
-/// preferred leader, so that the preferred leader wins the partition's first election.
-duration initial_campaign_delay(const role_base& self);
-
-/// Returns the extra delay before a follower campaigns while a voter with a higher priority is
-/// alive, or zero if there is no such voter.
-duration priority_campaign_delay(const role_base& self, const std::function<bool(node_id)>& is_up);
-
-}  // namespace leader_balancer
 }  // namespace understudy

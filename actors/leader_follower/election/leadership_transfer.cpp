@@ -2,13 +2,12 @@
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/leader_follower/leader.hpp"
-#include "actors/leader_follower/replication/commit_pipeline.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
 
-namespace understudy::leadership_transfer {
+namespace understudy {
 
 namespace {
 
@@ -18,58 +17,11 @@ using namespace std::chrono_literals;
 /// Chosen to exceed the occasional latency spikes of healthy disks; see docs/leader-follower.md.
 constexpr int disk_stall_timeouts = 10;
 
-bool can_lead(leader_actor* self, const tracked_follower& f) {
+bool can_take_over(leader_actor* self, const tracked_follower& f) {
   const bool caught_up =
       f.progress.match() == self->log().last_index() || mutant(bug::transfer_to_lagging_follower);
   return caught_up && f.counts_for_quorum() && !f.witness && !f.disk.is_full() &&
          self->group().priority(f.node) > 0;
-}
-
-void send_timeout_now(leader_actor* self, const transfer_attempt& attempt) {
-  self->send_to<message::TimeoutNow>(attempt.successor, [&](message::TimeoutNow::Builder request) {
-    request.setPinned(attempt.pinned);
-    request.setTimeMillis(self->group_time_ms());
-  });
-}
-
-/// Sends TimeoutNow to the most preferred follower that has the whole log, if there is such a
-/// follower. Only one follower is chosen, because two candidates would split the vote.
-void pick_successor(leader_actor* self) {
-  auto& attempt = *self->state.transfer;
-  if (!self->state.batch->empty() || !attempt.successor.is_none()) return;
-  const auto next = rules::preferred_leader(
-      self->group().partition.index, self->configuration().voters(),
-      [&](node_id node) {
-        const auto* f = self->state.find(node);
-        return f != nullptr && can_lead(self, *f) &&
-               (attempt.target.is_none() || node == attempt.target);
-      },
-      self->group().priorities());
-  if (next.is_none()) return;
-  attempt.successor = next;
-  // Permanent for this epoch: the TimeoutNow may arrive late.
-  self->state.rounds.lease_revoked = true;
-  coverage_mark(coverage_point::timeout_now_sent);
-  send_timeout_now(self, attempt);
-}
-
-/// Resends TimeoutNow in case the message was lost, or picks another successor if the chosen
-/// follower has stopped replying.
-void retry(leader_actor* self) {
-  auto& attempt = *self->state.transfer;
-  const duration timeout = self->node().timing.election_timeout_min;
-  const auto* f = self->state.find(attempt.successor);
-  if (f != nullptr && self->now() - f->contact.last_reply_at() < timeout / 2)
-    return send_timeout_now(self, attempt);
-  attempt.successor = {};
-  pick_successor(self);
-}
-
-void start(leader_actor* self, node_id target, duration timeout, bool pinned = false) {
-  self->state.transfer = transfer_attempt{target, self->now() + timeout, {}, pinned};
-  append_linger::flush(self);
-  commit_pipeline::schedule_flush(self);  // Append a batch that was kept open for a busy disk.
-  pick_successor(self);
 }
 
 /// Returns true if the leader's disk is full and a caught-up follower with free space could lead
@@ -78,102 +30,142 @@ bool should_yield_for_disk_space(leader_actor* self) {
   if (!self->log().is_full()) return false;
   const auto& followers = self->state.followers;
   return std::any_of(followers.begin(), followers.end(),
-                     [&](const tracked_follower& f) { return can_lead(self, f); });
+                     [&](const tracked_follower& f) { return can_take_over(self, f); });
 }
 
-/// Returns true if the leader's disk has pending writes but has made no progress for
-/// disk_stall_timeouts election timeouts. A full disk does not count as stalled.
-bool detect_disk_stall(leader_actor* self) {
-  auto& s = self->state;
-  const auto& log = self->log();
-  const auto durable = log.durable_index();
-  if (durable == log.last_index() || durable != s.local_disk.durable_index || log.is_full()) {
-    s.local_disk.durable_index = durable;
-    s.local_disk.advanced_at = self->now();
-  }
-  return self->now() - s.local_disk.advanced_at >
-         disk_stall_timeouts * self->node().timing.election_timeout_min;
-}
-
-void report_disk_stall(leader_actor* self) {
+void report_disk_stall(leader_actor* self, duration length) {
   coverage_mark(coverage_point::disk_stalled);
-  self->node().ports.log->write(
-      severity::event,
-      "the disk of " + self->node().name + " has been stalled for " +
-          std::to_string((self->now() - self->state.local_disk.advanced_at) / 1ms) +
-          " ms: transferring leadership to another node");
+  self->node().ports.log->write(severity::event,
+                                "the disk of " + self->node().name + " has been stalled for " +
+                                    std::to_string(length / 1ms) +
+                                    " ms: transferring leadership to another node");
 }
 
 }  // namespace
 
-void start_to_any(leader_actor* self) {
-  auto& s = self->state;
-  if (self->configuration().voter_count() < 2)
-    return self->transition_to(role::follower, "the node is shutting down");
-  if (s.transfer && s.transfer->target.is_none()) return;
-  start(self, {}, 2 * duration{self->node().timing.election_timeout_min});
+void leadership_transfer::send_timeout_now() {
+  self_->send_to<message::TimeoutNow>(attempt_->successor,
+                                      [&](message::TimeoutNow::Builder request) {
+                                        request.setPinned(attempt_->pinned);
+                                        request.setTimeMillis(self_->group_time_ms());
+                                      });
 }
 
-std::string start_to(leader_actor* self, node_id target, bool pinned) {
-  auto& s = self->state;
-  const auto name = self->name_of(target);
-  if (target == self->node().id) return name + " is already the leader";
-  if (s.transfer)
-    return s.transfer->target == target ? ""
-                                        : "a leadership transfer to another node is in progress";
-  const auto* f = s.find(target);
+/// Sends TimeoutNow to the most preferred follower that has the whole log, if there is such a
+/// follower. Only one follower is chosen, because two candidates would split the vote.
+void leadership_transfer::resume() {
+  if (!attempt_ || !self_->state.batch->empty() || !attempt_->successor.is_none()) return;
+  const auto next = rules::preferred_leader(
+      self_->group().partition.index, self_->configuration().voters(),
+      [&](node_id node) {
+        const auto* f = self_->state.find(node);
+        return f != nullptr && can_take_over(self_, *f) &&
+               (attempt_->target.is_none() || node == attempt_->target);
+      },
+      self_->group().priorities());
+  if (next.is_none()) return;
+  attempt_->successor = next;
+  lease_revoked_ = true;
+  coverage_mark(coverage_point::timeout_now_sent);
+  send_timeout_now();
+}
+
+/// Resends TimeoutNow in case the message was lost, or picks another successor if the chosen
+/// follower has stopped replying.
+void leadership_transfer::retry() {
+  const duration timeout = self_->node().timing.election_timeout_min;
+  const auto* f = self_->state.find(attempt_->successor);
+  if (f != nullptr && self_->now() - f->contact.last_reply_at() < timeout / 2)
+    return send_timeout_now();
+  attempt_->successor = {};
+  resume();
+}
+
+void leadership_transfer::start(node_id target, duration timeout, bool pinned) {
+  attempt_ = attempt{target, self_->now() + timeout, {}, pinned};
+  self_->state.pipeline.release_entries();
+  self_->state.pipeline.schedule_flush();  // Append a batch that was kept open for a busy disk.
+  resume();
+}
+
+/// Returns true if the leader's disk has pending writes but has made no progress for
+/// disk_stall_timeouts election timeouts. A full disk does not count as stalled.
+bool leadership_transfer::detect_disk_stall() {
+  const auto& log = self_->log();
+  const auto durable = log.durable_index();
+  if (durable == log.last_index() || durable != disk_index_ || log.is_full()) {
+    disk_index_ = durable;
+    disk_advanced_at_ = self_->now();
+  }
+  return self_->now() - disk_advanced_at_ >
+         disk_stall_timeouts * self_->node().timing.election_timeout_min;
+}
+
+void leadership_transfer::start_to_any() {
+  if (self_->configuration().voter_count() < 2)
+    return self_->transition_to(role::follower, "the node is shutting down");
+  if (attempt_ && attempt_->target.is_none()) return;
+  start({}, 2 * duration{self_->node().timing.election_timeout_min}, false);
+}
+
+std::string leadership_transfer::start_to(node_id target, bool pinned) {
+  const auto name = self_->name_of(target);
+  if (target == self_->node().id) return name + " is already the leader";
+  if (attempt_)
+    return attempt_->target == target ? "" : "a leadership transfer to another node is in progress";
+  const auto* f = self_->state.find(target);
   if (f == nullptr) return name + " is not a member of this group";
   if (!f->is_voter()) return name + " does not vote in this group: promote it first";
   if (f->witness) return name + " is a witness: it stores no records and cannot lead";
-  if (self->group().priority(target) == 0 && !mutant(bug::transfer_to_priority_zero))
+  if (self_->group().priority(target) == 0 && !mutant(bug::transfer_to_priority_zero))
     return name + " has priority = 0 in the configuration file: it never leads";
   if (f->disk.is_recovering()) return name + " has lost its disk and has not caught up yet";
   if (f->disk.is_full()) return "the disk of " + name + " is full";
-  const duration timeout = self->node().timing.election_timeout_min;
-  if (self->now() - std::max(f->contact.last_reply_at(), s.started_at) > timeout)
+  const duration timeout = self_->node().timing.election_timeout_min;
+  if (self_->now() - std::max(f->contact.last_reply_at(), self_->state.started_at) > timeout)
     return name + " is unreachable";
   if (!f->sync.is_in_sync())
     return name + " lacks entries (" +
-           std::to_string(self->log().last_index().value - f->progress.match().value) +
+           std::to_string(self_->log().last_index().value - f->progress.match().value) +
            "): try again when it has caught up";
-  self->node().ports.log->write(
-      self->group().partition_event_severity(),
-      self->node().name + " transfers leadership of " + self->group().name + " to " + name);
-  start(self, target, timeout, pinned);
+  self_->node().ports.log->write(
+      self_->group().partition_event_severity(),
+      self_->node().name + " transfers leadership of " + self_->group().name + " to " + name);
+  start(target, timeout, pinned);
   return {};
 }
 
-void resume(leader_actor* self) {
-  if (self->state.transfer) pick_successor(self);
-}
-
-bool tick(leader_actor* self) {
-  auto& s = self->state;
-  if (s.transfer && self->now() > s.transfer->deadline) {
-    const auto target = s.transfer->target;
+bool leadership_transfer::tick() {
+  if (attempt_ && self_->now() > attempt_->deadline) {
+    const auto target = attempt_->target;
     if (target.is_none()) {
-      self->transition_to(role::follower, "the leadership transfer timed out");
+      self_->transition_to(role::follower, "the leadership transfer timed out");
       return false;
     }
     // If the target received TimeoutNow, the target may still win. The newer epoch would then make
     // this leader step down.
     coverage_mark(coverage_point::leadership_transfer_aborted);
-    s.transfer.reset();
-    self->node().ports.log->write(self->group().partition_event_severity(),
-                                  self->name_of(target) + " did not take over " +
-                                      self->group().name + " in time: " + self->node().name +
-                                      " remains the leader");
+    attempt_.reset();
+    self_->node().ports.log->write(self_->group().partition_event_severity(),
+                                   self_->name_of(target) + " did not take over " +
+                                       self_->group().name + " in time: " + self_->node().name +
+                                       " remains the leader");
   }
-  if (s.transfer) retry(self);
-  const bool is_stalled = detect_disk_stall(self) && self->configuration().voter_count() > 1;
-  if (is_stalled && !s.transfer) report_disk_stall(self);
-  if (should_yield_for_disk_space(self) || is_stalled) start_to_any(self);
+  if (attempt_) retry();
+  const bool is_stalled = detect_disk_stall() && self_->configuration().voter_count() > 1;
+  if (is_stalled && !attempt_) report_disk_stall(self_, self_->now() - disk_advanced_at_);
+  if (should_yield_for_disk_space(self_) || is_stalled) start_to_any();
   return true;
 }
 
-}  // namespace understudy::leadership_transfer
+void leadership_transfer::discount_local_pause(duration pause) {
+  disk_advanced_at_ = std::min(self_->now(), disk_advanced_at_ + pause);
+  if (attempt_) attempt_->deadline += pause;
+}
 
-namespace understudy {
+void leadership_transfer::restart_disk_stall_timeout() {
+  disk_advanced_at_ = self_->now();
+}
 
 void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
                          const sender& to) {

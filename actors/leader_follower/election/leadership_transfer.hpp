@@ -17,25 +17,10 @@
 #include "messages/handlers.hpp"
 #include "runtime/ports/clock.hpp"
 
+#include <optional>
 #include <string>
 
 namespace understudy {
-
-/// A leadership transfer in progress.
-struct transfer_attempt {
-  node_id target;  ///< The requested new leader, or none if any follower will do.
-  time_point deadline;
-  /// The follower that was told to start an election (TimeoutNow), or none so far.
-  node_id successor;
-  bool pinned = false;  ///< True if an operator requested the leadership transfer.
-};
-
-/// The progress of the leader's own disk, used to detect a stalled disk.
-struct disk_progress {
-  /// The highest log index on the leader's disk at the last check for a stall.
-  log_index durable_index;
-  time_point advanced_at;  ///< When the disk last made progress or had no pending writes.
-};
 
 /// Replies to a request for a leadership transfer. `reason` explains why the request was rejected,
 /// and is empty if the leadership transfer has started.
@@ -44,21 +29,55 @@ void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string
 /// Returns the handler with which all roles except the leader reject a TransferRequest.
 typed_handler transfer_rejection_handler(role_base* self);
 
-namespace leadership_transfer {
+class leadership_transfer {
+ public:
+  explicit leadership_transfer(leader_actor* self) : self_(self) {}
 
-/// Starts a leadership transfer to any follower that has the whole log. The leader steps down if no
-/// follower takes over in time.
-void start_to_any(leader_actor* self);
-/// Starts a leadership transfer to `target`. Returns an empty string if the transfer has started,
-/// and otherwise the reason for the rejection. `pinned` is true if an operator chose `target`.
-std::string start_to(leader_actor* self, node_id target, bool pinned);
-/// Continues a pending leadership transfer: once a suitable follower has the whole log, tells that
-/// follower to start an election (TimeoutNow). Call after each append reply.
-void resume(leader_actor* self);
-/// Retries or times out a pending leadership transfer. Also starts a leadership transfer if the
-/// leader's disk is full or stalled. Call on every heartbeat. Returns false if the leader has
-/// stepped down.
-bool tick(leader_actor* self);
+  /// Starts a leadership transfer to any follower that has the whole log. The leader steps down if
+  /// no follower takes over in time.
+  void start_to_any();
+  /// Starts a leadership transfer to `target`. Returns an empty string if the transfer has started,
+  /// and otherwise the reason for the rejection. `pinned` is true if an operator chose `target`.
+  std::string start_to(node_id target, bool pinned);
+  /// Continues a pending leadership transfer: once a suitable follower has the whole log, tells
+  /// that follower to start an election (TimeoutNow). Call after each append reply.
+  void resume();
+  /// Retries or times out a pending leadership transfer. Also starts a leadership transfer if the
+  /// leader's disk is full or stalled. Call on every heartbeat. Returns false if the leader has
+  /// stepped down.
+  bool tick();
 
-}  // namespace leadership_transfer
+  /// Returns true while a leadership transfer is in progress.
+  bool is_active() const { return attempt_.has_value(); }
+  /// Returns true once the leader has sent TimeoutNow, which voids the read lease. The result stays
+  /// true after an aborted transfer, because the TimeoutNow may arrive late.
+  bool has_revoked_lease() const { return lease_revoked_; }
+
+  /// Extends the timeouts of the transfer and of the disk by `pause`, a pause of the leader.
+  void discount_local_pause(duration pause);
+  /// Treats the leader's disk as having made progress now. Call whenever heartbeats start.
+  void restart_disk_stall_timeout();
+
+ private:
+  struct attempt {
+    node_id target;  ///< The requested new leader, or none if any follower will do.
+    time_point deadline;
+    /// The follower that was told to start an election (TimeoutNow), or none so far.
+    node_id successor;
+    bool pinned = false;  ///< True if an operator requested the leadership transfer.
+  };
+
+  void start(node_id target, duration timeout, bool pinned);
+  void retry();
+  void send_timeout_now();
+  bool detect_disk_stall();
+
+  leader_actor* self_;
+  std::optional<attempt> attempt_;
+  bool lease_revoked_ = false;
+  /// The highest log index on the leader's disk at the last check for a stall.
+  log_index disk_index_;
+  time_point disk_advanced_at_;  ///< When the disk last made progress or had no pending writes.
+};
+
 }  // namespace understudy

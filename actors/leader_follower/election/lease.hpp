@@ -60,20 +60,42 @@ class round_send_times {
 /// The leader's heartbeat rounds. Each heartbeat broadcast starts a numbered round, and followers
 /// echo the number. A round acknowledged by a majority is "confirmed", which proves that the node
 /// was still leader when the round was sent (Raft thesis, 6.4).
-struct heartbeat_rounds {
-  std::uint64_t last_sent = 0;  ///< The number of the newest heartbeat broadcast.
-  /// The number of the newest heartbeat broadcast that a majority acknowledged.
-  std::uint64_t confirmed = 0;
-  /// The number of the first heartbeat broadcast after the leader's process was last paused.
-  /// Another leader may have been elected during the pause.
-  std::uint64_t first_after_pause = 0;
-  time_point last_sent_at;  ///< When the round `last_sent` was sent.
-  round_send_times send_times;
-  /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.
-  bool requested = false;
-  /// True once the leader has told a successor to start an election (TimeoutNow), which voids the
-  /// read lease for this epoch.
-  bool lease_revoked = false;
+class heartbeat_rounds {
+ public:
+  /// A gap of more than `election_timeout` between two rounds counts as a pause of the leader.
+  heartbeat_rounds(time_point now, duration election_timeout)
+      : election_timeout_(election_timeout), last_sent_at_(now) {}
+
+  std::uint64_t last_sent() const { return last_sent_; }  ///< Returns the newest round, or 0.
+  std::uint64_t confirmed() const { return confirmed_; }  ///< Returns the newest confirmed round.
+  /// Returns a lower bound on the send time of `round`, or nullopt if the round is too old.
+  std::optional<time_point> sent_at(std::uint64_t round) const {
+    return send_times_.sent_at(round);
+  }
+  /// Returns true if the leader was paused and no round has been confirmed since the pause. Another
+  /// leader may have been elected during the pause.
+  bool is_unconfirmed_after_pause(time_point now) const {
+    return was_paused(now) || confirmed_ < first_after_pause_;
+  }
+
+  void start_round(time_point now) {
+    ++last_sent_;
+    if (was_paused(now)) first_after_pause_ = last_sent_;
+    last_sent_at_ = now;
+    send_times_.record(last_sent_, now);
+  }
+  /// Records the newest round that a majority of the current voters has acknowledged.
+  void confirm(std::uint64_t round) { confirmed_ = round; }
+
+ private:
+  bool was_paused(time_point now) const { return now - last_sent_at_ > election_timeout_; }
+
+  duration election_timeout_;
+  std::uint64_t last_sent_ = 0;
+  std::uint64_t confirmed_ = 0;
+  std::uint64_t first_after_pause_ = 0;  ///< The first round after the leader was last paused.
+  time_point last_sent_at_;
+  round_send_times send_times_;
 };
 
 }  // namespace understudy

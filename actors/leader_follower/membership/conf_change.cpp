@@ -2,6 +2,7 @@
 
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
+#include "actors/leader_follower/replication/replicator.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
 #include "runtime/coverage.hpp"
 
@@ -9,13 +10,12 @@
 
 #include "messages/members.capnp.h"
 
-namespace understudy::conf_change {
+namespace understudy {
 
 namespace {
 
-using outcome = message::ConfChangeReply::Outcome;
-
-outcome outcome_of(conf_change_verdict verdict) {
+message::ConfChangeReply::Outcome outcome_of_verdict(conf_change_verdict verdict) {
+  using outcome = message::ConfChangeReply::Outcome;
   switch (verdict) {
     case conf_change_verdict::propose:
     case conf_change_verdict::already_applied: return outcome::DONE;
@@ -26,7 +26,8 @@ outcome outcome_of(conf_change_verdict verdict) {
   return outcome::RETRY_LATER;
 }
 
-conf_change_context make_context(leader_actor* self, const conf_change_request& request) {
+conf_change_context make_conf_change_context(leader_actor* self,
+                                             const conf_change_request& request) {
   const auto& s = self->state;
   conf_change_context context;
   context.leader = self->node().id;
@@ -48,7 +49,7 @@ conf_change_context make_context(leader_actor* self, const conf_change_request& 
   return context;
 }
 
-void mark_coverage(conf_change_verdict verdict, conf_change_action action) {
+void mark_verdict_coverage(conf_change_verdict verdict, conf_change_action action) {
   if (verdict == conf_change_verdict::retry_later)
     coverage_mark(coverage_point::conf_change_deferred);
   if (verdict == conf_change_verdict::rejected) coverage_mark(coverage_point::conf_change_rejected);
@@ -58,9 +59,7 @@ void mark_coverage(conf_change_verdict verdict, conf_change_action action) {
                                                         : coverage_point::member_removed);
 }
 
-}  // namespace
-
-conf_change_request read_request(const frame& msg, const sender& from) {
+conf_change_request read_conf_change(const frame& msg, const sender& from) {
   opened_frame opened{msg};
   const auto body = opened.body<message::ConfChangeRequest>();
   conf_change_request parsed{{}, body.getNonce(), from.reply_address(), 0, {}};
@@ -74,40 +73,21 @@ conf_change_request read_request(const frame& msg, const sender& from) {
   return parsed;
 }
 
-conf_change_decision evaluate(leader_actor* self, const conf_change_request& request) {
-  conf_change_decision decision;
-  if (!request.change)
-    decision = {conf_change_verdict::rejected,
-                "the leader runs an older version that does not support this change: upgrade the "
-                "leader first",
-                {}};
-  else if (self->state.transfer)
-    decision = {conf_change_verdict::retry_later, "a leadership transfer is in progress", {}};
-  else if (self->state.conf_changes.pending && request.round == 0)
-    decision = {conf_change_verdict::retry_later, "another membership change is in progress", {}};
-  else if (self->log().is_full())
-    decision = {
-        conf_change_verdict::rejected, "no space left on the leader's disk, free some space", {}};
-  else
-    decision = rules::check_conf_change(self->configuration(), *request.change,
-                                        make_context(self, request));
-  if (request.change && !needs_confirmation(self, request, decision))
-    mark_coverage(decision.verdict, request.change->action);
-  return decision;
-}
-
-frame make_reply(leader_actor* self, const conf_change_request& request,
-                 const conf_change_decision& decision) {
+frame make_conf_change_reply(leader_actor* self, const conf_change_request& request,
+                             const conf_change_decision& decision) {
   return make_frame<message::ConfChangeReply>(
       {0, {self->node().id, self->group().replica}, request.from.actor, self->epoch()},
       [&](message::ConfChangeReply::Builder reply) {
         reply.setNonce(request.nonce);
-        reply.setOutcome(outcome_of(decision.verdict));
+        reply.setOutcome(outcome_of_verdict(decision.verdict));
         reply.setText(decision.text);
       },
       32);
 }
 
+/// Returns true if the membership change alters the number of voters and the voters have not yet
+/// confirmed that they are alive. Recent contact is not enough: a voter may have lost its disk
+/// since then. Without an available majority of the new voters, the group might never commit again.
 bool needs_confirmation(leader_actor* self, const conf_change_request& request,
                         const conf_change_decision& decision) {
   if (decision.verdict != conf_change_verdict::propose || request.round > 0) return false;
@@ -115,39 +95,87 @@ bool needs_confirmation(leader_actor* self, const conf_change_request& request,
          self->configuration().voter_count();
 }
 
-void await_confirmation(leader_actor* self, conf_change_request request) {
-  auto& s = self->state;
-  request.round = s.rounds.last_sent + 1;
-  request.deadline = self->now() + 2 * self->node().timing.election_timeout_min;
-  s.conf_changes.pending = std::move(request);
+}  // namespace
+
+conf_changer::conf_changer(leader_actor* self) : self_(self) {
+  const auto index = self->configuration().index();
+  if (index <= self->store().commit) reported_index_ = index;
 }
 
-std::optional<conf_change_request> take_confirmed(leader_actor* self) {
-  auto& pending = self->state.conf_changes.pending;
-  if (!pending) return std::nullopt;
-  const auto target = node_id_of(pending->change->name);
+void conf_changer::handle_request(const frame& msg, const sender& from) {
+  process(read_conf_change(msg, from));
+}
+
+/// Decides whether the leader can propose the requested membership change. If `request.round` is
+/// set, only followers that have acknowledged the heartbeat with that number count as reachable.
+conf_change_decision conf_changer::evaluate(const conf_change_request& request) const {
+  if (!request.change)
+    return {conf_change_verdict::rejected,
+            "the leader runs an older version that does not support this change: upgrade the "
+            "leader first",
+            {}};
+  if (self_->state.transfer.is_active())
+    return {conf_change_verdict::retry_later, "a leadership transfer is in progress", {}};
+  if (pending_ && request.round == 0)
+    return {conf_change_verdict::retry_later, "another membership change is in progress", {}};
+  if (self_->log().is_full())
+    return {
+        conf_change_verdict::rejected, "no space left on the leader's disk, free some space", {}};
+  return rules::check_conf_change(self_->configuration(), *request.change,
+                                  make_conf_change_context(self_, request));
+}
+
+void conf_changer::process(conf_change_request request) {
+  auto& s = self_->state;
+  const auto decision = evaluate(request);
+  if (needs_confirmation(self_, request, decision)) {
+    request.round = s.rounds.last_sent() + 1;
+    request.deadline = self_->now() + 2 * self_->node().timing.election_timeout_min;
+    pending_ = std::move(request);
+    return replicator::broadcast_heartbeat(self_);
+  }
+  if (request.change) mark_verdict_coverage(decision.verdict, request.change->action);
+  const auto reply_frame = make_conf_change_reply(self_, request, decision);
+  if (decision.verdict == conf_change_verdict::propose) {
+    s.pipeline.propose_batch();
+    entry_content content;
+    content.members = decision.new_members;
+    s.pipeline.propose(std::move(content));
+  }
+  if (outcome_of_verdict(decision.verdict) == message::ConfChangeReply::Outcome::DONE) {
+    const auto index = std::max(self_->configuration().index(), s.epoch_start_index);
+    return s.pipeline.enqueue_reply(
+        {index, 0, request.from, {reply_frame}, acknowledgement::quorum});
+  }
+  (void)self_->node().send(request.from.node, reply_frame);
+  if (decision.verdict == conf_change_verdict::transfer_leadership) s.transfer.start_to_any();
+}
+
+void conf_changer::resume() {
+  if (!pending_) return;
+  const auto target = node_id_of(pending_->change->name);
   const auto has_confirmed = [&](const tracked_follower& f) {
     const bool remains_voter =
-        f.node == target ? pending->change->action == conf_change_action::promote : f.is_voter();
-    return !remains_voter || f.contact.round() >= pending->round;
+        f.node == target ? pending_->change->action == conf_change_action::promote : f.is_voter();
+    return !remains_voter || f.contact.round() >= pending_->round;
   };
-  if (!std::ranges::all_of(self->state.followers, has_confirmed) && self->now() < pending->deadline)
-    return std::nullopt;
-  return std::exchange(pending, std::nullopt);
+  if (std::ranges::all_of(self_->state.followers, has_confirmed) ||
+      self_->now() >= pending_->deadline)
+    process(*std::exchange(pending_, std::nullopt));
 }
 
-void apply_configuration(leader_actor* self) {
-  auto& s = self->state;
-  const auto& current = self->configuration();
+void conf_changer::apply_configuration() {
+  auto& s = self_->state;
+  const auto& current = self_->configuration();
   // A new leader optimistically assumes that the existing followers are caught up and pipelines
   // immediately. A member added later starts in probing mode.
   const follower_progress initial{
       s.epoch_start_index.is_none() ? progress_state::replicating : progress_state::probing,
-      self->log().last_index().next()};
+      self_->log().last_index().next()};
   for (const auto& member : current.members())
-    if (member.node != self->node().id && s.find(member.node) == nullptr)
+    if (member.node != self_->node().id && s.find(member.node) == nullptr)
       s.followers.push_back(
-          {member.node, initial, follower_contact{self->now()}, lag_tracker{s.started_at}});
+          {member.node, initial, follower_contact{self_->now()}, lag_tracker{s.started_at}});
   for (auto& f : s.followers) {
     f.membership = current.find(f.node) == nullptr ? follower_membership::removed
                    : current.is_voter(f.node)      ? follower_membership::voter
@@ -155,37 +183,41 @@ void apply_configuration(leader_actor* self) {
     if (!f.is_removed()) f.witness = current.is_witness(f.node);
     if (!f.is_voter() || f.witness) f.sync.exclude();
   }
-  in_sync::update_gauge(self);
-  self->publish_member_addresses();
+  in_sync::update_gauge(self_);
+  self_->publish_member_addresses();
 }
 
-bool on_commit(leader_actor* self) {
-  auto& s = self->state;
-  const auto& current = self->configuration();
-  if (current.index() > self->store().commit) return false;
-  if (current.index() > s.conf_changes.reported_index) {
-    s.conf_changes.reported_index = current.index();
-    self->node().ports.log->write(
-        self->group().partition_event_severity(),
-        "the members of " + self->group().name + " are " + to_string(current));
+void conf_changer::on_commit() {
+  const auto& current = self_->configuration();
+  if (current.index() > self_->store().commit) return;
+  if (current.index() > reported_index_) {
+    reported_index_ = current.index();
+    self_->node().ports.log->write(
+        self_->group().partition_event_severity(),
+        "the members of " + self_->group().name + " are " + to_string(current));
   }
-  return !current.is_voter(self->node().id);
+  if (current.is_voter(self_->node().id) || std::exchange(self_removed_, true)) return;
+  // Step down after the leader's own removal (Raft thesis, 4.2.2). A final heartbeat carries the
+  // commit index to the remaining members, which then elect a new leader.
+  replicator::broadcast_heartbeat(self_);
+  self_->defer(
+      [this] { self_->transition_to(role::follower, "this node was removed from the group"); });
 }
 
-void erase_removed_followers(leader_actor* self, duration timeout) {
-  auto& s = self->state;
-  const auto removal_index = self->configuration().index();
-  if (removal_index > self->store().commit) return;
+void conf_changer::erase_removed_followers(duration timeout) {
+  auto& s = self_->state;
+  const auto removal_index = self_->configuration().index();
+  if (removal_index > self_->store().commit) return;
   std::erase_if(s.followers, [&](tracked_follower& f) {
     if (!f.is_removed()) return false;
     const bool is_done = f.membership == follower_membership::removal_sent ||
-                         self->now() - f.contact.silent_since() > timeout;
+                         self_->now() - f.contact.silent_since() > timeout;
     if (is_done)
-      snapshot_sender::cancel(self, f.node);
+      snapshot_sender::cancel(self_, f.node);
     else if (f.progress.match() >= removal_index)
       f.membership = follower_membership::removal_sent;
     return is_done;
   });
 }
 
-}  // namespace understudy::conf_change
+}  // namespace understudy

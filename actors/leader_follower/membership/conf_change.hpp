@@ -32,48 +32,42 @@ struct conf_change_request {
   time_point deadline;
 };
 
-/// The leader's state for membership changes.
-struct conf_change_state {
+class conf_changer {
+ public:
+  explicit conf_changer(leader_actor* self);
+
+  /// Evaluates a ConfChangeRequest frame and proposes the change if allowed. If the change is
+  /// already in effect, the reply still waits until the configuration is committed and the
+  /// leadership is confirmed.
+  void handle_request(const frame& msg, const sender& from);
+  /// Continues a change that waits for a proof of liveness, once all voters of the new
+  /// configuration have acknowledged the awaited heartbeat or the request's deadline has passed.
+  void resume();
+
+  /// Updates the leader's follower list to match the current configuration. Call after each
+  /// configuration change.
+  void apply_configuration();
+  /// Reports a newly committed membership in the diagnostic log, and steps down if this leader is
+  /// no longer a voter. Call after the commit index advances.
+  void on_commit();
+  /// Stops tracking removed followers that have been sent the commit of the removal or have been
+  /// unreachable for `timeout`. Call on every heartbeat.
+  void erase_removed_followers(duration timeout);
+
+  /// Returns true if no change waits for the voters and the leader has not been removed.
+  bool is_idle() const { return !pending_ && !self_removed_; }
+
+ private:
+  void process(conf_change_request request);
+  conf_change_decision evaluate(const conf_change_request& request) const;
+
+  leader_actor* self_;
   /// A change of the voter set that is waiting for the voters to acknowledge a heartbeat.
-  std::optional<conf_change_request> pending;
+  std::optional<conf_change_request> pending_;
   /// The Raft log index of the newest committed membership that has been reported in the diagnostic
   /// log.
-  log_index reported_index;
-  bool self_removed = false;  ///< True once the leader's own removal is committed.
+  log_index reported_index_;
+  bool self_removed_ = false;  ///< True once the leader's own removal is committed.
 };
 
-namespace conf_change {
-
-/// Decodes a ConfChangeRequest frame.
-conf_change_request read_request(const frame& msg, const sender& from);
-/// Decides whether the leader can propose the requested membership change. If `request.round` is
-/// set, only followers that have acknowledged the heartbeat with that number count as reachable.
-conf_change_decision evaluate(leader_actor* self, const conf_change_request& request);
-frame make_reply(leader_actor* self, const conf_change_request& request,
-                 const conf_change_decision& decision);
-
-/// Returns true if the membership change alters the number of voters and the voters have not yet
-/// confirmed that they are alive. Recent contact is not enough: a voter may have lost its disk
-/// since then. Without an available majority of the new voters, the group might never commit again.
-bool needs_confirmation(leader_actor* self, const conf_change_request& request,
-                        const conf_change_decision& decision);
-/// Holds a membership change request until the voters have acknowledged the next heartbeat, which
-/// proves that they are alive.
-void await_confirmation(leader_actor* self, conf_change_request request);
-/// Removes and returns the membership change request held by await_confirmation(), once all voters
-/// of the new configuration have acknowledged the awaited heartbeat or the request's deadline has
-/// passed. Otherwise returns nullopt.
-std::optional<conf_change_request> take_confirmed(leader_actor* self);
-
-/// Updates the leader's follower list to match the current configuration. Call after each
-/// configuration change.
-void apply_configuration(leader_actor* self);
-/// Reports a newly committed membership in the diagnostic log. Call after the commit index
-/// advances. Returns true if this leader is no longer a voter in the committed membership.
-bool on_commit(leader_actor* self);
-/// Stops tracking removed followers that have been sent the commit of the removal or have been
-/// unreachable for `timeout`. Call on every heartbeat.
-void erase_removed_followers(leader_actor* self, duration timeout);
-
-}  // namespace conf_change
 }  // namespace understudy

@@ -17,35 +17,31 @@
 
 namespace understudy {
 
-struct candidate_state;
-struct leader_state;
+class quorum_loss_detector {
+ public:
+  /// Replaces the set of voters that have lost their data and not yet caught up, and checks whether
+  /// the set is a majority. The leader calls this function on every heartbeat.
+  void set_recovering(const role_base& self, std::set<node_id> voters);
 
-/// What a leader or candidate tracks to detect that a majority of the voters have lost their data.
-struct quorum_loss_state {
-  /// True once the candidate has asked the voters whether they have lost data.
-  bool polled = false;
-  std::set<node_id> responded;    ///< Voters that replied to the candidate's latest poll.
-  std::set<node_id> unreachable;  ///< Voters that did not reply to the candidate's previous poll.
-  std::set<node_id> recovering;   ///< Voters that lost data and do not count toward quorums.
-  std::optional<time_point> lost_since;  ///< When the voters that lost data became a majority.
+  /// Requests the recovery state of all voters, from the third election `attempt` onward. The
+  /// candidate calls this function on every attempt.
+  void poll_voters(role_base& self, std::uint64_t attempt);
+  void handle_reply(const role_base& self, message::RecoveryStateReply::Reader reply,
+                    const sender& from);
+
+  /// Returns the reason why the group has no quorum, or an empty string if the reason is unknown.
+  std::string reason(const role_base& self) const;
+
+ private:
+  void evaluate(const role_base& self);
+
+  bool polled_ = false;          ///< True once the candidate has asked the voters for their state.
+  std::set<node_id> responded_;  ///< Voters that replied to the candidate's latest poll.
+  std::set<node_id> unreachable_;  ///< Voters that did not reply to the candidate's previous poll.
+  std::set<node_id> recovering_;   ///< Voters that lost data and do not count toward quorums.
+  std::optional<time_point> lost_since_;  ///< When the voters that lost data became a majority.
   /// The text that reported the quorum loss to the operator, or empty if none was reported.
-  std::string reason;
+  std::string reason_;
 };
 
-namespace quorum_loss_detector {
-
-/// Checks whether a majority of the voters have lost their data and not yet caught up. The leader
-/// calls this function on every heartbeat.
-void tick(role_actor<leader_state>* self);
-
-/// Requests the recovery state of all voters, from the third election attempt onward. The candidate
-/// calls this function on every attempt.
-void poll_voters(role_actor<candidate_state>* self);
-void handle_reply(role_actor<candidate_state>* self, message::RecoveryStateReply::Reader reply,
-                  const sender& from);
-/// Returns the reason why the candidate cannot win an election, or an empty string if the reason is
-/// unknown.
-std::string no_leader_reason(const role_actor<candidate_state>& self);
-
-}  // namespace quorum_loss_detector
 }  // namespace understudy

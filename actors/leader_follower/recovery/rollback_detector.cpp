@@ -108,16 +108,13 @@ std::vector<durable_position> positions_from_progress(const leader_actor& self) 
 }
 
 void tick(leader_actor* self) {
-  if (self->state.transfer || self->log().is_full() || self->state.followers.empty()) return;
+  if (self->state.transfer.is_active() || self->log().is_full() || self->state.followers.empty())
+    return;
   if (new_marks(*self).empty()) return;
-  auto& batch = *self->state.batch;
-  // The marks must know the index of their own entry.
-  if (!batch.empty()) commit_pipeline::propose(self, batch.seal());
+  self->state.pipeline.propose_batch();  // The marks must know the index of their own entry.
   entry_content content;
-  content.created_ms = self->group_time_ms();
-  content.leader = self->node().id;
   content.marks = new_marks(*self);
-  commit_pipeline::propose(self, content);
+  self->state.pipeline.propose(std::move(content));
 }
 
 bool check_local_disk(follower_actor* self,

@@ -21,74 +21,77 @@
 
 namespace understudy {
 
-namespace commit_pipeline {
+class commit_pipeline {
+ public:
+  explicit commit_pipeline(leader_actor* self) : self_(self) {}
 
-/// Appends an entry to the leader's log without sending the entry yet. The local disk write runs in
-/// parallel with replication (Raft thesis, 10.2.1).
-void append(leader_actor* self, const entry_content& content);
-/// Appends an entry, applies any membership change in the entry and sends the entry to the
-/// followers immediately.
-void propose(leader_actor* self, const entry_content& content);
+  /// Appends the batch of executed requests, which must not be empty, to the leader's log without
+  /// sending the entry yet. The local disk write runs in parallel with replication (Raft thesis,
+  /// 10.2.1).
+  void append_batch();
+  /// Appends the batch of executed requests, if there is one, and sends the entry immediately. Call
+  /// before propose(), because the batch has already reserved the next log index.
+  void propose_batch();
+  /// Appends an entry that the leader itself creates, applies any membership change in the entry
+  /// and sends the entry immediately. Sets the entry's creation time and leader.
+  void propose(entry_content content);
+  /// Sends the followers all appended log entries, including the entries that were held back.
+  void release_entries();
+  /// Returns the index up to which entries may be sent to the followers.
+  log_index released_index() const { return linger_.released_index; }
 
-/// Commits and applies the entries that are durable on a majority, then sends the replies that have
-/// become ready.
-void advance_commit(leader_actor* self);
-/// Sends the queued replies whose acknowledgement conditions are met.
-void release_replies(leader_actor* self);
+  /// Appends the batch of executed requests to the log, unless group commit waits for more
+  /// requests, and advances the commit index. First sends a heartbeat if reads are waiting for a
+  /// confirmation of the leadership.
+  void flush();
+  /// Schedules flush() to run after the messages that are already queued for the actor.
+  void schedule_flush();
+  /// Commits and applies the entries that are durable on a majority, then sends the replies that
+  /// have become ready.
+  void advance_commit();
 
-/// Appends the batch of executed requests to the log, unless group commit waits for more requests,
-/// and advances the commit index. First sends a heartbeat if reads are waiting for a confirmation
-/// of the leadership.
-void flush_batch(leader_actor* self);
-/// Schedules flush_batch() to run after the messages that are already queued for the actor.
-void schedule_flush(leader_actor* self);
+  /// Sends `reply` to the client once the request's data is as durable as the acknowledgement mode
+  /// requires (commit_rules.hpp).
+  void enqueue_reply(pending_reply reply);
+  /// Sends the queued replies whose acknowledgement conditions are met.
+  void release_replies();
 
-/// Sends `reply` to the client once the request's data is as durable as the acknowledgement mode
-/// requires (commit_rules.hpp).
-void enqueue_reply(leader_actor* self, pending_reply reply);
+  /// Returns the limits for executing further requests, based on the size of the uncommitted log
+  /// entries and the free disk space.
+  batch_limits current_limits() const;
+  /// Returns true if no request waits to be appended, confirmed or answered.
+  bool is_idle() const;
 
-/// Returns the limits for executing further requests, based on the size of the uncommitted log
-/// entries and the free disk space.
-batch_limits current_limits(leader_actor* self);
+ private:
+  /// The group commit state, which determines when the leader stops collecting requests and appends
+  /// the requests to the log.
+  struct flush_state {
+    bool scheduled = false;     ///< True if flush() will run after the actor's queued messages.
+    bool timer_armed = false;   ///< True while the group commit timer is pending.
+    time_point last_append_at;  ///< When the leader last appended an entry.
+  };
+  /// The entries that the leader is holding back to send several entries in one append request.
+  struct linger_state {
+    log_index released_index;  ///< Entries up to this index may be sent to the followers.
+    std::size_t bytes = 0;     ///< Total size of the entries after `released_index`.
+    time_point released_at;    ///< When `released_index` last advanced.
+    bool timer_armed = false;  ///< True while the timer that releases the entries is pending.
+  };
 
-}  // namespace commit_pipeline
+  void append(const entry_content& content);
+  bool can_append_batch();
+  bool defer_for_group_commit();
+  void release_entries_if_due();
 
-/// The group commit state, which determines when the leader stops collecting requests and appends
-/// them to the log.
-struct flush_state {
-  bool scheduled = false;     ///< True if flush_batch() will run after the actor's queued messages.
-  bool timer_armed = false;   ///< True while the group commit timer is pending.
-  time_point last_append_at;  ///< When the leader last appended an entry.
+  leader_actor* self_;
+  flush_state flush_;
+  linger_state linger_;
+  /// The index and the size in bytes of each entry that this leader has not yet committed.
+  std::deque<std::pair<log_index, std::size_t>> backlog_;
+  std::size_t backlog_bytes_ = 0;
+  reply_queue replies_;
+  /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.
+  bool heartbeat_requested_ = false;
 };
 
-/// The entries that this leader has appended but not yet committed.
-struct commit_backlog {
-  /// Index and size in bytes of each entry.
-  std::deque<std::pair<log_index, std::size_t>> entries;
-  std::size_t bytes = 0;
-};
-
-/// Tracks the entries that the leader is holding back to send several entries in one append
-/// request.
-struct linger_state {
-  log_index released_index;  ///< Entries up to this index may be sent to the followers.
-  std::size_t bytes = 0;     ///< Total size of the entries after `released_index`.
-  /// When the leader last allowed held-back log entries to be sent, by advancing `released_index`.
-  time_point last_sent_at;
-  /// True while the timer that sends the held-back log entries is pending.
-  bool timer_armed = false;
-};
-
-/// Decides when the leader sends new entries: immediately if a client is waiting for replication,
-/// otherwise after a short linger period that combines several entries.
-namespace append_linger {
-
-/// Sends the followers all appended log entries, including entries that were held back for
-/// batching.
-void flush(leader_actor* self);
-/// Calls flush() if the log entries held back for batching are due to be sent, and otherwise starts
-/// a timer for sending them. Call after each batch of requests.
-void flush_if_due(leader_actor* self);
-
-}  // namespace append_linger
 }  // namespace understudy

@@ -25,46 +25,54 @@
 #include "messages/handlers.hpp"
 #include "runtime/cluster/node_status.hpp"
 
-#include <functional>
 #include <vector>
 
 namespace understudy {
 
-/// The leader's progress toward quiescing an idle group.
-struct quiescence_state {
-  unsigned idle_heartbeats = 0;  ///< Number of consecutive idle heartbeat intervals.
-  /// The number of the first heartbeat that proposed to stop heartbeats because the group is idle,
-  /// or 0 if the leader is not proposing this.
-  std::uint64_t request_round = 0;
-  bool quiescent = false;  ///< True if all followers have agreed and heartbeats have stopped.
+class quiescence {
+ public:
+  explicit quiescence(leader_actor* self) : self_(self) {}
+
+  /// Subscribes the leader to the heartbeat monitor if the group can quiesce. Call when the leader
+  /// role starts.
+  void subscribe();
+
+  /// Advances the protocol by which an idle group agrees to stop heartbeats. Call before sending
+  /// each periodic heartbeat. Returns true if all followers have agreed, in which case the caller
+  /// must stop sending heartbeats.
+  bool try_quiesce();
+  /// Marks the group as active by resetting the count of idle heartbeat intervals. If heartbeats
+  /// had stopped, resumes the heartbeats immediately.
+  void unquiesce();
+
+  /// Resumes stopped heartbeats if a follower, replying to heartbeat number `round`, has not
+  /// `agreed` to quiesce.
+  void on_append_reply(bool agreed, std::uint64_t round);
+  /// Handles a node status change from the heartbeat monitor. If the node hosts a follower, marks
+  /// the group as active, which resumes stopped heartbeats.
+  void on_node_status(const node_status_changed& change);
+  /// Wraps every message handler of the leader, except the AppendReply handler, to first call
+  /// unquiesce().
+  dispatch_table unquiescing_handlers(std::vector<typed_handler> handlers);
+
+  /// Returns true if heartbeats must carry the `quiesce` flag.
+  bool is_requested() const { return phase_ != phase::active; }
+  bool is_quiescent() const { return phase_ == phase::quiescent; }
+
+ private:
+  enum class phase : unsigned char {
+    active,     ///< The leader counts idle heartbeat intervals.
+    requested,  ///< The leader asks the followers to agree.
+    quiescent,  ///< All followers have agreed, and heartbeats have stopped.
+  };
+
+  /// Returns to the phase `active` with no idle intervals.
+  void reset() { *this = quiescence{self_}; }
+
+  leader_actor* self_;
+  phase phase_ = phase::active;
+  unsigned idle_heartbeats_ = 0;     ///< Number of consecutive idle heartbeat intervals.
+  std::uint64_t request_round_ = 0;  ///< The first heartbeat round with the `quiesce` flag.
 };
 
-namespace quiescence {
-
-/// Subscribes the leader to the heartbeat monitor if the group can quiesce. Call when the leader
-/// role starts.
-void subscribe(leader_actor* self);
-
-/// Advances the protocol by which an idle group agrees to stop heartbeats. Call before sending each
-/// periodic heartbeat. Returns true if all followers have agreed, in which case the caller must
-/// stop sending heartbeats.
-bool try_quiesce(leader_actor* self);
-
-/// Records whether the follower `from`, replying to heartbeat number `round`, agreed that the idle
-/// group may stop heartbeats.
-void on_append_reply(leader_actor* self, bool agreed, std::uint64_t round);
-
-/// Marks the group as active by resetting the count of idle heartbeat intervals. If heartbeats had
-/// stopped, resumes them immediately.
-void unquiesce(leader_actor* self);
-
-/// Handles a node status change from the heartbeat monitor. If the node hosts a follower, marks the
-/// group as active, which resumes stopped heartbeats.
-void on_node_status(leader_actor* self, const node_status_changed& change);
-
-/// Wraps every message handler of the leader, except the AppendReply handler, to first call
-/// unquiesce(), which resumes the heartbeats of an idle group.
-dispatch_table unquiescing_handlers(leader_actor* self, std::vector<typed_handler> handlers);
-
-}  // namespace quiescence
 }  // namespace understudy

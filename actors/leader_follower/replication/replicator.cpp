@@ -97,8 +97,8 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
         body.setPreviousIndex(previous.value);
         body.setPreviousEpoch(previous_epoch->value);
         body.setCommit(self->store().commit.value);
-        body.setRound(self->state.rounds.last_sent);
-        body.setQuiesce(self->state.quiescence.request_round != 0 && entries.empty());
+        body.setRound(self->state.rounds.last_sent());
+        body.setQuiesce(self->state.quiescence.is_requested() && entries.empty());
         body.setWitness(follower.witness);
         body.setTimeMillis(self->group_time_ms());
         if (entries.empty())
@@ -171,7 +171,7 @@ void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
 }  // namespace
 
 void send_missing_entries(leader_actor* self) {
-  const auto released = self->state.linger.released_index;
+  const auto released = self->state.pipeline.released_index();
   const auto limit = std::min(released, unelectable_send_limit(self));
   encoded_append for_electable;
   encoded_append for_unelectable;
@@ -186,17 +186,9 @@ void send_missing_entries(leader_actor* self) {
   }
 }
 
-bool was_paused(leader_actor* self) {
-  return self->now() - self->state.rounds.last_sent_at >
-         duration{self->node().timing.election_timeout_min};
-}
-
 void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
   auto& s = self->state;
-  ++s.rounds.last_sent;
-  if (was_paused(self)) s.rounds.first_after_pause = s.rounds.last_sent;
-  s.rounds.last_sent_at = self->now();
-  s.rounds.send_times.record(s.rounds.last_sent, s.rounds.last_sent_at);
+  s.rounds.start_round(self->now());
   // Encode separate heartbeats for witnesses and full replicas. A full replica that received the
   // witness flag would permanently turn into a witness.
   std::array<encoded_append, 2> in_order;
@@ -252,9 +244,9 @@ bool record_disk(tracked_follower& follower, message::AppendReply::Reader reply)
 /// times are measured from when the leader sent the round.
 void record_round(leader_actor* self, tracked_follower& follower,
                   message::AppendReply::Reader reply) {
-  if (reply.getRound() > self->state.rounds.last_sent)
+  if (reply.getRound() > self->state.rounds.last_sent())
     return;  // Ignore a round that the leader has not sent yet.
-  const auto sent_at = self->state.rounds.send_times.sent_at(reply.getRound());
+  const auto sent_at = self->state.rounds.sent_at(reply.getRound());
   follower.contact.on_round_acknowledged(reply.getRound(), sent_at);
   if (!sent_at || reply.getLeaseGrantMicros() == 0) return;
   const duration grant = std::chrono::microseconds{reply.getLeaseGrantMicros()};
@@ -298,7 +290,7 @@ void maybe_admit(leader_actor* self, tracked_follower& follower,
   const auto& barrier = follower.disk.admission();
   if (!barrier)
     return follower.disk.on_admission_requested(
-        {self->state.rounds.last_sent + 1, self->log().last_index()});
+        {self->state.rounds.last_sent() + 1, self->log().last_index()});
   const bool confirmed =
       skips_confirmation ||
       (is_round_confirmed_by(self, self->configuration(), barrier->round) &&
@@ -360,13 +352,13 @@ std::optional<log_index> committable_index(leader_actor* self) {
 
 std::uint64_t confirmed_round(leader_actor* self) {
   const auto round = [](const tracked_follower& f) { return log_index{f.contact.round()}; };
-  return quorum_value(self, {self->state.rounds.last_sent}, round).value;
+  return quorum_value(self, {self->state.rounds.last_sent()}, round).value;
 }
 
 bool holds_lease(leader_actor* self) {
   const auto& s = self->state;
   if (!self->group().acknowledge.read_lease) return false;
-  if (s.rounds.lease_revoked && !mutant(bug::lease_kept_during_transfer)) return false;
+  if (s.transfer.has_revoked_lease() && !mutant(bug::lease_kept_during_transfer)) return false;
   const auto as_index = [](time_point time) {
     return log_index{static_cast<std::uint64_t>(time.time_since_epoch().count())};
   };
@@ -393,7 +385,8 @@ duration time_since_contact(leader_actor* self, const tracked_follower& follower
 }
 
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
-  if (!self->state.quorum_loss.reason.empty()) status.setReason(self->state.quorum_loss.reason);
+  if (const auto reason = self->state.quorum_loss.reason(*self); !reason.empty())
+    status.setReason(reason);
   const auto last = self->log().last_index().value;
   auto list = status.initReplicas(static_cast<unsigned>(self->state.followers.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
@@ -406,8 +399,8 @@ void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
     list[i].setRecovering(f.disk.is_recovering());
     const auto lag =
         f.sync.lag(std::max(f.contact.last_reply_at(), self->state.started_at), self->now());
-    list[i].setLagMillis(self->state.quiescence.quiescent ? 0
-                                                          : static_cast<std::uint64_t>(lag / 1ms));
+    list[i].setLagMillis(
+        self->state.quiescence.is_quiescent() ? 0 : static_cast<std::uint64_t>(lag / 1ms));
   }
 }
 

@@ -4,7 +4,8 @@
 /// commit index, the newest heartbeat that a majority has acknowledged, and the read lease.
 ///
 /// A follower that has lost data does not count toward quorums. This module lets such a follower
-/// count again after it has caught up. The functions operate on leader_state.
+/// count again after it has caught up. The module has no state of its own: the functions
+/// drive the leader's followers (tracked_follower.hpp) and heartbeat rounds (lease.hpp).
 
 #include "actors/leader_follower/leader.hpp"
 
@@ -36,9 +37,6 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
 std::optional<log_index> committable_index(leader_actor* self);
 /// Returns the newest heartbeat round that a majority has acknowledged.
 std::uint64_t confirmed_round(leader_actor* self);
-/// Returns true if the leader has sent no heartbeat for longer than the minimum election timeout,
-/// so another leader may have been elected.
-bool was_paused(leader_actor* self);
 /// Returns true if the leader holds unexpired lease grants from a majority, so no other leader can
 /// exist. Always returns false if read leases are disabled.
 bool holds_lease(leader_actor* self);

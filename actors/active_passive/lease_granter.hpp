@@ -30,7 +30,6 @@ class lease_granter {
   void set_maintenance(bool enabled);
 
   understudy::epoch highest_epoch() const { return durable_.grant.epoch; }
-  bool in_maintenance() const { return maintenance_; }
 
  private:
   struct grant_request {

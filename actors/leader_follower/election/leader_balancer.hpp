@@ -35,9 +35,8 @@ namespace understudy {
 namespace rules {
 
 constexpr unsigned default_priority = 1;
-constexpr unsigned priority_max = 100;
 
-/// Election priorities from 0 to priority_max. Nodes that are not listed have default_priority.
+/// Election priorities from 0 to 100. Nodes that are not listed have default_priority.
 using priority_map = std::map<node_id, unsigned>;
 
 unsigned priority_of(node_id node, const priority_map& priorities);

@@ -12,8 +12,8 @@ namespace {
 using namespace std::chrono_literals;
 using kind = read_policy::kind;
 
-constexpr read_policy local{.mode = kind::local};
-constexpr read_policy within(duration staleness) {
+const read_policy local{.mode = kind::local};
+read_policy within(duration staleness) {
   return {.mode = kind::bounded, .staleness = staleness};
 }
 

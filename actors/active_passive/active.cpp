@@ -21,8 +21,7 @@ constexpr milliseconds announce_burst_duration{5000};
 
 void schedule_announcement(active_actor* self, std::uint64_t generation, milliseconds delay) {
   self->after(delay, [self, generation] {
-    if (!self->is_exiting() && self->state.announce_generation == generation)
-      self->vip().announce();
+    if (!self->is_ending() && self->state.announce_generation == generation) self->vip().announce();
   });
 }
 
@@ -37,7 +36,7 @@ void start_announce_burst(active_actor* self) {
 
 void announce_periodically(active_actor* self) {
   self->after(self->timing().announce_interval, [self] {
-    if (self->is_exiting()) return;
+    if (self->is_ending()) return;
     self->vip().announce();
     announce_periodically(self);
   });
@@ -55,11 +54,11 @@ bool has_local_fault(active_actor* self) {
 /// hold deadline during the release.
 void release_and_step_down(active_actor* self, role next, std::string reason,
                            bool planned = false) {
-  if (self->is_exiting() || self->state.draining) return;
+  if (self->is_ending() || self->state.draining) return;
   if (planned)
     self->state.draining = true;
   else
-    self->begin_exit();
+    self->begin_ending();
   self->vip().release(self->handle(), [self, next, planned,
                                        reason = std::move(reason)](const status& released) {
     auto& view = self->view();
@@ -87,7 +86,7 @@ void release_and_step_down(active_actor* self, role next, std::string reason,
 /// handlers call this function first. Returns true if the role is ending. A draining node takes no
 /// action here, because the VIP manager removes the addresses at the deadline.
 bool step_down_if_expired(active_actor* self) {
-  if (self->is_exiting() || self->state.draining) return true;
+  if (self->is_ending() || self->state.draining) return true;
   if (self->now() < self->state.held_until) return false;
   release_and_step_down(self, role::passive,
                         self->state.tally ? "no majority renewed the lease in time"
@@ -148,7 +147,7 @@ void hand_over_to(active_actor* self, node_id successor, role next, const std::s
   send_handover(false);
   const auto generation = ++s.handover_generation;
   self->after(self->timing().heartbeat_timeout(), [self, generation, next, reason] {
-    if (self->is_exiting() || self->state.handover_generation != generation) return;
+    if (self->is_ending() || self->state.handover_generation != generation) return;
     self->state.successor = {};
     if (next == role::ineligible) return release_and_step_down(self, next, reason, true);
     check_eligibility(self);  // The conditions may have changed during the handover.
@@ -158,7 +157,7 @@ void hand_over_to(active_actor* self, node_id successor, role next, const std::s
 /// Hands over to the highest-ranked eligible peer. If no peer is eligible, only releases the
 /// addresses.
 void step_down_gracefully(active_actor* self, role next, const std::string& reason) {
-  if (self->is_exiting() || self->state.draining || !self->state.successor.is_none()) return;
+  if (self->is_ending() || self->state.draining || !self->state.successor.is_none()) return;
   const auto successor = self->best_successor();
   if (successor.is_none()) return release_and_step_down(self, next, reason, true);
   hand_over_to(self, successor, next, reason);
@@ -180,7 +179,7 @@ void abort_drain_if_outranked(active_actor* self, node_id from, const peer_view&
   const rules::claim own_claim{self->epoch(), self->group().priority, self->node().id};
   if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at &&
       rules::outranks({peer.epoch, peer.priority, from}, own_claim))
-    self->begin_exit();
+    self->begin_ending();
 }
 
 void check_eligibility(active_actor* self) {
@@ -272,7 +271,7 @@ void on_address_event(active_actor* self, const vip_event& event) {
 
 void acquire_addresses(active_actor* self) {
   self->vip().acquire(self->state.held_until, self->handle(), [self](const status& released) {
-    if (self->is_exiting() || released) return;
+    if (self->is_ending() || released) return;
     self->view().campaign_not_before = self->now() + std::chrono::seconds{1};
     // Another program may have added the addresses to this interface.
     self->view().conflict_probe_done = false;

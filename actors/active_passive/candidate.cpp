@@ -65,7 +65,7 @@ void fence_previous_active(candidate_actor* self) {
                   to_string(self->epoch()));
   self->group().fence({self->group().name, victim, self->epoch(), self->transition_reason()},
                       self->handle(), [self, victim](bool succeeded, const std::string& reason) {
-                        if (self->is_exiting()) return;
+                        if (self->is_ending()) return;
                         if (!succeeded)
                           return abandon_candidacy(self,
                                                    "fencing " + victim + " failed: " + reason);
@@ -125,18 +125,19 @@ caf::behavior candidate(candidate_actor* self) {
       {on<message::LeaseReply>(std::bind_front(on_lease_reply, self)),
        // The active node may choose a candidate as the successor. Defer the Handover to the next
        // role, because this candidacy may be about to fail.
-       on_frame<message::Handover>(
-           [self](const frame& f, const understudy::sender&) { self->defer_to_next_role(f); })}};
+       on_frame<message::Handover>([self](const frame& f, const understudy::sender&) {
+         self->defer_to_next_role(local_message{f});
+       })}};
   auto behavior = self->serve_role(
       {.on_heartbeat = [self](node_id from,
                               const peer_view& peer) { on_heartbeat(self, from, peer); },
        .on_tick = [self](duration lateness) { on_tick(self, lateness); },
        .on_conditions_changed = [self] { check_eligibility(self); },
-       .on_handover = [self] { self->defer_to_next_role(handover_command{}); },
+       .on_handover = [self] { self->defer_to_next_role(local_message{handover_command{}}); },
        .on_address_event = {}},
       std::move(table));
   check_eligibility(self);
-  if (!s.tally && !self->is_exiting()) fence_previous_active(self);
+  if (!s.tally && !self->is_ending()) fence_previous_active(self);
   return behavior;
 }
 

@@ -10,7 +10,7 @@ constexpr std::chrono::seconds conflict_probe_interval{2};
 constexpr std::chrono::milliseconds conflict_probe_timeout{200};
 
 void check_eligibility(ineligible_actor* self) {
-  if (self->is_exiting()) return;
+  if (self->is_ending()) return;
   if (self->view().local.stopping) {
     self->broadcast_heartbeat(true);
     return self->quit();  // The node is shutting down, so no role follows.
@@ -22,12 +22,12 @@ void check_eligibility(ineligible_actor* self) {
 void schedule_conflict_probe(ineligible_actor* self) {
   if (self->view().address_conflict.empty()) return;
   self->after(conflict_probe_interval, [self] {
-    if (self->is_exiting()) return;
+    if (self->is_ending()) return;
     self->vip().probe(conflict_probe_timeout, self->handle(), [self](const auto& holders) {
-      if (self->is_exiting()) return;
+      if (self->is_ending()) return;
       self->view().address_conflict = self->find_address_conflict(holders);
       check_eligibility(self);
-      if (!self->is_exiting()) schedule_conflict_probe(self);
+      if (!self->is_ending()) schedule_conflict_probe(self);
     });
   });
 }
@@ -46,7 +46,7 @@ caf::behavior ineligible(ineligible_actor* self) {
                         .on_handover = {},
                         .on_address_event = {}});
   check_eligibility(self);  // The cause may have cleared during the role change.
-  if (!self->is_exiting()) schedule_conflict_probe(self);
+  if (!self->is_ending()) schedule_conflict_probe(self);
   return behavior;
 }
 

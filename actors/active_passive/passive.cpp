@@ -71,7 +71,7 @@ void schedule_takeover_check(passive_actor* self) {
   const bool blocked = !self->current_active().is_none() || self->state.probing;
   const auto delay_min = blocked ? self->timing().heartbeat : duration{0};
   self->after(std::max(takeover_deadline(self) - self->now(), delay_min), [self, generation] {
-    if (!self->is_exiting() && self->state.timer_generation == generation) check_takeover(self);
+    if (!self->is_ending() && self->state.timer_generation == generation) check_takeover(self);
   });
 }
 
@@ -163,12 +163,12 @@ void probe_for_conflict(passive_actor* self) {
   self->state.probing = true;
   const auto timeout = self->takeover_timing().timeout();
   self->vip().probe(timeout, self->handle(), [self, timeout](const auto& holders) {
-    if (self->is_exiting()) return;
+    if (self->is_ending()) return;
     if (self->find_address_conflict(holders).empty())
       return on_conflict_probe_result(self, holders);
     // The unknown MAC address may be a peer's new address. Wait for the peer's next heartbeats.
     self->after(timeout, [self, holders] {
-      if (!self->is_exiting()) on_conflict_probe_result(self, holders);
+      if (!self->is_ending()) on_conflict_probe_result(self, holders);
     });
   });
 }
@@ -193,7 +193,7 @@ caf::behavior passive(passive_actor* self) {
        .on_conditions_changed =
            [self, check_eligibility] {
              check_eligibility();
-             if (self->is_exiting()) return;
+             if (self->is_ending()) return;
              if (!self->group().selector_name.empty())
                self->broadcast_heartbeat();  // This node may have just been selected.
              schedule_takeover_check(self);
@@ -202,7 +202,7 @@ caf::behavior passive(passive_actor* self) {
        .on_address_event = {}},
       std::move(table));
   check_eligibility();
-  if (self->is_exiting()) return behavior;
+  if (self->is_ending()) return behavior;
   probe_for_conflict(self);
   schedule_takeover_check(self);
   return behavior;

@@ -12,17 +12,16 @@ using std::chrono::microseconds;
 
 role_base::role_base(caf::actor_config& config, role_args args,
                      message::FailoverRole advertised_role)
-    : node_actor(config, args.node),
+    : supervised_role(config, args.node, args.supervisor, args.group->supervisor_key),
       args_(std::move(args)),
       group_(args_.group),
       view_(std::move(*args_.view)),
       advertised_role_(advertised_role) {
   ensure(view_ != nullptr);
-  set_sender_key(group_->supervisor_key);
 }
 
 void role_base::on_exit() {
-  node_actor::on_exit();
+  supervised_role::on_exit();
   callbacks_ = {};
   view_.reset();
   args_ = {};
@@ -133,13 +132,13 @@ void role_base::on_connection_refused(node_id node) {
 }
 
 void role_base::tick() {
-  if (exiting_) return;
+  if (is_ending()) return;
   const auto lateness = now() - next_tick_at_;
   next_tick_at_ = std::max(next_tick_at_ + timing().heartbeat, now());
   after(next_tick_at_ - now(), [this] { tick(); });
   if (callbacks_.on_tick)
     callbacks_.on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
-  if (!exiting_) broadcast_heartbeat();
+  if (!is_ending()) broadcast_heartbeat();
 }
 
 void role_base::report_overlap(node_id rival, const peer_view& peer_state) {
@@ -167,28 +166,13 @@ void role_base::report_overlap(node_id rival, const peer_view& peer_state) {
 void role_base::transition_to(role next, std::string reason,
                               understudy::active_passive::role_handoff next_handoff) {
   if (!view_) return;
-  begin_exit();
   auto box = std::make_shared<std::unique_ptr<group_view>>(std::move(view_));
-  post(args_.supervisor,
-       role_finished{next, std::move(reason), next_handoff, std::move(box), deferred_});
+  hand_over(local_message{role_ended{next, std::move(reason), next_handoff, std::move(box)}});
 }
 
-void role_base::begin_exit() {
-  if (std::exchange(exiting_, true)) return;
-  become(exiting_behavior());
-}
-
-caf::behavior role_base::exiting_behavior() {
-  set_direct_dispatch(false);
-  return {[this](const task& completion) {
-            if (view_) completion();
-          },
-          [this](const local_message& msg) {
-            if (msg.get<exit_permitted>() != nullptr) return quit();
-            // Do not defer node_conditions: the supervisor passes the current value to the next
-            // role.
-            if (msg.get<node_conditions>() == nullptr) append_bounded(*deferred_, msg);
-          }};
+void role_base::on_late_message(const local_message& msg) {
+  // Do not defer node_conditions: the supervisor passes the current value to the next role.
+  if (msg.get<node_conditions>() == nullptr) defer_to_next_role(msg);
 }
 
 caf::behavior role_base::serve_role(role_callbacks callbacks, dispatch_table extra_handlers) {
@@ -202,8 +186,7 @@ caf::behavior role_base::serve_role(role_callbacks callbacks, dispatch_table ext
   };
   return serve(
       std::move(extra_handlers),
-      {[this](const frame& f) { receive(f); },
-       [this, invoke_if_set](const node_conditions& current) {
+      {[this, invoke_if_set](const node_conditions& current) {
          view().local = current;
          invoke_if_set(callbacks_.on_conditions_changed);
        },

@@ -9,12 +9,13 @@
 ///
 /// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
 /// The callbacks receive the lateness, so that a role can wait for new heartbeats before suspecting
-/// a peer. After begin_exit(), the actor queues incoming messages for the next role, so a role
+/// a peer. After begin_ending(), the actor queues incoming messages for the next role, so a role
 /// change loses no message.
 
 #include <understudy/actor.hpp>
 
 #include "actors/active_passive/group_view.hpp"
+#include "actors/replica/supervised_role.hpp"
 
 #include <functional>
 #include <memory>
@@ -44,7 +45,7 @@ struct role_callbacks {
   std::function<void(const vip_event&)> on_address_event;
 };
 
-class role_base : public node_actor {
+class role_base : public supervised_role {
  public:
   role_base(caf::actor_config& config, role_args args, message::FailoverRole advertised_role);
   void on_exit() override;
@@ -58,7 +59,6 @@ class role_base : public node_actor {
   rules::takeover_timing takeover_timing() const {
     return {timing().heartbeat, timing().missed_heartbeats};
   }
-  bool is_exiting() const { return exiting_; }
   /// Returns the epoch in which this node is active or is trying to become active.
   understudy::epoch epoch() const { return epoch_; }
   void set_epoch(understudy::epoch e) { epoch_ = e; }
@@ -102,29 +102,17 @@ class role_base : public node_actor {
   void report_overlap(node_id rival, const peer_view& peer_state);
 
   /// Ends this role and asks the supervisor to start `next`. Returns the group view to the
-  /// supervisor, so the caller must not use the view or send frames afterwards. The actor quits on
-  /// receiving exit_permitted.
+  /// supervisor, so the caller must not use the view or send frames afterwards.
   void transition_to(role next, std::string reason,
                      understudy::active_passive::role_handoff next_handoff = {});
-  /// Stops the heartbeat timer and queues all further messages for the next role actor. Only the
-  /// completion callbacks of operations in progress still run.
-  void begin_exit();
-  /// Queues `message` for the next role, which receives the queue before any newer message.
-  template <class Message>
-  void defer_to_next_role(Message message) {
-    append_bounded(*deferred_, local_message{std::move(message)});
-  }
 
   /// Starts the heartbeats and returns the behavior of the role.
   caf::behavior serve_role(role_callbacks callbacks, dispatch_table extra_handlers = {});
 
- protected:
-  /// Returns the behavior that the actor uses after begin_exit().
-  caf::behavior exiting_behavior();
-
  private:
   void handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                         const understudy::sender& from);
+  void on_late_message(const local_message& msg) override;
   void tick();
   void on_connection_refused(node_id node);
   void fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving);
@@ -138,8 +126,6 @@ class role_base : public node_actor {
   understudy::epoch epoch_;
   std::optional<time_point> active_since_;
   time_point next_tick_at_{};
-  bool exiting_ = false;
-  std::shared_ptr<message_list> deferred_ = std::make_shared<message_list>();
 };
 
 /// A role actor with role-specific state. The `State` is destroyed when the role ends.
@@ -154,10 +140,7 @@ class role_actor final : public role_base {
   State state;
 
  protected:
-  caf::behavior make_behavior() override {
-    auto initial = init_(this);
-    return is_exiting() ? exiting_behavior() : initial;
-  }
+  caf::behavior make_role_behavior() override { return init_(this); }
 
  private:
   behavior_function init_;

@@ -7,7 +7,6 @@
 #include "runtime/service/partition.hpp"
 
 #include <caf/actor_system.hpp>
-#include <caf/send.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -21,23 +20,19 @@ caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node
 }
 
 role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
-    : node_actor(config, std::move(node)), group_(std::move(group)) {
-  set_down_handler([this](const caf::down_msg& down) { on_role_down(down); });
+    : basic_role_supervisor(config, std::move(node), {"group", group->name}, role::passive),
+      group_(std::move(group)) {
   // No role runs while the lease file is loading. In that case on_lease_file_loaded() quits.
   set_stop_handler([this] { update_conditions([](node_conditions& c) { c.stopping = true; }); });
 }
 
 void role_supervisor::on_exit() {
-  node_actor::on_exit();
-  if (role_actor_) caf::anon_send_exit(role_actor_, caf::exit_reason::kill);
-  role_actor_ = nullptr;  // Break the reference cycle with the role actor.
+  basic_role_supervisor::on_exit();
   // Release the virtual IPs for every exit reason, because no role remains to manage the addresses.
   if (group_->vip) {
     group_->vip->watch({}, {});
     group_->vip->release({}, {});
   }
-  pending_transition_.reset();
-  deferred_.clear();
   granter_.reset();
 }
 
@@ -51,21 +46,23 @@ caf::behavior role_supervisor::make_behavior() {
     if (!group_->vip->is_link_up()) conditions_.link_error = "the network link is down";
   }
   load_lease_file();
-  dispatch_table table{{on<message::LeaseRequest>([this](message::LeaseRequest::Reader request,
-                                                         const understudy::sender& from) {
-                          if (granter_ && node().has_node(from.node))
-                            granter_->handle_request(request, from);
-                        }),
-                        on<message::LeaseRelease>([this](auto, const understudy::sender& from) {
-                          if (granter_ && node().has_node(from.node))
-                            granter_->handle_release(from);
-                        }),
-                        on<message::StatusRequest>(
-                            [this](auto, const understudy::sender& from) { send_status(from); })}};
-  return serve(
+  dispatch_table table{
+      {on<message::LeaseRequest>(
+           [this](message::LeaseRequest::Reader request, const understudy::sender& from) {
+             if (granter_ && node().has_node(from.node)) granter_->handle_request(request, from);
+           }),
+       on<message::LeaseRelease>([this](auto, const understudy::sender& from) {
+         if (granter_ && node().has_node(from.node)) granter_->handle_release(from);
+       }),
+       on_frame<message::FailoverHeartbeat>([this](const frame& f, const understudy::sender&) {
+         track_heartbeat(f);
+         forward(local_message{f});
+       }),
+       on<message::StatusRequest>(
+           [this](auto, const understudy::sender& from) { send_status(from); })}};
+  return supervise(
       std::move(table),
-      {[this](const role_finished& finished) { on_role_finished(finished); },
-       [this](const health_changed& health) {
+      {[this](const health_changed& health) {
          update_conditions([&](node_conditions& c) { c.health_error = health.health_error; });
        },
        [this](const maintenance_changed& update) {
@@ -75,10 +72,7 @@ caf::behavior role_supervisor::make_behavior() {
        [this](const selection_changed& update) {
          if (update.current != conditions_.selection)
            update_conditions([&](node_conditions& c) { c.selection = update.current; });
-       },
-       [this](const peer_connection_refused& notice) { send_to_role(local_message{notice}); },
-       [this](handover_command command) { send_to_role(local_message{command}); }},
-      [this](const frame& f) { forward_frame(f); });
+       }});
 }
 
 void role_supervisor::load_lease_file() {
@@ -103,75 +97,43 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
   view->highest_epoch = (*record).grant.epoch;
   view->damper = rules::flap_damper{group_->timing.flap_max, group_->timing.flap_window};
   const auto first = conditions_.ineligible_reason().empty() ? role::passive : role::ineligible;
-  start_role(first, std::make_shared<std::unique_ptr<group_view>>(std::move(view)),
-             "the node started", {});
+  start_role({first,
+              "the node started",
+              {},
+              std::make_shared<std::unique_ptr<group_view>>(std::move(view))});
 }
 
-void role_supervisor::start_role(role next, view_box view, std::string reason,
-                                 const role_handoff& handoff) {
-  (*view)->local = conditions_;
-  epoch_ = std::max((*view)->highest_epoch, handoff.epoch);
-  role_args args{shared_node(), group_, handle(), std::move(view), reason, handoff};
-  current_role_ = next;
+caf::actor role_supervisor::spawn_role(role_ended previous) {
+  const auto& reason = previous.reason;
   transition_reason_ = reason;
-  node().ports.log->write(severity::info, "role_started",
-                          {{"group", group_->name}, {"role", to_string(next)}, {"reason", reason}});
-  switch (next) {
-    case role::passive:
-      role_actor_ = system().spawn<passive_actor>(std::move(args), passive);
-      break;
-    case role::candidate:
-      role_actor_ = system().spawn<candidate_actor>(std::move(args), candidate);
-      break;
+  (*previous.view)->local = conditions_;
+  epoch_ = std::max((*previous.view)->highest_epoch, previous.handoff.epoch);
+  role_args args{shared_node(), group_, handle(), previous.view, reason, previous.handoff};
+  caf::actor next;
+  switch (previous.next) {
+    case role::passive: next = system().spawn<passive_actor>(std::move(args), passive); break;
+    case role::candidate: next = system().spawn<candidate_actor>(std::move(args), candidate); break;
     case role::active:
       if (group_->safety == safety::heartbeat) granter_->persist_epoch(epoch_);
-      node().ports.log->write(severity::event, group_->name + ": " + node().name +
-                                                   " is active, epoch " + to_string(epoch_) + ": " +
-                                                   reason);
-      role_actor_ = system().spawn<active_actor>(std::move(args), active);
+      log_event("is active, epoch " + to_string(epoch_) + ": " + reason);
+      next = system().spawn<active_actor>(std::move(args), active);
       break;
     case role::ineligible:
-      if (!group_->witness)
-        node().ports.log->write(severity::event,
-                                group_->name + ": " + node().name + " is ineligible: " + reason);
-      role_actor_ = system().spawn<ineligible_actor>(std::move(args), ineligible);
+      if (!group_->witness) log_event("is ineligible: " + reason);
+      next = system().spawn<ineligible_actor>(std::move(args), ineligible);
       break;
   }
-  monitor(role_actor_);
-  notify_listener(reason);
-  for (auto& msg : std::exchange(deferred_, {})) post(role_actor_, std::move(msg));
+  post(group_->listener, role_changed{group_->name, previous.next, epoch_, reason});
+  return next;
 }
 
-void role_supervisor::notify_listener(const std::string& reason) {
-  if (group_->listener)
-    post(group_->listener, role_changed{group_->name, current_role_, epoch_, reason});
+void role_supervisor::on_role_exited(role_ended ended) {
+  if (current_role() == role::active) log_event("is no longer active: " + ended.reason);
+  start_role(std::move(ended));
 }
 
-void role_supervisor::on_role_finished(const role_finished& finished) {
-  if (!is_legal_transition(current_role_, finished.next))
-    return fail("no transition from " + to_string(current_role_) + " to " +
-                to_string(finished.next));
-  pending_transition_ = finished;
-  post(role_actor_, exit_permitted{});
-}
-
-// The next role starts only after the previous role actor has terminated, so that two roles never
-// send frames at the same time.
-void role_supervisor::on_role_down(const caf::down_msg& down) {
-  if (!role_actor_ || down.source != role_actor_.address()) return;
-  role_actor_ = nullptr;
-  if (!pending_transition_) {
-    if (conditions_.stopping) return quit();
-    return fail(to_string(current_role_) + " crashed: " + caf::to_string(down.reason));
-  }
-  auto finished = std::move(*pending_transition_);
-  pending_transition_.reset();
-  for (auto& msg : std::exchange(deferred_, std::move(*finished.deferred)))
-    append_bounded(deferred_, std::move(msg));
-  if (current_role_ == role::active)
-    node().ports.log->write(severity::event, group_->name + ": " + node().name +
-                                                 " is no longer active: " + finished.reason);
-  start_role(finished.next, std::move(finished.view), std::move(finished.reason), finished.handoff);
+void role_supervisor::log_event(const std::string& text) {
+  node().ports.log->write(severity::event, group_->name + ": " + node().name + " " + text);
 }
 
 void role_supervisor::on_address_event(const vip_event& event) {
@@ -180,22 +142,12 @@ void role_supervisor::on_address_event(const vip_event& event) {
   else if (event.kind == vip_event_kind::link_up)
     update_conditions([](node_conditions& c) { c.link_error.clear(); });
   else
-    send_to_role(local_message{address_notification{event}});
+    forward(local_message{address_notification{event}});
 }
 
 void role_supervisor::update_conditions(const std::function<void(node_conditions&)>& update) {
   update(conditions_);
-  if (role_actor_) post(role_actor_, conditions_);
-}
-
-void role_supervisor::forward_frame(const frame& f) {
-  if (f.type() == capnp::typeId<message::FailoverHeartbeat>()) track_heartbeat(f);
-  send_to_role(local_message{f});
-}
-
-void role_supervisor::send_to_role(local_message msg) {
-  if (role_actor_ && !pending_transition_) return post(role_actor_, std::move(msg));
-  append_bounded(deferred_, std::move(msg));
+  post(current_actor(), conditions_);
 }
 
 /// Records the active node and the liveness of the sender for status reports.
@@ -206,7 +158,7 @@ void role_supervisor::track_heartbeat(const frame& f) {
   const auto heartbeat = opened.body<message::FailoverHeartbeat>();
   if (heartbeat.getRole() == message::FailoverRole::ACTIVE && f.head().epoch >= epoch_) {
     active_node_ = from;
-    if (current_role_ != role::active) epoch_ = f.head().epoch;
+    if (current_role() != role::active) epoch_ = f.head().epoch;
   } else if (active_node_ == from) {
     active_node_ = {};
   }
@@ -236,11 +188,11 @@ void role_supervisor::send_status(const understudy::sender& from) {
       from.reply_address(), epoch_,
       [this](message::ServiceStatus::Builder status) {
         status.setName(group_->name);
-        status.setRole(to_string(current_role_));
+        status.setRole(to_string(current_role()));
         status.setEpoch(epoch_.value);
-        const auto active = current_role_ == role::active ? node().id : active_node_;
+        const auto active = current_role() == role::active ? node().id : active_node_;
         if (!active.is_none()) status.setLeader(node().name_of(active));
-        status.setReason(conditions_.selection.reason.empty() || current_role_ == role::ineligible
+        status.setReason(conditions_.selection.reason.empty() || current_role() == role::ineligible
                              ? transition_reason_
                              : conditions_.selection.reason);
         if (!group_->vip || group_->vip->addresses().empty()) return;

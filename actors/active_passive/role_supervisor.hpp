@@ -4,8 +4,8 @@
 /// The supervisor has a stable address and runs one role actor at a time: passive, candidate,
 /// active or ineligible. When a role finishes, the supervisor starts the next role and passes on
 /// the node's view of the group (group_view). Between two roles, the supervisor keeps that view and
-/// queues incoming messages. The supervisor also owns the lease granter and the node's health, link
-/// and maintenance state.
+/// queues incoming messages (basic_role_supervisor.hpp). The supervisor also owns the lease granter
+/// and the node's health, link and maintenance state.
 ///
 /// The supervisor receives all messages for the group on this node. LeaseRequest, LeaseRelease and
 /// StatusRequest are handled here in every role; other network messages are forwarded to the role
@@ -21,6 +21,7 @@
 #include "actors/active_passive/group.hpp"
 #include "actors/active_passive/lease_granter.hpp"
 #include "actors/active_passive/roles.hpp"
+#include "actors/replica/basic_role_supervisor.hpp"
 
 #include <map>
 #include <optional>
@@ -31,7 +32,7 @@ namespace understudy::active_passive {
 
 caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node, group settings);
 
-class role_supervisor final : public node_actor {
+class role_supervisor final : public basic_role_supervisor<role_ended> {
  public:
   role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group);
 
@@ -44,31 +45,24 @@ class role_supervisor final : public node_actor {
  private:
   void load_lease_file();
   void on_lease_file_loaded(const result<lease_record>& record);
-  void start_role(role next, view_box view, std::string reason, const role_handoff& handoff);
-  void on_role_finished(const role_finished& finished);
-  void on_role_down(const caf::down_msg& down);
+  caf::actor spawn_role(role_ended previous) override;
+  void on_role_exited(role_ended ended) override;
+  void log_event(const std::string& text);
   void on_address_event(const vip_event& event);
   void update_conditions(const std::function<void(node_conditions&)>& update);
-  void forward_frame(const frame& f);
-  void send_to_role(local_message msg);
   void track_heartbeat(const frame& f);
   void check_node_liveness();
   void send_status(const understudy::sender& from);
-  void notify_listener(const std::string& reason);
 
   group_ptr group_;
   std::optional<lease_granter> granter_;
   node_conditions conditions_;
-  caf::actor role_actor_;
-  understudy::active_passive::role current_role_ = role::passive;
   /// The epoch of this node while active, otherwise the highest known epoch.
   understudy::epoch epoch_;
   /// The peer that holds the virtual IPs, according to the received heartbeats.
   node_id active_node_;
   std::string transition_reason_;
   std::map<node_id, node_status> nodes_;
-  std::optional<role_finished> pending_transition_;
-  message_list deferred_;  ///< Messages queued for the next role.
 };
 
 }  // namespace understudy::active_passive

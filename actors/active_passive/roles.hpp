@@ -1,9 +1,9 @@
 #pragma once
-/// The roles of a node in an active-passive group, the legal transitions, and the local messages
+/// The roles of a node in an active-passive group, the valid transitions, and the local messages
 /// between a role and the role supervisor.
 ///
-/// A role actor never changes its own role. The actor sends role_finished to the supervisor and
-/// exits. The supervisor checks is_legal_transition() and starts the next role with the same
+/// A role actor never changes its own role. The actor sends role_ended to the supervisor and
+/// exits. The supervisor checks is_valid_transition() and starts the next role with the same
 /// group_view.
 ///
 ///   passive    -> candidate   no active node sends heartbeats, or the active node hands over
@@ -21,7 +21,6 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -36,7 +35,7 @@ namespace understudy::active_passive {
 enum class role : unsigned char { passive, candidate, active, ineligible };
 std::string to_string(role r);
 
-constexpr bool is_legal_transition(role from, role to) {
+constexpr bool is_valid_transition(role from, role to) {
   switch (from) {
     case role::passive: return to == role::candidate || to == role::ineligible;
     case role::candidate: return to != role::candidate;
@@ -59,23 +58,12 @@ struct role_handoff {
   time_point held_until{};  ///< In lease mode, the expiry of the lease that the candidate obtained.
 };
 
-/// The messages that arrived during a role change, in arrival order. append_bounded() drops the
-/// oldest message when the queue is full.
-using message_list = std::deque<local_message>;
-inline void append_bounded(message_list& queue, local_message msg) {
-  constexpr std::size_t messages_max = 256;
-  queue.push_back(std::move(msg));
-  if (queue.size() > messages_max) queue.pop_front();
-}
-
-/// The last message from a role actor to the supervisor. Messages that reach the role actor
-/// afterwards are appended to `deferred` and delivered to the next role.
-struct role_finished {
+/// The last message from a role actor to the supervisor.
+struct role_ended {
   role next;
   std::string reason;  ///< Human-readable, for example "a sent no heartbeat for 63 ms".
   understudy::active_passive::role_handoff handoff;
   view_box view;
-  std::shared_ptr<message_list> deferred;
 };
 
 /// The decision on whether this node should be active, made by a component outside the group, such
@@ -106,8 +94,6 @@ struct node_conditions {
 };
 
 // Messages from the supervisor to the role actor.
-/// Acknowledges role_finished. No further message follows, so the role actor may quit.
-struct exit_permitted {};
 struct handover_command {};  ///< An operator's request to make another node active.
 struct address_notification {
   vip_event event;

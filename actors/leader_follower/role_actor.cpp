@@ -66,14 +66,13 @@ bool is_group_message(std::uint64_t type) {
 }  // namespace
 
 role_base::role_base(caf::actor_config& config, role_args args, role kind)
-    : node_actor(config, args.node),
+    : supervised_role(config, args.node, args.supervisor, args.group->replica),
       role_(kind),
       args_(std::move(args)),
       group_(args_.group),
       store_(std::move(*args_.store)) {
   ensure(store_ != nullptr);
   store_->configurations.set_initial(initial_configuration(node(), *group_, store_->recovery));
-  set_sender_key(group_->replica);
   publish_member_addresses();
   start_inspection(*this);
 }
@@ -83,9 +82,11 @@ role_base::~role_base() {
 }
 
 void role_base::on_exit() {
-  node_actor::on_exit();
+  supervised_role::on_exit();
   stop_inspection(*this);
-  if (group_) node().registry->cancel_redirect(group_->replica, handle());
+  // An ending role has no redirection. Such a role may also have lost its last reference, in which
+  // case handle() must not be called.
+  if (group_ && !is_ending()) node().registry->cancel_redirect(group_->replica, handle());
   store_.reset();
   args_ = {};
   group_.reset();
@@ -130,8 +131,8 @@ void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) 
 }
 
 void role_base::transition_to(role next, std::string reason, frame pending, bool transfer) {
-  if (ending_) return;
-  ending_ = true;
+  if (is_ending()) return;
+  begin_ending();
   store_->feed->cancel_export("the replica changed its role during the export; try again");
   transition_ = role_ended{next, std::move(reason), transfer, {}, nullptr};
   if (!pending.empty()) transition_->pending.push_back(std::move(pending));
@@ -139,21 +140,25 @@ void role_base::transition_to(role next, std::string reason, frame pending, bool
   attach_log([this] { finish_when_idle(); });
   node().registry->cancel_redirect(group_->replica,
                                    handle());  // Route frames to the supervisor again.
+  finish_when_idle();
+}
+
+void role_base::on_late_message(const local_message& msg) {
+  // The next role subscribes to the heartbeat monitor itself, and no role follows a stop request.
+  if (msg.get<node_status_changed>() != nullptr || msg.get<stop_request>() != nullptr) return;
+  const auto* f = msg.get<frame>();
+  if (f == nullptr) return defer_to_next_role(msg);
+  if (!transition_) return;
   // Drop the frames that still arrive; clients will retry. If a request were queued for as long as
   // the disk may take, the request could be executed after its reply had been sent and lost.
-  become(
-      serve({}, {[](const node_status_changed&) {}, [](stop_request) {}}, [this](const frame& f) {
-        // Keep vote requests for the next role. The candidate would retry only after a timeout,
-        // during which the group would have no leader.
-        const bool is_vote_request = f.type() == capnp::typeId<message::VoteRequest>();
-        if (!is_vote_request || !transition_ || transition_->next != role::follower)
-          return report_dropped(node(), f, "no_actor");
-        std::erase_if(transition_->pending, [&f](const frame& older) {
-          return older.type() == f.type() && older.head().from.node == f.head().from.node;
-        });
-        transition_->pending.push_back(f);
-      }));
-  finish_when_idle();
+  if (f->type() != capnp::typeId<message::VoteRequest>() || transition_->next != role::follower)
+    return report_dropped(node(), *f, "no_actor");
+  // Keep vote requests for the next role. The candidate would retry only after a timeout, during
+  // which the group would have no leader.
+  std::erase_if(transition_->pending, [f](const frame& older) {
+    return older.type() == f->type() && older.head().from.node == f->head().from.node;
+  });
+  transition_->pending.push_back(*f);
 }
 
 void role_base::release_store() {
@@ -171,8 +176,7 @@ void role_base::finish_when_idle() {
   stop_inspection(*this);  // Must precede the move: an inspected role needs its store.
   if (log().is_idle())
     ended.store = std::make_shared<std::unique_ptr<replica_store>>(std::move(store_));
-  post(args_.supervisor, std::move(ended));
-  quit();
+  hand_over(local_message{std::move(ended)});
 }
 
 void role_base::maintain_state() {
@@ -190,7 +194,7 @@ void role_base::announce_leader(node_id leader, std::string reason) {
     store_->last_leader_epoch = epoch();
     store_->vote_sync_latency = {};
   }
-  post(args_.supervisor, leader_update{leader, epoch(), std::move(reason)});
+  post(supervisor(), leader_update{leader, epoch(), std::move(reason)});
 }
 
 void role_base::attach_loss_journal() {
@@ -209,9 +213,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   // Frames addressed to the supervisor are delivered directly to the role. Pass back the frames
   // that the supervisor handles.
   table.add(on_frame<message::WatchLeader>(
-      [supervisor = args_.supervisor](const frame& f, const understudy::sender&) {
-        post(supervisor, f);
-      }));
+      [this](const frame& f, const understudy::sender&) { post(supervisor(), f); }));
   table.add(recovery_state_handler(this));
   table.add(transfer_rejection_handler(this));  // Has no effect if the role has its own handler.
   table.add(on<message::StatusRequest>(
@@ -251,7 +253,7 @@ void role_base::start_export(const export_snapshot& request) {
 
 replica_view role_base::view() const {
   // A role that is ending serves no requests, however long the role waits for the disk.
-  const auto role_name = ending_ ? std::string_view{"ending"} : understudy::name_of(role_);
+  const auto role_name = is_ending() ? std::string_view{"ending"} : understudy::name_of(role_);
   const auto& members = configuration();
   return {group_->name,
           role_name,
@@ -263,7 +265,7 @@ replica_view role_base::view() const {
           members.nodes(),
           members.voter_count(),
           store_->opened_at,
-          !ending_ && store_->lossy_election_epoch == store_->epoch() && role_ == role::leader,
+          !is_ending() && store_->lossy_election_epoch == store_->epoch() && role_ == role::leader,
           store_->recovery.witness};
 }
 

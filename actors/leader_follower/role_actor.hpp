@@ -14,6 +14,7 @@
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/roles.hpp"
 #include "actors/leader_follower/store.hpp"
+#include "actors/replica/supervised_role.hpp"
 #include "runtime/cluster/node_status.hpp"
 
 #include <memory>
@@ -47,7 +48,7 @@ struct role_hooks {
   std::function<void()> on_view_changed = {};
 };
 
-class role_base : public node_actor, public inspectable {
+class role_base : public supervised_role, public inspectable {
  public:
   role_base(caf::actor_config& config, role_args args, role kind);
   ~role_base() override;
@@ -64,7 +65,6 @@ class role_base : public node_actor, public inspectable {
   const understudy::group& group() const { return *group_; }
   const std::string& start_reason() const { return args_.reason; }
   bool started_by_transfer() const { return args_.transfer; }
-  bool is_ending() const { return ending_; }
   /// Returns the leader last passed to announce_leader(), or none if no leader is known.
   node_id leader() const { return leader_; }
   bool is_leader() const { return leader_ == node().id; }
@@ -159,6 +159,7 @@ class role_base : public node_actor, public inspectable {
   /// Moves queued frames that the next role should handle into `out`, and abandons any snapshot
   /// download.
   virtual void drain_pending(std::vector<frame>& out) { (void)out; }
+  void on_late_message(const local_message& msg) override;
   void finish_when_idle();
   void attach_loss_journal();
   void start_export(const export_snapshot& request);
@@ -172,7 +173,6 @@ class role_base : public node_actor, public inspectable {
   std::unique_ptr<replica_store> store_;
   std::optional<role_ended> transition_;
   log_index published_conf_index_;
-  bool ending_ = false;
   unsigned store_holds_ = 0;
 };
 
@@ -195,7 +195,7 @@ class role_actor final : public role_base {
   }
 
  protected:
-  caf::behavior make_behavior() override { return make_behavior_(this); }
+  caf::behavior make_role_behavior() override { return make_behavior_(this); }
 
  private:
   /// Passes this actor to a state whose components need the actor.

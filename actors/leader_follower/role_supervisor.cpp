@@ -12,13 +12,11 @@
 #include "runtime/service/partition.hpp"
 
 #include <caf/actor_system.hpp>
-#include <caf/send.hpp>
 
 namespace understudy {
 
 namespace {
 
-constexpr std::size_t stash_max = 1024;
 constexpr std::uint64_t epochs_skipped_max = 1023;
 
 }  // namespace
@@ -33,19 +31,16 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group 
 }
 
 role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
-    : node_actor(config, std::move(node)), group_(std::move(group)) {
-  set_down_handler([this](const caf::down_msg& down) { on_role_down(down); });
-  set_stop_handler([this] { stop_role(); });
+    : basic_role_supervisor(config, std::move(node), {"service", group->name}, role::follower),
+      group_(std::move(group)) {
+  // No role runs while the store is being opened. In that case on_store_opened() quits.
+  set_stop_handler([this] { post(current_actor(), stop_request{}); });
 }
 
 void role_supervisor::on_exit() {
-  node_actor::on_exit();
+  basic_role_supervisor::on_exit();
   node().registry->remove(loading_key(group_->replica), handle());
   update_leader_gauge(false);
-  if (role_) caf::anon_send_exit(role_, caf::exit_reason::kill);
-  role_ = nullptr;  // Break the reference cycle: the role references the supervisor.
-  pending_transition_.reset();
-  stash_.clear();
   closing_store_.reset();
 }
 
@@ -56,10 +51,8 @@ caf::behavior role_supervisor::make_behavior() {
     watchers_.add(from,
                   {.leader = leader_.leader, .epoch = leader_.epoch, .reason = leader_.reason});
   })}};
-  return serve(std::move(table),
-               {[this](const role_ended& ended) { on_role_ended(ended); },
-                [this](const leader_update& update) { on_leader_update(update); }},
-               [this](const frame& f) { forward_to_role(f); });
+  return supervise(std::move(table),
+                   {[this](const leader_update& update) { on_leader_update(update); }});
 }
 
 void role_supervisor::start_opening() {
@@ -101,25 +94,20 @@ void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> sto
   // restart.
   if (!fresh && !mutant(bug::lease_grant_lost_on_restart))
     (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
-  start_role(fresh ? role::bootstrap : role::follower,
-             std::make_shared<std::unique_ptr<replica_store>>(std::move(*store)),
-             "the node started", false);
+  start_role({.next = fresh ? role::bootstrap : role::follower,
+              .reason = "the node started",
+              .pending = {},
+              .store = std::make_shared<std::unique_ptr<replica_store>>(std::move(*store))});
 }
 
-void role_supervisor::start_role(role next, store_box store, std::string reason, bool transfer) {
-  role_args args{shared_node(), group_, handle(), std::move(store), std::move(reason), transfer};
-  current_role_ = next;
-  node().ports.log->write(
-      severity::info, "role_started",
-      {{"service", group_->name}, {"role", to_string(next)}, {"reason", args.reason}});
-  switch (next) {
-    case role::bootstrap:
-      role_ = system().spawn<bootstrap_actor>(std::move(args), bootstrap);
-      break;
-    case role::follower: role_ = system().spawn<follower_actor>(std::move(args), follower); break;
-    case role::candidate:
-      role_ = system().spawn<candidate_actor>(std::move(args), candidate);
-      break;
+caf::actor role_supervisor::spawn_role(role_ended previous) {
+  role_args args{shared_node(),  group_,          handle(),
+                 previous.store, previous.reason, previous.transfer};
+  caf::actor next;
+  switch (previous.next) {
+    case role::bootstrap: next = system().spawn<bootstrap_actor>(std::move(args), bootstrap); break;
+    case role::follower: next = system().spawn<follower_actor>(std::move(args), follower); break;
+    case role::candidate: next = system().spawn<candidate_actor>(std::move(args), candidate); break;
     case role::leader:
       node().ports.log->write(
           group_->partition_event_severity(),
@@ -127,50 +115,21 @@ void role_supervisor::start_role(role next, store_box store, std::string reason,
               (group_->partition.is_sole() && group_->is_only_service ? ""
                                                                       : " of " + group_->name) +
               ", epoch " + to_string((*args.store)->epoch()) + ": " + args.reason);
-      role_ = system().spawn<leader_actor>(std::move(args), leader);
+      next = system().spawn<leader_actor>(std::move(args), leader);
       break;
   }
-  monitor(role_);
-  for (auto& f : std::exchange(stash_, {})) post(role_, std::move(f));
-  node().registry->redirect(group_->replica, role_);
+  for (auto& f : previous.pending) post(next, std::move(f));
+  node().registry->redirect(group_->replica, next);
+  return next;
 }
 
-void role_supervisor::on_role_ended(const role_ended& ended) {
-  if (!is_stopping() && !is_valid_transition(current_role_, ended.next))
-    return fail("no transition from " + to_string(current_role_) + " to " + to_string(ended.next));
+void role_supervisor::on_role_exited(role_ended ended) {
   // Notify local clients that this node no longer leads, before the next role learns of a new
   // leader.
-  if (current_role_ == role::leader) on_leader_update({{}, leader_.epoch});
-  pending_transition_ = ended;
-}
-
-// Starts the next role only after the previous role actor has exited, because the previous role
-// could still use the store until then.
-void role_supervisor::on_role_down(const caf::down_msg& down) {
-  if (!role_ || down.source != role_.address()) return;
-  role_ = nullptr;
-  if (!pending_transition_ || !pending_transition_->store) {
-    if (is_stopping()) return quit();
-    if (pending_transition_) return fail("reopening the replica: " + pending_transition_->reason);
-    node().ports.log->write(severity::error, "role_crashed",
-                            {{"service", group_->name},
-                             {"role", to_string(current_role_)},
-                             {"reason", caf::to_string(down.reason)}});
-    return fail(to_string(current_role_) + " crashed: " + caf::to_string(down.reason));
-  }
-  auto ended = std::move(*pending_transition_);
-  pending_transition_.reset();
-  if (is_stopping()) return close_store(std::move(*ended.store));
-  stash_.insert(stash_.begin(), ended.pending.begin(), ended.pending.end());
-  start_role(ended.next, std::move(ended.store), std::move(ended.reason), ended.transfer);
-}
-
-void role_supervisor::stop_role() {
-  if (role_)
-    post(role_, stop_request{});
-  else if (pending_transition_)
-    quit();
-  // Otherwise the store is still being opened, and on_store_opened() will stop the supervisor.
+  if (current_role() == role::leader) on_leader_update({{}, leader_.epoch});
+  if (is_stopping()) return close_store(ended.store ? std::move(*ended.store) : nullptr);
+  if (!ended.store) return fail("reopening the replica: " + ended.reason);
+  start_role(std::move(ended));
 }
 
 /// Syncs the log and records a clean shutdown, so that the next start does not have to assume lost
@@ -190,11 +149,6 @@ void role_supervisor::close_store(std::unique_ptr<replica_store> store) {
         },
         [this](const status&) { quit(); });
   });
-}
-
-void role_supervisor::forward_to_role(const frame& msg) {
-  if (role_ && !pending_transition_) return post(role_, msg);
-  if (stash_.size() < stash_max) stash_.push_back(msg);
 }
 
 void role_supervisor::on_leader_update(const leader_update& update) {

@@ -4,8 +4,8 @@
 /// ends.
 ///
 /// While a role runs, the role owns the replica's store (its log and records) and receives the
-/// replica's messages directly. Between two roles, the supervisor holds the store and queues a
-/// bounded number of messages.
+/// replica's messages directly. Between two roles, the supervisor holds the store. Local messages
+/// that the supervisor does not handle go to the current or next role (basic_role_supervisor.hpp).
 ///
 /// Receives: role_ended and leader_update from the role; WatchLeader from local clients.
 /// Sends: LeaderChanged to local clients; stop_request to the role.
@@ -18,9 +18,8 @@
 
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/roles.hpp"
+#include "actors/replica/basic_role_supervisor.hpp"
 #include "actors/replica/client_messages.hpp"
-
-#include <deque>
 
 namespace understudy {
 
@@ -30,7 +29,7 @@ namespace understudy {
 /// service.
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group spec);
 
-class role_supervisor final : public node_actor {
+class role_supervisor final : public basic_role_supervisor<role_ended> {
  public:
   role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group);
 
@@ -40,24 +39,15 @@ class role_supervisor final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  using store_box = std::shared_ptr<std::unique_ptr<replica_store>>;
-
   void start_opening();
   void on_store_opened(result<std::unique_ptr<replica_store>> store);
-  void start_role(role next, store_box store, std::string reason, bool transfer);
-  void on_role_ended(const role_ended& ended);
-  void on_role_down(const caf::down_msg& down);
+  caf::actor spawn_role(role_ended previous) override;
+  void on_role_exited(role_ended ended) override;
   void on_leader_update(const leader_update& update);
   void update_leader_gauge(bool is_leader);
-  void stop_role();
   void close_store(std::unique_ptr<replica_store> store);
-  void forward_to_role(const frame& msg);
 
   group_ptr group_;
-  caf::actor role_;
-  understudy::role current_role_ = role::follower;
-  std::optional<role_ended> pending_transition_;
-  std::deque<frame> stash_;
   leader_watchers watchers_{*this};
   leader_update leader_;
   /// True if this replica is currently counted in the metric of partitions that this node leads.

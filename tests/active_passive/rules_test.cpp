@@ -152,11 +152,11 @@ TEST(LeaseTally, IgnoresGrantsForUnknownRounds) {
 }
 
 TEST(Roles, AllowOnlyLegalTransitions) {
-  EXPECT_TRUE(is_legal_transition(role::passive, role::candidate));
-  EXPECT_FALSE(is_legal_transition(role::passive, role::active));
-  EXPECT_TRUE(is_legal_transition(role::candidate, role::active));
-  EXPECT_FALSE(is_legal_transition(role::active, role::candidate));
-  EXPECT_FALSE(is_legal_transition(role::ineligible, role::active));
+  EXPECT_TRUE(is_valid_transition(role::passive, role::candidate));
+  EXPECT_FALSE(is_valid_transition(role::passive, role::active));
+  EXPECT_TRUE(is_valid_transition(role::candidate, role::active));
+  EXPECT_FALSE(is_valid_transition(role::active, role::candidate));
+  EXPECT_FALSE(is_valid_transition(role::ineligible, role::active));
 }
 
 }  // namespace

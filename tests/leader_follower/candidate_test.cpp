@@ -85,6 +85,23 @@ TEST(Candidate, ForwardsVoteRequestToNextRoleWhenSteppingDown) {
   at.run();
 }
 
+TEST(Candidate, DefersLocalMessagesToNextRoleWhenSteppingDown) {
+  manual_node at;
+  auto role = at.system().spawn<candidate_actor>(
+      make_role_args(at, store_with(std::make_unique<fake_log>())), candidate);
+  const envelope from_rival{0, {node_id_of("b"), test_replica_key()}, test_replica_key(), {1}};
+  post(role, make_frame<message::VoteReply>(from_rival, [](auto) {}));
+  post(role, std::string{"for the next role"});
+  post(role, make_frame<message::SubmitBatch>(from_rival, [](auto) {}));
+  post(role, stop_request{});
+  const exit_permitted permit{std::make_shared<deferred_messages>()};
+  post(role, permit);
+  at.run();
+  const auto deferred = permit.deferred->take();
+  ASSERT_EQ(deferred.size(), 1u);
+  EXPECT_NE(deferred.front().get<std::string>(), nullptr);
+}
+
 /// Returns `flag` of each vote request sent since the previous call.
 std::vector<bool> vote_request_flags(
     manual_node& at, const std::function<bool(message::VoteRequest::Reader)>& flag) {

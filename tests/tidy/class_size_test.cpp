@@ -21,8 +21,9 @@ constexpr std::size_t class_lines_max = 600;
 /// Classes that had more public methods when the bound was introduced. The classes may shrink, but
 /// may not grow.
 const std::map<std::string, std::size_t> oversized_classes{
-    {"actors/active_passive/role_base", 26}, {"actors/leader_follower/role_base", 28},
-    {"runtime/simulation/node", 32},         {"runtime/simulation/ports/disk_image", 31},
+    {"actors/leader_follower/role_base", 28},
+    {"runtime/simulation/node", 32},
+    {"runtime/simulation/ports/disk_image", 31},
     {"runtime/simulation/world", 31},
 };
 

@@ -1,1 +1,1 @@
-understudy_test(http_test LABEL unit SOURCES request_reader_test.cpp LINK understudy::live)
+understudy_test(http_test LABEL unit SOURCES request_parsing_test.cpp connection_test.cpp LINK understudy::live)

@@ -1,18 +1,14 @@
 // Tests the admin HTTP server over real sockets, with fast, slow and hostile clients.
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/net/http/http_server.hpp"
-#include "runtime/net/socket.hpp"
+#include "tests/http/raw_http.hpp"
 
 #include <gtest/gtest.h>
 
-#include <arpa/inet.h>
 #include <atomic>
 #include <mutex>
-#include <netinet/in.h>
-#include <poll.h>
 #include <stdexcept>
 #include <sys/resource.h>
-#include <sys/socket.h>
 #include <thread>
 #include <vector>
 
@@ -22,44 +18,14 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr milliseconds long_timeout{30'000};
-
-/// An HTTP client that sends raw bytes, so that a test controls the content and the timing.
-class raw_http {
- public:
-  explicit raw_http(std::uint16_t port) : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
-    sockaddr_in where{};
-    where.sin_family = AF_INET;
-    where.sin_port = htons(port);
-    where.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    EXPECT_EQ(::connect(socket_.get(), reinterpret_cast<sockaddr*>(&where), sizeof where), 0);
-  }
-
-  void send(std::string_view text) const {
-    while (!text.empty()) {
-      const auto count = ::send(socket_.get(), text.data(), text.size(), MSG_NOSIGNAL);
-      if (count <= 0) return;
-      text.remove_prefix(static_cast<std::size_t>(count));
-    }
-  }
-
-  /// Reads until the server closes the connection. Appends a marker after a timeout or a reset.
-  std::string read_until_closed() const {
-    std::string all;
-    char chunk[4096];
-    for (;;) {
-      pollfd watched{socket_.get(), POLLIN, 0};
-      if (::poll(&watched, 1, static_cast<int>(long_timeout.count())) <= 0)
-        return all + "(silence)";
-      const auto count = ::recv(socket_.get(), chunk, sizeof chunk, 0);
-      if (count <= 0) return count == 0 ? all : all + "(reset)";
-      all.append(chunk, static_cast<std::size_t>(count));
-    }
-  }
-
- private:
-  owned_socket socket_;
-};
+/// Raises the limit on open files. Returns true if the server can then keep 1,024 connections.
+bool allow_many_files() {
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  files.rlim_cur = files.rlim_max;
+  ::setrlimit(RLIMIT_NOFILE, &files);
+  return files.rlim_max >= 4096;
+}
 
 struct HttpServer : testing::Test {
   std::mutex mutex;
@@ -125,8 +91,9 @@ TEST_F(HttpServer, AnswersGetPostAndHead) {
   EXPECT_EQ(status("/missing"), 404);
   const raw_http head{where.port};
   head.send("HEAD /healthz HTTP/1.0\r\n\r\n");
-  EXPECT_TRUE(
-      head.read_until_closed().ends_with("Content-Length: 13\r\nConnection: close\r\n\r\n"));
+  EXPECT_EQ(head.read_until_closed(),
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 13\r\nContent-Type: "
+            "text/plain\r\n\r\n");
 }
 
 TEST_F(HttpServer, RepliesWhenAHandlerThrowsDropsOrDelaysTheReply) {
@@ -148,15 +115,11 @@ TEST_F(HttpServer, RepliesDespiteSlowClientsAndPendingRequests) {
   while (waiting() < 50) std::this_thread::yield();
   EXPECT_EQ(status("/healthz"), 200);
   for (const auto& reply : take_pending_replies()) reply.send({200, "at last"});
-  EXPECT_TRUE(others.front()->read_until_closed().ends_with("at last"));
+  EXPECT_TRUE(others.front()->read_last_responses().ends_with("at last"));
 }
 
 TEST_F(HttpServer, ClosesTheOldestConnectionAtTheLimit) {
-  rlimit files{};
-  ::getrlimit(RLIMIT_NOFILE, &files);
-  files.rlim_cur = files.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &files);
-  if (files.rlim_max < 4096) GTEST_SKIP() << "too few open files are allowed";
+  if (!allow_many_files()) GTEST_SKIP() << "too few open files are allowed";
   serve();
   std::vector<std::unique_ptr<raw_http>> idle;
   for (int i = 0; i < 1100; ++i) idle.push_back(std::make_unique<raw_http>(where.port));
@@ -164,7 +127,29 @@ TEST_F(HttpServer, ClosesTheOldestConnectionAtTheLimit) {
   EXPECT_NE(idle.front()->read_until_closed(), "(silence)");
 }
 
+TEST_F(HttpServer, ClosesIdleConnectionsBeforeDescriptorsRunOut) {
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  const rlimit few{256, files.rlim_max};
+  ::setrlimit(RLIMIT_NOFILE, &few);
+  serve();
+  const raw_http waiter{where.port};
+  waiter.send("GET /later HTTP/1.1\r\n\r\n");
+  while (waiting() < 1) std::this_thread::yield();
+  std::vector<std::unique_ptr<raw_http>> idle;
+  for (int i = 0; i < 150; ++i) {
+    idle.push_back(std::make_unique<raw_http>(where.port));
+    idle.back()->send("GET /x HTTP/1.1\r\n\r\n");
+    EXPECT_TRUE(idle.back()->read_until("GET /x ").ends_with("GET /x "));
+  }
+  EXPECT_EQ(idle.front()->read_until_closed(), "");
+  take_pending_replies().front().send({200, "at last"});
+  EXPECT_TRUE(waiter.read_last_responses().ends_with("at last"));
+  ::setrlimit(RLIMIT_NOFILE, &files);
+}
+
 TEST_F(HttpServer, RejectsRequestsWhenOverloadedButStillServesStatus) {
+  if (!allow_many_files()) GTEST_SKIP() << "too few open files are allowed";
   serve();
   std::vector<std::unique_ptr<raw_http>> others;
   for (int i = 0; i < 512; ++i) {
@@ -198,7 +183,7 @@ TEST_F(HttpServer, RejectsForeignHostAndOriginHeaders) {
     const raw_http client{where.port};
     client.send("POST /x HTTP/1.1\r\nHost: " + host +
                 (origin.empty() ? "" : "\r\nOrigin: " + origin) + "\r\n\r\n");
-    return client.read_until_closed().substr(9, 3);
+    return client.read_last_responses().substr(9, 3);
   };
   EXPECT_EQ(as("evil.example:8101", "http://evil.example:8101"), "403");
   EXPECT_EQ(as("evil.example"), "403");
@@ -211,7 +196,7 @@ TEST_F(HttpServer, RejectsForeignHostAndOriginHeaders) {
     EXPECT_EQ(as(own), "200") << own;
   const raw_http probe{where.port};
   probe.send("GET /healthz HTTP/1.1\r\nHost: balancer.example\r\n\r\n");
-  EXPECT_TRUE(probe.read_until_closed().starts_with("HTTP/1.1 200 "));
+  EXPECT_TRUE(probe.read_last_responses().starts_with("HTTP/1.1 200 "));
 }
 
 TEST_F(HttpServer, AcceptsABodyAfterExpect100Continue) {
@@ -219,7 +204,7 @@ TEST_F(HttpServer, AcceptsABodyAfterExpect100Continue) {
   const raw_http client{where.port};
   client.send("POST /x HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
   client.send("{}");
-  const auto answer = client.read_until_closed();
+  const auto answer = client.read_last_responses();
   EXPECT_TRUE(answer.ends_with("POST /x {}")) << answer;
 }
 

@@ -1,235 +1,515 @@
 #include "runtime/net/http/http_server.hpp"
 
-#include "runtime/net/http/http_mailbox.hpp"
+#include "runtime/net/http/http_exchange.hpp"
+#include "runtime/net/http/kj_support.hpp"
 #include "runtime/net/http/origin_check.hpp"
+#include "runtime/net/http/request_filter.hpp"
+
+#include <kj/async-unix.h>
+#include <kj/compat/http.h>
+#include <kj/compat/url.h>
 
 #include <algorithm>
 #include <array>
-#include <atomic>
-#include <cerrno>
-#include <map>
-#include <poll.h>
-#include <sys/socket.h>
-#include <thread>
+#include <list>
+#include <sys/resource.h>
 #include <unistd.h>
 
 namespace understudy {
 
 namespace {
 
-using std::chrono::milliseconds;
-using std::chrono::steady_clock;
+/// The settings of a server, which outlive the server's threads.
+struct http_settings {
+  owned_socket listener;
+  std::vector<std::string> names;
+  http_server::handler on_request;
+  http_timeouts timeouts;
+  std::shared_ptr<http_mailbox> mailbox = std::make_shared<http_mailbox>();
+  std::atomic<bool> stopping{false};
+};
 
-/// Paths that are answered under any name: they tell nothing that a foreign page could use.
+kj::Duration to_kj_duration(std::chrono::milliseconds time) {
+  return time.count() * kj::MILLISECONDS;
+}
+
+/// The byte stream between a client's socket and KJ's server. The channel passes the input through
+/// a request_filter and enforces the deadlines for slow clients.
+class http_channel final : public kj::AsyncIoStream {
+ public:
+  http_channel(kj::Own<kj::AsyncIoStream> socket, kj::Timer& timer, const http_timeouts& timeouts)
+      : socket_(kj::mv(socket)), timer_(timer), timeouts_(timeouts) {}
+
+  const request_filter& filter() const { return filter_; }
+  /// Makes the current request the last request of the connection.
+  void end_after_request() { is_ending_ = true; }
+  bool is_ending() const { return is_ending_ || !filter_.allows_keep_alive(); }
+  /// Holds back the next write until the write after that. KJ writes the headers and the body
+  /// separately, which would double the system calls and the packets of a small response.
+  void cork() { is_corked_ = true; }
+
+  /// Blocks KJ's further output, and returns an exception that ends KJ's server without a response.
+  /// close() then sends `last_response`.
+  kj::Exception fail(std::optional<http_response> last_response = {}) {
+    if (!std::exchange(has_failed_, true)) last_response_ = std::move(last_response);
+    return {kj::Exception::Type::DISCONNECTED, __FILE__, __LINE__};
+  }
+
+  /// Reads and discards input until the client closes the connection.
+  kj::Promise<void> discard_input() {
+    return socket_->tryRead(buffer_.begin(), 1, buffer_.size()).then([this](std::size_t count) {
+      return count == 0 ? kj::Promise<void>{kj::READY_NOW} : discard_input();
+    });
+  }
+
+  /// Ends the output and waits for the client to close. Closing a socket with unread input would
+  /// cause a TCP reset, which could make the client lose the response.
+  kj::Promise<void> close() {
+    output_ = last_response_ ? serialize_http(*last_response_) : "";
+    return flush(0).then([this] {
+      shutdownWrite();
+      return discard_input().exclusiveJoin(timer_.afterDelay(to_kj_duration(timeouts_.progress)));
+    });
+  }
+
+  // KJ's server never asks for a minimum of more than one byte.
+  kj::Promise<std::size_t> tryRead(void* into, std::size_t, std::size_t size) override {
+    if (const auto count = filter_.take({static_cast<char*>(into), size})) return count;
+    if (filter_.rejection()) return fail(filter_.rejection());
+    if (filter_.is_complete()) {
+      if (is_ending()) return std::size_t{0};
+      filter_.start_next_request();
+      header_deadline_.reset();
+      return tryRead(into, 1, size);
+    }
+    return receive().then([this, into, size](std::size_t count) -> kj::Promise<std::size_t> {
+      if (count == 0) return count;
+      filter_.feed({buffer_.begin(), count});
+      return tryRead(into, 1, size);
+    });
+  }
+
+  kj::Promise<void> write(const void* data, std::size_t size) override {
+    const kj::ArrayPtr<const kj::byte> piece{static_cast<const kj::byte*>(data), size};
+    return write(kj::arrayPtr(&piece, 1));
+  }
+
+  kj::Promise<void> write(kj::ArrayPtr<const kj::ArrayPtr<const kj::byte>> pieces) override {
+    if (has_failed_) return fail();
+    for (const auto& piece : pieces) output_.append(piece.asChars().begin(), piece.size());
+    return std::exchange(is_corked_, false) ? kj::Promise<void>{kj::READY_NOW} : flush(0);
+  }
+
+  kj::Promise<void> whenWriteDisconnected() override { return socket_->whenWriteDisconnected(); }
+  void shutdownWrite() override { socket_->shutdownWrite(); }
+
+ private:
+  static constexpr std::size_t write_bytes_max = 64u << 10;
+
+  /// Reads from the socket into `buffer_`. KJ's server applies the timeout between requests.
+  kj::Promise<std::size_t> receive() {
+    auto received = socket_->tryRead(buffer_.begin(), 1, buffer_.size());
+    if (!filter_.has_started()) return received;
+    if (!header_deadline_) header_deadline_ = timer_.now() + to_kj_duration(timeouts_.header);
+    const auto deadline = filter_.is_in_body() ? timer_.now() + to_kj_duration(timeouts_.progress)
+                                               : *header_deadline_;
+    return received.exclusiveJoin(
+        timer_.atTime(deadline).then([this]() -> kj::Promise<std::size_t> {
+          return fail(http_error(408, "timed out waiting for the request"));
+        }));
+  }
+
+  /// Sends `output_` from the offset `sent`, and then frees `output_`.
+  kj::Promise<void> flush(std::size_t sent) {
+    const auto size = std::min(output_.size() - sent, write_bytes_max);
+    if (size == 0) {
+      std::string{}.swap(output_);
+      return kj::READY_NOW;
+    }
+    auto expired = timer_.afterDelay(to_kj_duration(timeouts_.progress)).then([this] {
+      return kj::Promise<void>{fail()};
+    });
+    return socket_->write(output_.data() + sent, size)
+        .exclusiveJoin(kj::mv(expired))
+        .then([this, sent, size] { return flush(sent + size); });
+  }
+
+  kj::Own<kj::AsyncIoStream> socket_;
+  kj::Timer& timer_;
+  const http_timeouts& timeouts_;
+  kj::Array<char> buffer_ = kj::heapArray<char>(16u << 10);
+  request_filter filter_;
+  std::optional<kj::TimePoint> header_deadline_;
+  std::string output_;
+  std::optional<http_response> last_response_;
+  bool is_ending_ = false;
+  bool is_corked_ = false;
+  bool has_failed_ = false;
+};
+
+/// Tracks the phase and the buffered bytes of all connections, and enforces the server's limits.
+class http_connection_table {
+ public:
+  /// The phases of a connection. At a limit, `reading` connections are closed before `responding`
+  /// connections. An idle connection counts as `reading`.
+  enum phase { reading, responding, waiting, closed };
+  struct entry {
+    kj::Own<kj::PromiseFulfiller<void>> closer;  ///< Closes the connection when fulfilled.
+    phase state = reading;
+    std::size_t bytes = 0;
+  };
+  using handle = std::list<entry>::iterator;
+
+  http_connection_table() {
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0)
+      connections_max_ = std::min<std::size_t>(connections_max_, files.rlim_cur / 4);
+  }
+
+  handle add(kj::Own<kj::PromiseFulfiller<void>> closer) {
+    const auto added = entries_[reading].insert(entries_[reading].end(), {kj::mv(closer)});
+    update(added, reading, 0);
+    return added;
+  }
+
+  void remove(handle connection) {
+    move(connection, closed, 0);
+    entries_[closed].erase(connection);
+  }
+
+  /// Records the activity of `connection`, and closes other connections if a limit is exceeded.
+  void update(handle connection, phase state, std::size_t bytes) {
+    move(connection, state, bytes);
+    for (const auto candidates : {reading, responding})
+      for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
+        const bool too_many =
+            count(reading) + count(responding) + count(waiting) > connections_max_;
+        if (!too_many && bytes_[reading] + bytes_[responding] + bytes_[waiting] <= bytes_max)
+          return;
+        const auto oldest = at++;
+        if (oldest != connection && (too_many || oldest->bytes > 0)) close(oldest);
+      }
+  }
+
+  /// Closes up to `limit` connections in the phase `reading`, the least recently active first.
+  void close_reading(std::size_t limit) {
+    for (; limit > 0 && count(reading) > 0; --limit) close(entries_[reading].begin());
+  }
+
+  /// Returns true if `request` may wait for a handler. POST requests can take seconds, and must
+  /// leave room for the GET requests with which an operator finds the cause.
+  bool admits(const http_request& request) const {
+    if (request.method != "POST") return count(waiting) < connections_max_;
+    return count(waiting) < connections_max_ / 2 &&
+           bytes_[waiting] + request.body.size() < bytes_max / 2;
+  }
+
+  std::size_t count(phase state) const { return entries_[state].size(); }
+
+ private:
+  static constexpr std::size_t bytes_max = 128u << 20;
+
+  void move(handle connection, phase state, std::size_t bytes) {
+    if (connection->state == closed) return;
+    bytes_[connection->state] -= std::exchange(connection->bytes, bytes);
+    bytes_[state] += bytes;
+    auto& previous = entries_[std::exchange(connection->state, state)];
+    entries_[state].splice(entries_[state].end(), previous, connection);
+  }
+
+  void close(handle connection) {
+    move(connection, closed, 0);
+    connection->closer->fulfill();
+  }
+
+  std::size_t connections_max_ = 1024;
+  std::array<std::list<entry>, 4> entries_;  ///< By phase, the least recently active first.
+  std::array<std::size_t, 4> bytes_{};       ///< By phase.
+};
+
+/// Returns true for the paths that are served under any host name. These paths reveal nothing that
+/// a foreign web page could use.
 bool is_probe(const std::string& path) {
   return path == "/healthz" || path == "/readyz" || path == "/metrics";
 }
 
-}  // namespace
+/// Returns true if the header `name` is a comma-separated list that contains `token`.
+bool has_header_token(const http_headers& headers, std::string_view name, std::string_view token) {
+  const auto header = headers.find(name);
+  for (auto rest = header == headers.end() ? "" : std::string_view{header->second};
+       !rest.empty();) {
+    const auto item = rest.substr(0, rest.find_first_of(", \t"));
+    if (equals_ignoring_case(item, token)) return true;
+    rest.remove_prefix(std::min(item.size() + 1, rest.size()));
+  }
+  return false;
+}
 
-class http_loop {
+/// Decodes `target` into the path and the query of `request`. The host of an absolute URL replaces
+/// the Host header (RFC 9112, 3.2.2). Returns false if the URL is malformed.
+bool decode_target(kj::StringPtr target, http_request& request) {
+  const bool is_absolute = !target.startsWith("/");
+  const auto context = is_absolute ? kj::Url::HTTP_PROXY_REQUEST : kj::Url::HTTP_REQUEST;
+  KJ_IF_MAYBE (url, kj::Url::tryParse(target, context)) {
+    const auto copy = [](const kj::String& text) { return std::string{text.cStr(), text.size()}; };
+    if (is_absolute) request.headers.insert_or_assign("Host", copy(url->host));
+    for (const auto& segment : url->path) request.path.append("/").append(copy(segment));
+    if (url->hasTrailingSlash || url->path.empty()) request.path += '/';
+    for (const auto& each : url->query) request.query.emplace(copy(each.name), copy(each.value));
+    return true;
+  }
+  return false;
+}
+
+/// Serves one client. KJ's server parses the requests and calls request() for one request at a
+/// time. The connection reads the body, calls the handler, and sends the handler's response.
+class http_connection final : private kj::HttpService, private kj::HttpServerCallbacks {
  public:
-  http_loop(int listener, const std::vector<std::string>& names,
-            const http_server::handler& on_request, http_mailbox& mailbox)
-      : listener_(listener), names_(names), answer_(on_request), mailbox_(mailbox) {}
+  http_connection(kj::Own<kj::AsyncIoStream> socket, kj::Timer& timer,
+                  const http_settings& settings, http_connection_table& table,
+                  http_connection_table::handle entry)
+      : settings_(settings),
+        timer_(timer),
+        table_(table),
+        entry_(entry),
+        channel_(kj::mv(socket), timer, settings.timeouts),
+        server_(timer, kj_header_table(), *this, server_settings()) {}
+  ~http_connection() { table_.remove(entry_); }
 
-  /// Until `ending`, and then until what was being answered is.
-  void run(const std::atomic<bool>& ending) {
-    while (!ending) poll_once(true);
-    const auto last = steady_clock::now() + shutdown_timeout;
-    std::erase_if(connections_,
-                  [](const auto& each) { return each.second.state == phase::reading; });
-    while (!idle() && steady_clock::now() < last) poll_once(false);
+  kj::Promise<void> run() {
+    return server_.listenHttpCleanDrain(channel_).then([this](bool) {
+      table_.update(entry_, table_.reading, 0);
+      return channel_.close();
+    });
   }
 
  private:
-  using phase = http_connection::phase;
-  static constexpr std::size_t connections_max = 1024;
-  static constexpr std::size_t held_max = 128u << 20;
-  static constexpr std::size_t waiting_max = 512;
-  static constexpr milliseconds header_timeout{10'000};
-  static constexpr milliseconds accept_pause{100};
-  static constexpr milliseconds poll_timeout{1000};
-  static constexpr milliseconds shutdown_timeout{1000};
-  static constexpr std::size_t read_buffer_bytes = 64u << 10;
+  using phase = http_exchange::phase;
 
-  void poll_once(bool accepting) {
-    wait(accepting);
-    now_ = steady_clock::now();
-    for (auto& [id, change] : mailbox_.take_changes())
-      if (const auto at = connections_.find(id); at != connections_.end()) change(at->second);
-    for (std::size_t i = 0; i < served_.size(); ++i)
-      if (watched_[i + 2].revents != 0) serve(served_[i], connections_.at(served_[i]));
-    for (auto& [id, c] : connections_)
-      if (now_ >= c.deadline) expire(c);
-    if (accepting && watched_[1].revents != 0) accept_all();
-    std::erase_if(connections_,
-                  [](const auto& each) { return each.second.state == phase::closed; });
-    keep_bounds();
+  kj::HttpServerSettings server_settings() {
+    kj::HttpServerSettings settings;
+    // The channel times out a request that has started. This limit is for a silent new client.
+    settings.headerTimeout = 2 * to_kj_duration(settings_.timeouts.header);
+    settings.pipelineTimeout = to_kj_duration(settings_.timeouts.idle);
+    settings.callbacks = static_cast<kj::HttpServerCallbacks&>(*this);
+    return settings;
   }
 
-  void wait(bool accepting) {
-    auto until = steady_clock::now() + poll_timeout;
-    const bool paused = steady_clock::now() < accept_again_;
-    watched_ = {{mailbox_.wakeup_descriptor(), POLLIN, 0},
-                {accepting && !paused ? listener_ : -1, POLLIN, 0}};
-    if (paused) until = accept_again_;
-    served_.clear();
-    for (const auto& [id, c] : connections_) {
-      const short reads = c.state == phase::reading || c.state == phase::closing ? POLLIN : 0;
-      const short writes = c.state == phase::responding ? POLLOUT : 0;
-      watched_.push_back({c.socket.get(), static_cast<short>(reads | writes), 0});
-      served_.push_back(id);
-      until = std::min(until, c.deadline);
-    }
-    const auto left = std::chrono::ceil<milliseconds>(until - steady_clock::now());
-    const auto ms = static_cast<int>(std::max(left, milliseconds{0}).count());
-    if (::poll(watched_.data(), watched_.size(), ms) < 0)
-      for (auto& each : watched_) each.revents = 0;
+  bool shouldClose() override {
+    if (settings_.stopping) channel_.end_after_request();
+    return channel_.is_ending();
   }
 
-  void accept_all() {
-    for (;;) {
-      owned_socket taken{::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)};
-      if (!taken) {
-        // No descriptor is left: without a pause the waiting connection would keep this thread
-        // busy.
-        if (errno != EAGAIN && errno != ECONNABORTED) accept_again_ = now_ + accept_pause;
-        return;
-      }
-      auto& c = connections_[++last_id_];
-      c.socket = std::move(taken);
-      c.deadline = now_ + header_timeout;
-    }
+  kj::Promise<void> request(kj::HttpMethod method, kj::StringPtr target,
+                            const kj::HttpHeaders& headers, kj::AsyncInputStream& body,
+                            Response& response) override {
+    is_head_ = method == kj::HttpMethod::HEAD;
+    request_ = {method == kj::HttpMethod::POST ? "POST" : "GET", "", "", {}, copy_headers(headers)};
+    if (!decode_target(target, request_))
+      return channel_.fail(http_error(400, "the URL is malformed"));
+    if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
+    exchange_ = std::make_shared<http_exchange>();
+    return send_continue()
+        .then([this, &body] { return read_body(body); })
+        .then([this, &response] {
+          call_handler();
+          return await_response(response);
+        })
+        .attach(kj::defer([this] {
+          std::exchange(exchange_, nullptr)->close();
+          table_.update(entry_, table_.reading, 0);
+        }));
   }
 
-  void serve(std::uint64_t id, http_connection& c) {
-    switch (c.state) {
-      case phase::reading: return read(id, c);
-      case phase::responding: return write(c);
-      case phase::closing: return discard(c);
-      case phase::waiting: c.state = phase::closed; return;  // the client has given up
-      case phase::closed: return;
-    }
+  /// Sends "100 Continue" if the client waits for that response before sending the body.
+  kj::Promise<void> send_continue() {
+    constexpr std::string_view text = "HTTP/1.1 100 Continue\r\n\r\n";
+    if (!channel_.filter().awaits_body() || channel_.filter().is_http_1_0() ||
+        !has_header_token(request_.headers, "Expect", "100-continue"))
+      return kj::READY_NOW;
+    return channel_.write(text.data(), text.size());
   }
 
-  std::string_view receive(http_connection& c) {
-    const auto count = ::recv(c.socket.get(), read_buffer_.data(), read_buffer_.size(), 0);
-    if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) c.state = phase::closed;
-    return {read_buffer_.data(), static_cast<std::size_t>(std::max<ssize_t>(count, 0))};
+  kj::Promise<void> read_body(kj::AsyncInputStream& body) {
+    return body.tryRead(buffer_.begin(), 1, buffer_.size())
+        .then([this, &body](std::size_t count) -> kj::Promise<void> {
+          if (count == 0) return kj::READY_NOW;
+          if (request_.method == "POST") request_.body.append(buffer_.begin(), count);
+          table_.update(entry_, table_.reading, request_.body.size());
+          return read_body(body);
+        });
   }
 
-  void read(std::uint64_t id, http_connection& c) {
-    const auto bytes = receive(c);
-    if (bytes.empty()) return;
-    const auto state = c.reader.feed(bytes);
-    if (state == request_reader::state::rejected) return c.respond(c.reader.rejection());
-    if (state == request_reader::state::complete) return ask(id, c);
-    if (c.reader.should_send_continue()) {
-      constexpr std::string_view invitation = "HTTP/1.1 100 Continue\r\n\r\n";
-      (void)::send(c.socket.get(), invitation.data(), invitation.size(), MSG_NOSIGNAL);
-    }
-    if (c.reader.body_size() > 0) c.deadline = now_ + http_connection::progress_timeout;
-  }
-
-  void ask(std::uint64_t id, http_connection& c) {
-    auto request = std::move(c.reader.request());
-    if (request.method == "GET") request.body = {};
-    if (const auto reason = check_origin(request.headers, names_);
+  void call_handler() {
+    auto request = std::move(request_);
+    const http_reply reply{settings_.mailbox, exchange_};
+    if (const auto reason = check_origin(request.headers, settings_.names);
         !reason.empty() && !is_probe(request.path))
-      return c.respond(http_error(403, reason));
-    if (!may_wait(request))
-      return c.respond({503, R"({"outcome":"rejected","reason":"overloaded",)"
-                             R"("text":"too many requests are pending at this node"})"});
-    c.body_size = request.body.size();
-    c.state = phase::waiting;
-    c.deadline = steady_clock::time_point::max();
-    const auto reply = mailbox_.reply_to(id);
-    try {
-      answer_(std::move(request), reply);
-    } catch (...) {
-      reply.send(http_error(500, "internal error"));
+      return reply.send(http_error(403, reason));
+    if (!table_.admits(request))
+      return reply.send({503, R"({"outcome":"rejected","reason":"overloaded",)"
+                              R"("text":"too many requests are pending at this node"})"});
+    table_.update(entry_, table_.waiting, request.body.size());
+    reply.run([&] { settings_.on_request(std::move(request), reply); });
+  }
+
+  /// Resolves when the handler changes the exchange.
+  kj::Promise<void> next_change() {
+    auto change = kj::newPromiseAndFulfiller<void>();
+    on_change_ = kj::mv(change.fulfiller);
+    exchange_->on_change = [this] { on_change_->fulfill(); };
+    return kj::mv(change.promise);
+  }
+
+  kj::Promise<void> await_response(Response& out, bool timed_out = false) {
+    std::unique_lock lock{exchange_->mutex};
+    if (exchange_->state == phase::waiting && !timed_out) {
+      auto expired = next_change().then([] { return false; });
+      if (const auto timeout = exchange_->fallback_timeout)
+        expired = expired.exclusiveJoin(
+            timer_.afterDelay(to_kj_duration(*timeout)).then([] { return true; }));
+      return expired.then([this, &out](bool late) { return await_response(out, late); });
     }
+    if (exchange_->state == phase::waiting) exchange_->state = phase::responded;
+    const bool is_complete = exchange_->state == phase::responded;
+    auto response = std::move(exchange_->response);
+    lock.unlock();
+    table_.update(entry_, table_.responding, response.body.size());
+    return is_complete ? send_response(std::move(response), out) : send_stream(response, out);
   }
 
-  /// POST requests may take seconds. They must leave room for GET requests of people who want to
-  /// know why.
-  bool may_wait(const http_request& request) const {
-    std::size_t count = 0;
-    auto size = request.body.size();
-    for (const auto& [id, c] : connections_) {
-      count += c.state == phase::waiting ? 1 : 0;
-      size += c.body_size;
-    }
-    return request.method == "POST" ? count < waiting_max && size < held_max / 2
-                                    : count < connections_max;
+  static kj::Own<kj::AsyncOutputStream> send_head(const http_response& response, Response& out,
+                                                  kj::Maybe<std::uint64_t> body_size) {
+    return out.send(static_cast<unsigned>(response.status), reason_phrase(response.status),
+                    kj_headers_of(response), body_size);
   }
 
-  void write(http_connection& c) {
-    const auto count =
-        ::send(c.socket.get(), c.out.data() + c.sent, c.out.size() - c.sent, MSG_NOSIGNAL);
-    if (count < 0 && errno != EAGAIN && errno != EINTR) c.state = phase::closed;
-    if (count <= 0) return;
-    c.sent += static_cast<std::size_t>(count);
-    c.deadline = now_ + http_connection::progress_timeout;
-    if (c.sent < c.out.size()) return;
-    c.out = {};
-    c.state = phase::closing;
-    (void)::shutdown(c.socket.get(), SHUT_WR);
+  kj::Promise<void> send_response(http_response response, Response& out) {
+    auto body = send_head(response, out, response.body.size());
+    if (is_head_ || response.body.empty()) return kj::READY_NOW;
+    channel_.cork();
+    return send_data(*body, std::move(response.body)).attach(kj::mv(body));
   }
 
-  void discard(http_connection& c) { (void)receive(c); }
-
-  void expire(http_connection& c) {
-    if (c.state == phase::waiting)
-      c.respond(c.fallback);
-    else if (c.state == phase::reading && c.reader.has_started())
-      c.respond(http_error(408, "timed out waiting for the request"));
-    else
-      c.state = phase::closed;
+  static kj::Promise<void> send_data(kj::AsyncOutputStream& body, std::string data) {
+    auto owned = kj::heap<std::string>(std::move(data));
+    auto sent = body.write(owned->data(), owned->size());
+    return sent.attach(kj::mv(owned));
   }
 
-  bool idle() const {
-    return std::ranges::all_of(
-        connections_, [](const auto& each) { return each.second.state == phase::closing; });
+  kj::Promise<void> send_stream(const http_response& head, Response& out) {
+    if (channel_.filter().is_http_1_0())
+      return channel_.fail(http_error(505, "a streamed response requires HTTP/1.1"));
+    channel_.end_after_request();
+    auto body = send_head(head, out, nullptr);
+    if (is_head_) return kj::READY_NOW;
+    // Only a read detects that the client has left while the stream has nothing to send.
+    auto left =
+        channel_.discard_input().then([this] { return kj::Promise<void>{channel_.fail()}; });
+    auto sent = send_chunks(*body).exclusiveJoin(kj::mv(left));
+    return sent.attach(kj::mv(body));
   }
 
-  /// The newest is never closed for what it holds: one large answer must be possible.
-  void keep_bounds() {
-    std::size_t held = 0;
-    for (const auto& [id, c] : connections_) held += c.buffered_bytes();
-    for (auto at = connections_.begin();
-         at != connections_.end() && (connections_.size() > connections_max || held > held_max);) {
-      const auto& c = at->second;
-      const bool helps = connections_.size() > connections_max || c.buffered_bytes() > 0;
-      if (c.state == phase::waiting || !helps || at->first == last_id_) {
-        ++at;
-        continue;
-      }
-      held -= c.buffered_bytes();
-      at = connections_.erase(at);
-    }
+  // Destroying `body` writes the last chunk, which marks the response as complete. The channel
+  // blocks that write after a failure.
+  kj::Promise<void> send_chunks(kj::AsyncOutputStream& body) {
+    std::unique_lock lock{exchange_->mutex};
+    auto chunks = std::exchange(exchange_->chunks, {});
+    const auto state = exchange_->state;
+    lock.unlock();
+    // then() would keep a reference to a named lambda, so the lambda is moved.
+    auto send_more = [this, &body] { return send_chunks(body); };
+    if (chunks.empty() && state == phase::streaming) return next_change().then(kj::mv(send_more));
+    if (chunks.empty())
+      return state == phase::finished ? kj::Promise<void>{kj::READY_NOW} : channel_.fail();
+    // The callback is set before the stream starts, and is reset only on this thread.
+    if (state == phase::streaming && chunks.size() >= http_reply::stream_buffer_bytes &&
+        exchange_->on_stream_state)
+      exchange_->on_stream_state(http_stream_state::open);
+    table_.update(entry_, table_.responding, chunks.size());
+    return send_data(body, std::move(chunks)).then(kj::mv(send_more));
   }
 
-  int listener_;
-  const std::vector<std::string>& names_;
-  const http_server::handler& answer_;
-  http_mailbox& mailbox_;
-  std::map<std::uint64_t, http_connection> connections_;  ///< the oldest first
-  std::uint64_t last_id_ = 0;
-  std::vector<pollfd> watched_;  ///< the bell, the listener, then `served_`
-  std::vector<std::uint64_t> served_;
-  steady_clock::time_point now_{};
-  steady_clock::time_point accept_again_{};
-  std::array<char, read_buffer_bytes> read_buffer_{};
+  const http_settings& settings_;
+  kj::Timer& timer_;
+  http_connection_table& table_;
+  http_connection_table::handle entry_;
+  http_channel channel_;
+  kj::HttpServer server_;
+  kj::Array<char> buffer_ = kj::heapArray<char>(4u << 10);
+  http_request request_;
+  bool is_head_ = false;
+  std::shared_ptr<http_exchange> exchange_;
+  kj::Own<kj::PromiseFulfiller<void>> on_change_;
 };
 
-struct http_server::impl {
-  owned_socket listener;
-  std::vector<std::string> names;
-  handler answer;  ///< outlives the threads: jobs may refer to what it owns
-  std::shared_ptr<http_mailbox> mailbox = std::make_shared<http_mailbox>();
-  std::atomic<bool> ending{false};
+/// The event loop of the socket thread. The loop accepts connections and runs the posted jobs.
+class http_loop final : private kj::TaskSet::ErrorHandler {
+ public:
+  explicit http_loop(const http_settings& settings) : settings_(settings) {
+    // Poll the sockets and the timers even if one fast client always has more input.
+    io_.waitScope.setBusyPollInterval(1024);
+  }
+
+  /// Serves until the server stops, and then finishes the responses in progress.
+  void run() {
+    using observer = kj::UnixEventPort::FdObserver;
+    observer wakeup{io_.unixEventPort, settings_.mailbox->wakeup_descriptor(),
+                    observer::OBSERVE_READ};
+    auto accepting = accept().eagerlyEvaluate(nullptr);
+    while (!settings_.stopping) {
+      auto woken = wakeup.whenBecomesReadable();
+      settings_.mailbox->run_posted();
+      if (settings_.stopping) break;
+      woken.wait(io_.waitScope);
+      // Serve the sockets that are ready before the jobs run, so that batches are large.
+      kj::evalLast([] {}).exclusiveJoin(timer_.afterDelay(kj::MILLISECONDS)).wait(io_.waitScope);
+    }
+    accepting = nullptr;
+    const auto deadline = timer_.now() + kj::SECONDS;
+    do {
+      table_.close_reading(table_.count(table_.reading));
+      settings_.mailbox->run_posted();
+      timer_.afterDelay(kj::MILLISECONDS).wait(io_.waitScope);
+    } while (table_.count(table_.waiting) + table_.count(table_.responding) > 0 &&
+             timer_.now() < deadline);
+  }
+
+ private:
+  kj::Promise<void> accept() {
+    return kj::evalLater([this] { return listener_->accept(); })
+        .then([this](kj::Own<kj::AsyncIoStream> socket) { serve(kj::mv(socket)); })
+        .catch_([this](kj::Exception&&) {
+          // The process has no descriptor left. Without a pause, retrying would occupy the thread.
+          table_.close_reading(1);
+          return timer_.afterDelay(100 * kj::MILLISECONDS);
+        })
+        .then([this] { return accept(); });
+  }
+
+  /// Starts to serve a new connection. Every connection enters here, as a plain byte stream.
+  void serve(kj::Own<kj::AsyncIoStream> socket) {
+    auto closed = kj::newPromiseAndFulfiller<void>();
+    const auto entry = table_.add(kj::mv(closed.fulfiller));
+    auto connection = kj::heap<http_connection>(kj::mv(socket), timer_, settings_, table_, entry);
+    auto served = connection->run().exclusiveJoin(kj::mv(closed.promise));
+    connections_.add(served.attach(kj::mv(connection)));
+  }
+
+  /// Ignores an I/O error, which has closed the affected connection.
+  void taskFailed(kj::Exception&&) override {}
+
+  const http_settings& settings_;
+  kj::AsyncIoContext io_ = start_kj_event_loop();
+  kj::Timer& timer_ = io_.provider->getTimer();
+  kj::Own<kj::ConnectionReceiver> listener_ =
+      io_.lowLevelProvider->wrapListenSocketFd(settings_.listener.get());
+  http_connection_table table_;
+  kj::TaskSet connections_{*this};
+};
+
+}  // namespace
+
+struct http_server::impl : http_settings {
   std::thread loop;
   std::thread worker;
 };
@@ -253,17 +533,16 @@ std::uint16_t http_server::port() const {
   return bound_port(impl_->listener);
 }
 
-void http_server::serve(handler on_request) {
-  impl_->worker = std::thread{[mailbox = impl_->mailbox] { mailbox->run_jobs(); }};
-  impl_->answer = std::move(on_request);
-  impl_->loop = std::thread{[own = impl_.get()] {
-    http_loop{own->listener.get(), own->names, own->answer, *own->mailbox}.run(own->ending);
-  }};
+void http_server::serve(handler on_request, http_timeouts timeouts) {
+  impl_->on_request = std::move(on_request);
+  impl_->timeouts = timeouts;
+  impl_->worker = std::thread{[mailbox = impl_->mailbox] { mailbox->run_worker(); }};
+  impl_->loop = std::thread{[settings = impl_.get()] { http_loop{*settings}.run(); }};
 }
 
 http_server::~http_server() {
-  impl_->ending = true;
-  impl_->mailbox->wake();
+  impl_->stopping = true;
+  impl_->mailbox->post([] {});
   if (impl_->loop.joinable()) impl_->loop.join();
   impl_->mailbox->close();
   if (impl_->worker.joinable()) impl_->worker.join();

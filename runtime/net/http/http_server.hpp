@@ -1,16 +1,17 @@
 #pragma once
-/// The HTTP/1.1 server for the admin interface. Slow clients do not delay other clients.
+/// The HTTP/1.1 server for the admin interface, built on KJ's HTTP library. Connections stay alive
+/// between requests, and responses can stream. Slow clients do not delay other clients.
 ///
-/// One thread serves all sockets and never blocks. A second thread runs long jobs (see
-/// http_reply::run_on_worker()). A request that waits for the cluster occupies no thread.
+/// One thread, the socket thread, serves all sockets and never blocks. A second thread, the worker,
+/// runs long jobs. A request that waits for the cluster occupies no thread.
 ///
-/// Limits, in addition to the size limits in request_reader.hpp:
-/// - Each connection carries one request.
-/// - Beyond 1,024 connections or 128 MiB of buffers in total, the server closes the oldest
-///   connection that is not waiting for a response.
-/// - While 512 requests are waiting for a response, further POST requests get status 503.
-/// - The request line and headers must arrive within 10 s. A request body or a response may make no
-///   progress for at most 5 s.
+/// Limits, in addition to http_timeouts and the size limits in request_filter.hpp:
+/// - The server keeps at most 1,024 connections, or a quarter of the process's limit on open files,
+///   and at most 128 MiB of bodies. Beyond a limit, the server closes the least recently active
+///   connection. Connections that are sending a response are closed last, and connections that wait
+///   for a handler are never closed.
+/// - While half of either limit is used by requests that wait for a handler, further POST requests
+///   get status 503.
 ///
 /// To block requests that another web site sends through an operator's browser, the server responds
 /// with status 403 in two cases. In the first, the Origin header differs from the Host header. In
@@ -32,26 +33,66 @@
 
 namespace understudy {
 
-struct http_mailbox;
+class http_mailbox;
+struct http_exchange;
+
+enum class http_stream_state {
+  open,   ///< The stream accepts chunks.
+  full,   ///< The stream's buffer is full, because the client reads slowly.
+  closed  ///< The stream has ended, for example because the client has disconnected.
+};
 
 /// A handle for responding to one HTTP request, from any thread and at any time. Copies refer to
-/// the same request, and only the first response is sent.
+/// the same request, and only the first response is sent. No method blocks.
 class http_reply {
  public:
+  /// Runs on the socket thread, so the callback must not block or throw.
+  using stream_callback = std::function<void(http_stream_state)>;
+  /// The number of buffered bytes at which a stream is full.
+  static constexpr std::size_t stream_buffer_bytes = 256u << 10;
+
+  http_reply(std::shared_ptr<http_mailbox> mailbox, std::shared_ptr<http_exchange> exchange);
+
   void send(http_response response) const;
-  /// Sets the response that is sent if send() is not called within `timeout`, or if the last copy
-  /// of this reply is destroyed. The latest fallback applies. The default is status 500.
+  /// Sets the response that is sent if no response starts within `timeout`, or if the last copy of
+  /// this reply is destroyed. The latest fallback applies. The default is status 500.
   void set_fallback(std::chrono::milliseconds timeout, http_response fallback) const;
-  /// Queues `job` for the server's worker thread, which runs jobs in order. If `job` throws, the
-  /// response has status 500.
+
+  /// Starts a response of unknown length, with `head.body` as the first chunk. Returns false if the
+  /// request already has a response or the client has disconnected.
+  ///
+  /// `on_state` receives `open` whenever a full buffer has drained, and `closed` if the stream ends
+  /// before finish(). If the last copy of this reply is destroyed before finish(), the client sees
+  /// a truncated response. The connection closes after the stream. An HTTP/1.0 client could not
+  /// detect a truncation, and gets status 505.
+  bool start_stream(http_response head, stream_callback on_state) const;
+  /// Appends `chunk` to the stream and returns `open`. Any other result means that the chunk was
+  /// not accepted. After `full`, repeat the call when the stream's callback receives `open`.
+  [[nodiscard]] http_stream_state write(std::string_view chunk) const;
+  /// Ends the stream after the accepted chunks.
+  void finish() const;
+
+  /// Runs `job` on the calling thread. If `job` throws, the response has status 500.
+  void run(const std::function<void()>& job) const;
+  /// Queues a call of run(job) for the worker thread, which runs jobs in order.
   void run_on_worker(std::function<void()> job) const;
+  /// Queues a call of run(job) for the socket thread. The job must be short. The job runs after the
+  /// sockets that are ready now have been served, so a handler can collect a batch of requests.
+  void run_on_socket_thread(std::function<void()> job) const;
 
  private:
-  friend struct http_mailbox;
   struct state;
-  explicit http_reply(std::shared_ptr<state> s) : state_(std::move(s)) {}
-
   std::shared_ptr<state> state_;
+};
+
+/// The time that the server waits for a client before closing the connection.
+struct http_timeouts {
+  /// From the first byte of a request to the end of the headers.
+  std::chrono::milliseconds header{10'000};
+  /// Between two reads of a request body, and for sending each 64 KiB of a response.
+  std::chrono::milliseconds progress{5000};
+  /// Between two requests. Exceeds the 60 s for which common load balancers reuse a connection.
+  std::chrono::milliseconds idle{75'000};
 };
 
 class http_server {
@@ -65,9 +106,10 @@ class http_server {
   /// listen_on().
   static result<std::unique_ptr<http_server>> bind(const endpoint& address,
                                                    std::vector<std::string> names = {});
+  /// Stops accepting requests, and waits up to one second for the responses in progress.
   ~http_server();
 
-  void serve(handler on_request);
+  void serve(handler on_request, http_timeouts timeouts = {});
   std::uint16_t port() const;
 
  private:

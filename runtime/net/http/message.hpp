@@ -1,7 +1,6 @@
 #pragma once
-/// The HTTP/1.1 requests and responses (RFC 9110, 9112) of the admin interface, with their
-/// serialization and parsing. Each connection carries one request. Bodies are held completely in
-/// memory.
+/// HTTP requests and responses (RFC 9110, 9112) with complete bodies, and their wire format for
+/// connections that close after one response.
 
 #include <cstddef>
 #include <map>
@@ -18,6 +17,8 @@ struct case_insensitive_less {
   using is_transparent = void;
   bool operator()(std::string_view a, std::string_view b) const;
 };
+bool equals_ignoring_case(std::string_view a, std::string_view b);
+
 using http_headers = std::map<std::string, std::string, case_insensitive_less>;
 
 struct http_request {
@@ -35,15 +36,19 @@ struct http_response {
   http_headers headers = {};  ///< Additional response headers.
 };
 
-/// Returns `response` in wire format. Line breaks in a header value become spaces, because a line
-/// break would start a new header.
-std::string serialize_http(const http_response& response, bool with_body = true);
-/// Returns `request` in wire format, with `host` as the value of the Host header.
-std::string serialize_http(const http_request& request, const std::string& host);
+/// Returns a response with the body {"error":"TEXT"}. `text` must need no JSON escapes.
+http_response http_error(int status, std::string_view text);
 
-/// Parses the header line "name: value" into `out`. The values of a repeated header are joined with
-/// a comma. Returns false if the line is malformed.
-bool read_header(std::string_view line, http_headers& out);
+/// Returns the standard text for `status`, such as "Not Found", or an empty string.
+const char* reason_phrase(int status);
+/// Returns the percent-encoded path and query of `request`.
+std::string encode_target(const http_request& request);
+
+/// Returns `response` in wire format, as the last response of a connection.
+std::string serialize_http(const http_response& response);
+/// Returns `request` in wire format, with `host` as the value of the Host header. The request uses
+/// HTTP/1.0, so the server sends no chunks and closes the connection after the response.
+std::string serialize_http(const http_request& request, const std::string& host);
 
 /// Parses an HTTP response from all bytes that were received before the connection closed. Returns
 /// nullopt if the response is truncated or malformed.

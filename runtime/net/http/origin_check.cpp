@@ -23,10 +23,6 @@ bool is_ip_address(const std::string& host) {
          ::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;  // "::ffff:10.0.0.1" has dots
 }
 
-bool same_host(std::string_view a, std::string_view b) {
-  return !case_insensitive_less{}(a, b) && !case_insensitive_less{}(b, a);
-}
-
 }  // namespace
 
 std::string check_origin(const http_headers& headers, const std::vector<std::string>& names) {
@@ -34,13 +30,15 @@ std::string check_origin(const http_headers& headers, const std::vector<std::str
   const std::string asked = at == headers.end() ? "" : at->second;
   if (const auto origin = headers.find("Origin"); origin != headers.end()) {
     const auto scheme = origin->second.find("://");
-    if (scheme == std::string::npos || !same_host(origin->second.substr(scheme + 3), asked))
+    if (scheme == std::string::npos ||
+        !equals_ignoring_case(origin->second.substr(scheme + 3), asked))
       return "cross-origin requests are rejected";
   }
   const auto host = host_without_port(asked);
   // Names without a dot, as localhost, are not in the public DNS. Without a Host it is no browser.
   if (host.find('.') == host.npos || is_ip_address(host) ||
-      std::ranges::any_of(names, [&](const std::string& name) { return same_host(name, host); }))
+      std::ranges::any_of(
+          names, [&](const std::string& name) { return equals_ignoring_case(name, host); }))
     return {};
   return "the Host header does not name this node: use the node's IP address or the host name in "
          "the "

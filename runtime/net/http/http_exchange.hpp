@@ -1,0 +1,72 @@
+#pragma once
+/// The state that the socket thread of an http_server shares with other threads. Used only inside
+/// this folder.
+
+#include "runtime/net/http/http_server.hpp"
+#include "runtime/net/socket.hpp"
+
+#include <atomic>
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+#include <thread>
+
+namespace understudy {
+
+/// Holds two queues of jobs: one for the socket thread and one for the worker thread. After
+/// close(), the queues accept nothing.
+class http_mailbox {
+ public:
+  using job = std::function<void()>;
+
+  http_mailbox();
+
+  /// Queues a job for the socket thread. Only the first job in the queue causes a wake-up.
+  void post(job next);
+  /// Runs the posted jobs. The calling thread counts as the socket thread.
+  void run_posted();
+  /// Returns a descriptor that reports an edge-triggered read event for each wake-up.
+  int wakeup_descriptor() const { return wakeup_.get(); }
+  bool is_socket_thread() const { return socket_thread_ == std::this_thread::get_id(); }
+
+  void post_to_worker(job next);
+  /// Runs the worker's jobs on the calling thread until close() is called.
+  void run_worker();
+  void close();
+
+ private:
+  owned_socket wakeup_;
+  std::atomic<std::thread::id> socket_thread_;
+  std::mutex mutex_;
+  std::condition_variable worker_has_jobs_;
+  std::vector<job> socket_jobs_;
+  std::deque<job> worker_jobs_;
+  bool closed_ = false;
+};
+
+/// The progress of the response to one request. The handler changes the exchange through an
+/// http_reply, from any thread. The connection reads the exchange on the socket thread.
+struct http_exchange {
+  enum class phase {
+    waiting,    ///< The handler has not responded. `response` holds the fallback.
+    responded,  ///< `response` is the complete response.
+    streaming,  ///< `response` is the start of the response, and the handler adds to `chunks`.
+    finished,   ///< The handler has finished the stream.
+    aborted,    ///< The handler has dropped the unfinished stream.
+    closed      ///< The connection sends nothing more.
+  };
+
+  /// Marks the exchange as closed, and notifies the handler of an unfinished stream.
+  void close();
+
+  std::mutex mutex;  ///< Guards all members except `on_change`.
+  phase state = phase::waiting;
+  http_response response = http_error(500, "internal error");
+  std::optional<std::chrono::milliseconds> fallback_timeout;
+  std::string chunks;
+  http_reply::stream_callback on_stream_state;
+  /// Wakes the connection. Accessed only on the socket thread.
+  std::function<void()> on_change;
+};
+
+}  // namespace understudy

@@ -62,6 +62,7 @@ struct replica_script {
   bool drops_requests = false;  ///< If true, the replica sends no replies to requests.
   std::atomic<std::uint64_t> requests_received{
       0};  ///< The number of requests received, not counting retries.
+  std::atomic<unsigned> largest_batch{0};  ///< The highest number of requests in one batch.
 };
 
 class fake_replica final : public understudy::node_actor {
@@ -144,7 +145,7 @@ class fake_replica final : public understudy::node_actor {
     });
   }
 
-  // Replies to the first request of the batch, echoing the request's `text` field.
+  // Replies to each request of the batch, echoing the request's `text` field.
   void send_reply(understudy::message::SubmitBatch::Reader batch, const understudy::sender& from) {
     const auto last = batch.getRequests()[batch.getRequests().size() - 1].getSequence();
     script_->requests_received = std::max<std::uint64_t>(script_->requests_received, last);
@@ -153,7 +154,12 @@ class fake_replica final : public understudy::node_actor {
     script_->reads = batch.getReads();
     script_->stale_us = batch.getStalenessMicros();
     script_->after = batch.getMinIndex();
-    auto request = batch.getRequests()[0];
+    script_->largest_batch = std::max(script_->largest_batch.load(), batch.getRequests().size());
+    for (auto request : batch.getRequests()) send_reply(batch, request, from);
+  }
+
+  void send_reply(understudy::message::SubmitBatch::Reader batch,
+                  understudy::message::Request::Reader request, const understudy::sender& from) {
     capnp::MallocMessageBuilder memory;
     auto created = memory.initRoot<Everything>();
     created.setText(request.getBody().getAs<Everything>().getText());

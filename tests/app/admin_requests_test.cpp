@@ -3,6 +3,10 @@
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
 #include "tests/app/admin_fixture.hpp"
+#include "tests/http/raw_http.hpp"
+
+#include <deque>
+#include <future>
 
 namespace understudy::test {
 namespace {
@@ -127,6 +131,41 @@ TEST_F(AdminApi, RespondsToHealthProbesWhileRequestsArePending) {
   EXPECT_EQ(get("/healthz").status, 200);
   EXPECT_EQ(get("/api/v1/status").status, 200);
   for (auto& each : clients) each.join();
+}
+
+// The handler of the first request blocks the socket thread until all other requests have arrived.
+TEST_F(AdminApi, SubmitsConcurrentRequestsInOneBatch) {
+  std::promise<void> entered;
+  std::promise<void> arrived;
+  auto batching = std::move(*http_server::bind({"127.0.0.1", 0}));
+  batching->serve([&](http_request request, const http_reply& reply) {
+    if (request.path != "/block") return api.handle(std::move(request), reply);
+    entered.set_value();
+    arrived.get_future().wait();
+  });
+  std::deque<raw_http> clients;
+  for (int i = 0; i < 9; ++i) {
+    clients.emplace_back(batching->port())
+        .send("GET /metrics HTTP/1.1\r\nHost: x\r\nUnderstudy-Node: x\r\n\r\n");
+    (void)clients.back().read_until("}");
+  }
+  clients.back().send("GET /block HTTP/1.1\r\n\r\n");
+  entered.get_future().wait();
+  for (std::size_t i = 0; i < 8; ++i)
+    clients[i].send(
+        "POST /api/v1/services/things/Everything HTTP/1.1\r\nContent-Length: "
+        "12\r\n\r\n{\"text\":\"" +
+        std::to_string(i) + "\"}");
+  arrived.set_value();
+  for (std::size_t i = 0; i < 8; ++i)
+    EXPECT_THAT(clients[i].read_last_responses(),
+                HasSubstr("\"text\":\"" + std::to_string(i) + "\""));
+  EXPECT_EQ(script->largest_batch, 8u);
+}
+
+TEST_F(AdminApi, ExecutesARequestThatIsTooLargeForABatch) {
+  const std::string text(20'000, 'x');
+  EXPECT_THAT(post("things/Everything", "{\"text\":\"" + text + "\"}").body, HasSubstr(text));
 }
 
 TEST_F(AdminApi, DistinguishesRejectedFromUnknownOutcomes) {

@@ -85,20 +85,22 @@ TEST(Json, NamesTheFieldAndTheExpectedTypeInErrors) {
 TEST(Json, ReportsThePositionOfSyntaxErrors) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {"", "empty input: expected a JSON object, {...}"},
-      {"{text:1}", "character 2: found text instead of a name in double quotes"},
-      {"{'text':1}", "character 2: found ' instead of a name in double quotes"},
-      {R"({"text" "x"})", "character 9: found \" instead of the : after a name"},
-      {R"({"text":x})",
-       "character 9: found x instead of a value (a string in double quotes, a number, true, "
-       "false, null, [...] or {...})"},
+      {"{text:1}", "line 1, column 3: syntax error while parsing object key - invalid literal"},
+      {"{'text':1}", "line 1, column 2: syntax error while parsing object key - invalid literal"},
+      {R"({"text" "x"})",
+       "line 1, column 11: syntax error while parsing object separator - unexpected string "
+       "literal; expected ':'"},
+      {R"({"text":x})", "line 1, column 9: syntax error while parsing value - invalid literal"},
       {R"({"text":"x})",
-       "character 12: found the end of the text instead of the \" that ends the string that began "
-       "at character 9"},
+       "line 1, column 12: syntax error while parsing value - invalid string: missing closing "
+       "quote"},
       {"{\"small\":1,\n \"list\":[1 2]}",
-       "line 2, character 12: found 2 instead of , or the ] of the array that began at line 2, "
-       "character 9"},
-      {"{} {}", "character 4: found { instead of the end of the text"},
-      {"{\xc3\xa9:1}", "character 2: found \xc3\xa9 instead of a name in double quotes"},
+       "line 2, column 12: syntax error while parsing array - unexpected number literal; expected "
+       "']'"},
+      {"{} {}",
+       "line 1, column 4: syntax error while parsing value - unexpected '{'; expected end of "
+       "input"},
+      {"{\xc3\xa9:1}", "line 1, column 2: syntax error while parsing object key - invalid literal"},
   };
   for (const auto& [text, error] : cases) EXPECT_EQ(parsed{text}.error(), error);
 }

@@ -40,10 +40,11 @@ class Gateway : public testing::Test {
     for (unsigned i = 0; i < command.size(); ++i) into.set(i, as_data(command[i]));
     auto promise = std::make_shared<std::promise<understudy::call_outcome>>();
     auto outcome = promise->get_future();
-    understudy::post(gateway_, understudy::execute_request{capnp::typeId<Command>(), body,
-                                                           [promise](understudy::call_outcome o) {
-                                                             promise->set_value(std::move(o));
-                                                           }});
+    understudy::post(gateway_,
+                     understudy::execute_batch{{understudy::execute_request{
+                         capnp::typeId<Command>(), body, [promise](understudy::call_outcome o) {
+                           promise->set_value(std::move(o));
+                         }}}});
     return outcome.get();
   }
 

@@ -6,9 +6,7 @@
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
-#include "actors/node/admin/gateway.hpp"
 #include "actors/node/admin/json.hpp"
-#include "actors/node/admin/json_diagnostics.hpp"
 #include "actors/node/status/group_requests.hpp"
 #include "actors/node/status/partition_status.hpp"
 #include "actors/singleton/keys.hpp"
@@ -107,30 +105,6 @@ void adapt_to_leaderless(submit_options& options, const read_policy& configured)
   options.reads.staleness = configured.staleness;
 }
 
-/// Returns the response headers for the read-your-writes token, the staleness of the reply and the
-/// ETag.
-http_headers headers_of(const call_outcome& outcome) {
-  http_headers headers;
-  if (auto token = format_read_token(outcome.index, outcome.session_token); !token.empty())
-    headers.emplace("Understudy-Index", std::move(token));
-  if (outcome.age)
-    headers.emplace("Understudy-Age-Ms",
-                    std::to_string(std::chrono::ceil<milliseconds>(*outcome.age).count()));
-  if (outcome.etag != 0) headers.emplace(etag_header, format_etag(outcome.etag));
-  return headers;
-}
-
-http_response response_of(const call_outcome& outcome, capnp::StructSchema reply) {
-  switch (outcome.kind) {
-    case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
-    case outcome_kind::unknown: return unknown_response(outcome.text);
-    case outcome_kind::done: break;
-  }
-  capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
-  return {.body = to_json(reader.getRoot<capnp::DynamicStruct>(reply)),
-          .headers = headers_of(outcome)};
-}
-
 /// Returns the body of a successful /readyz response. A full disk is only a warning, because the
 /// node still serves reads. Failing the check would make load balancers remove every node with a
 /// full disk.
@@ -156,13 +130,16 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
     : node_(std::move(node)),
       services_(std::move(services)),
       service_configs_(std::move(service_configs)),
-      extension_(std::move(extension)) {
+      extension_(std::move(extension)),
+      calls_(node_) {
   for (const auto& each : services_) reported_.push_back({each.name(), partitions_of(each.name())});
 }
 
 void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
   if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
+  if (request.method == "POST" && request.path.starts_with(services_path))
+    return handle_call(std::move(request), reply);
   reply.run_on_worker([this, request = std::move(request), reply] {
     return request.method == "GET" ? handle_get(request, reply) : handle_post(request, reply);
   });
@@ -196,8 +173,6 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
 
 void admin_api::handle_post(const http_request& request, const http_reply& reply) const {
   const std::string_view path = request.path;
-  if (path.starts_with(services_path))
-    return handle_call(path.substr(services_path.size()), request, reply);
   if (path.starts_with(singletons_path))
     return reply.send(handle_singleton_handover(path.substr(singletons_path.size())));
   if (path.starts_with(leaders_path))
@@ -263,8 +238,8 @@ result<std::optional<std::uint32_t>> admin_api::parse_partition(const std::strin
   return std::optional{static_cast<std::uint32_t>(*selected)};
 }
 
-void admin_api::handle_call(std::string_view target, const http_request& request,
-                            const http_reply& reply) const {
+void admin_api::handle_call(http_request request, const http_reply& reply) const {
+  const auto target = std::string_view{request.path}.substr(services_path.size());
   const auto reject = [&](int status, const std::string& reason) {
     reply.send(error_response(status, reason));
   };
@@ -275,7 +250,10 @@ void admin_api::handle_call(std::string_view target, const http_request& request
   auto type_name = target.substr(slash + 1);
   const auto* target_service = find_service(name);
   if (target_service == nullptr) return reject(404, "there is no service " + name);
-  if (type_name == "members") return handle_members_change(name, request, reply);
+  if (type_name == "members")
+    return reply.run_on_worker([this, name, request = std::move(request), reply] {
+      handle_members_change(name, request, reply);
+    });
   const auto* type = target_service->find(type_name);
   if (type == nullptr)
     return reject(404, "service " + name + " has no request " + std::string{type_name});
@@ -296,35 +274,7 @@ void admin_api::handle_call(std::string_view target, const http_request& request
                            ", so another leader may have a newer write; omit this parameter");
   if (settings != nullptr && settings->replication == replication_pattern::leaderless)
     adapt_to_leaderless(*options, settings->reads);
-  execute(name, *type, request.body, *options, reply);
-}
-
-void admin_api::execute(const std::string& name, const service::request_type& type,
-                        std::string_view body, const submit_options& options,
-                        const http_reply& reply) const {
-  auto request = std::make_shared<capnp::MallocMessageBuilder>();
-  auto parsed = from_json(body, request->initRoot<capnp::DynamicStruct>(type.request));
-  if (!parsed) return reply.send(error_response(400, parsed.error().text));
-  const auto missing =
-      find_missing_key_field(body, type, request->getRoot<capnp::AnyPointer>().asReader());
-  if (!missing.empty()) return reply.send(error_response(400, missing));
-  auto gateway = node_->registry->find(gateway_key(name));
-  if (!gateway)
-    return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
-  reply.set_fallback(
-      node_->timing.request_timeout + event_loop_grace,
-      options.read_only
-          ? rejected_response(message::Reason::TIMED_OUT,
-                              "the node stopped or did not respond in time; retry the request")
-          : unknown_response("the node stopped or did not respond in time; the request may or may "
-                             "not have been executed"));
-  auto on_outcome = [reply, schema = type.reply](call_outcome outcome) {
-    reply.run_on_worker([reply, schema, outcome = std::move(outcome)] {
-      reply.send(response_of(outcome, schema));
-    });
-  };
-  understudy::post(gateway,
-                   execute_request{type.id, std::move(request), std::move(on_outcome), options});
+  calls_.execute(name, *type, std::move(request.body), *options, reply);
 }
 
 void admin_api::handle_members_change(const std::string& name, const http_request& request,

@@ -2,14 +2,15 @@
 /// The request handlers of a node's HTTP API. docs/operations.md lists the paths.
 ///
 /// The handlers never block. A handler sends a message to an actor and responds when the actor
-/// replies. All handlers except /healthz run on the HTTP server's worker thread. /healthz checks
-/// that the node's event loop is alive, and a busy worker must not delay that check. Errors are
-/// JSON objects of the form {"error": "..."}.
+/// replies. Service requests and /healthz are handled on the HTTP server's socket thread, so that a
+/// busy worker delays neither. All other handlers run on the worker thread. Errors are JSON objects
+/// of the form {"error": "..."}.
 
 #include <understudy/config.hpp>
 #include <understudy/options.hpp>
 #include <understudy/service.hpp>
 
+#include "actors/node/admin/call_batcher.hpp"
 #include "actors/node/status/node_status.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
@@ -45,11 +46,8 @@ class admin_api {
   void handle_get(const http_request& request, const http_reply& reply) const;
   void handle_post(const http_request& request, const http_reply& reply) const;
   void handle_health(const http_reply& reply) const;
-  /// Executes a service request. `target` is the path suffix SERVICE/TYPE.
-  void handle_call(std::string_view target, const http_request& request,
-                   const http_reply& reply) const;
-  void execute(const std::string& name, const service::request_type& type, std::string_view body,
-               const submit_options& options, const http_reply& reply) const;
+  /// Handles a request whose path ends with SERVICE/TYPE or SERVICE/members.
+  void handle_call(http_request request, const http_reply& reply) const;
   void handle_members_change(const std::string& name, const http_request& request,
                              const http_reply& reply) const;
   /// Starts the handover of a singleton that runs on this node. `target` is the path suffix
@@ -81,6 +79,7 @@ class admin_api {
   std::vector<reported_service> reported_;
   status_extension extension_;
   std::map<std::string, std::function<bool()>> actions_;  ///< Keyed by path.
+  mutable call_batcher calls_;                            ///< Accessed only on the socket thread.
 };
 
 /// The status page: one self-contained HTML document that loads data only from the serving node.

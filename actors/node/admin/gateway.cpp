@@ -30,7 +30,7 @@ class gateway final : public node_actor {
         shared_node(), handle(), key(), options_, partitions_.count,
         [this](request_sequence sequence, const outcome& o) { on_outcome(sequence, o); });
     return serve(dispatch_table{client_->handlers()},
-                 {[this](const execute_request& call) { execute(call); }});
+                 {[this](const execute_batch& batch) { execute(batch); }});
   }
 
   // Destroys the client, which holds a strong handle to this actor, and the callbacks, so that no
@@ -49,37 +49,55 @@ class gateway final : public node_actor {
     std::size_t in_flight = 0;  ///< The number of page requests that await a reply.
   };
 
-  void execute(const execute_request& call) {
-    const auto body = call.body->getRoot<capnp::AnyPointer>().asReader();
-    if (auto series =
-            partitions_.make_paginator ? partitions_.make_paginator(call.type, body) : nullptr) {
-      const auto paginated =
-          std::make_shared<paginated_call>(paginated_call{call, std::move(series)});
-      paginated->request.options.idempotency_key =
-          0;  // The pages are distinct, read-only requests.
-      return send_next_pages(paginated);
-    }
-    submit(call.type, *call.body, call.options,
-           [callback = call.callback](call_outcome o) { callback(std::move(o)); });
+  static capnp::AnyPointer::Reader body_of(const execute_request& request) {
+    return request.body->getRoot<capnp::AnyPointer>().asReader();
   }
 
-  void submit(std::uint64_t type, capnp::MessageBuilder& body, const submit_options& options,
-              outcome_handler callback) {
-    inline_outcome_.reset();
-    auto sequence = client_->submit(
-        1,
-        [&](std::size_t, message::Request::Builder request) {
-          request.setType(type);
-          request.getBody().set(body.getRoot<capnp::AnyPointer>().asReader());
+  /// Returns true if two requests may share a SubmitBatch. An idempotency key and a precondition
+  /// each apply to a single request.
+  static bool can_share_batch(const submit_options& a, const submit_options& b) {
+    return a == b && a.idempotency_key == 0 && a.if_match == 0;
+  }
+
+  void execute(const execute_batch& batch) {
+    std::vector<const execute_request*> group;
+    for (const auto& request : batch.requests) {
+      if (start_pagination(request)) continue;
+      if (!group.empty() && !can_share_batch(group.front()->options, request.options))
+        submit(std::exchange(group, {}));
+      group.push_back(&request);
+    }
+    if (!group.empty()) submit(group);
+  }
+
+  /// Starts to execute `request` as a series of pages. Returns false if the request has no pages.
+  bool start_pagination(const execute_request& request) {
+    auto series = partitions_.make_paginator
+                      ? partitions_.make_paginator(request.type, body_of(request))
+                      : nullptr;
+    if (!series) return false;
+    const auto call = std::make_shared<paginated_call>(paginated_call{request, std::move(series)});
+    call->request.options.idempotency_key = 0;  // The pages are distinct, read-only requests.
+    send_next_pages(call);
+    return true;
+  }
+
+  /// Submits `requests`, which have equal options, as one batch.
+  void submit(const std::vector<const execute_request*>& requests) {
+    std::size_t words = 64;
+    for (const auto* each : requests) words += 16 + body_of(*each).targetSize().wordCount;
+    const auto first = client_->submit(
+        requests.size(),
+        [&](std::size_t i, message::Request::Builder request) {
+          request.setType(requests[i]->type);
+          request.getBody().set(body_of(*requests[i]));
         },
-        [&](std::size_t) {
-          return partitions_.route(type, body.getRoot<capnp::AnyPointer>().asReader());
-        },
-        128, options);
-    if (inline_outcome_)
-      callback(*std::exchange(inline_outcome_, std::nullopt));
-    else
-      handlers_.emplace(sequence, std::move(callback));
+        [&](std::size_t i) { return partitions_.route(requests[i]->type, body_of(*requests[i])); },
+        words, requests.front()->options);
+    for (std::size_t i = 0; i < requests.size(); ++i)
+      handlers_.emplace(request_sequence{first.value + i}, requests[i]->callback);
+    for (auto& [sequence, early] : std::exchange(early_outcomes_, {}))
+      handlers_.extract(sequence).mapped()(std::move(early));
   }
 
   void on_outcome(request_sequence sequence, const outcome& o) {
@@ -91,26 +109,22 @@ class gateway final : public node_actor {
                        o.age,
                        std::string{o.session_token},
                        o.etag};
-    auto it = handlers_.find(sequence);
-    // The client reported the outcome inside submit(), before returning the sequence number.
-    if (it == handlers_.end()) {
-      inline_outcome_ = std::move(owned);
-      return;
-    }
-    auto callback = std::move(it->second);
-    handlers_.erase(it);
-    callback(std::move(owned));
+    if (const auto handler = handlers_.extract(sequence)) return handler.mapped()(std::move(owned));
+    early_outcomes_.emplace_back(sequence, std::move(owned));
   }
 
   /// Submits all page requests that the paginator can produce now.
   void send_next_pages(const std::shared_ptr<paginated_call>& call) {
     for (;;) {
-      capnp::MallocMessageBuilder next;
-      if (!call->request.callback || !call->series->next_request(next.getRoot<capnp::AnyPointer>()))
+      const execute_request page{
+          call->request.type, std::make_shared<capnp::MallocMessageBuilder>(),
+          [this, call](call_outcome o) { on_page_outcome(call, std::move(o)); },
+          call->request.options};
+      if (!call->request.callback ||
+          !call->series->next_request(page.body->getRoot<capnp::AnyPointer>()))
         break;
       ++call->in_flight;
-      submit(call->request.type, next, call->request.options,
-             [this, call](call_outcome o) { on_page_outcome(call, std::move(o)); });
+      submit({&page});
     }
   }
 
@@ -137,7 +151,8 @@ class gateway final : public node_actor {
   partitioning partitions_;
   std::shared_ptr<partitioned_client> client_;
   std::unordered_map<request_sequence, outcome_handler> handlers_;
-  std::optional<call_outcome> inline_outcome_;
+  /// The outcomes that the client reported inside submit(), before returning the sequence numbers.
+  std::vector<std::pair<request_sequence, call_outcome>> early_outcomes_;
 };
 
 }  // namespace

@@ -3,8 +3,8 @@
 /// actors.
 ///
 /// Each node runs one gateway per service, registered under gateway_key(). Any thread may send
-/// execute_request to the gateway. The gateway submits the request through a partitioned_client,
-/// which finds the responsible partition. The request's callback runs in the gateway's context. If
+/// execute_batch to the gateway. The gateway submits the requests through a partitioned_client,
+/// which finds the responsible partitions. A request's callback runs in the gateway's context. If
 /// the gateway exits first, the callback is destroyed without being called, and the outcome is
 /// unknown.
 
@@ -17,6 +17,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace understudy {
 
@@ -39,6 +40,12 @@ struct execute_request {
   std::shared_ptr<capnp::MessageBuilder> body;
   std::function<void(call_outcome)> callback;
   submit_options options = {};
+};
+
+/// Independent requests. Consecutive requests with equal options share one SubmitBatch per
+/// partition.
+struct execute_batch {
+  std::vector<execute_request> requests;
 };
 
 actor_key gateway_key(const std::string& service);

@@ -5,9 +5,11 @@
 #include <capnp/compat/json.h>
 #include <kj/encoding.h>
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
 #include <limits>
+#include <map>
 #include <optional>
 
 namespace understudy {
@@ -105,6 +107,24 @@ class codec {
   JsonCodec json_;
 };
 
+/// Returns the calling thread's codec for `schema`. Building a codec takes longer than converting a
+/// small message. All schemas are compiled in, so the cache is bounded.
+const JsonCodec& codec_for(capnp::StructSchema schema, unknown_fields unknown) {
+  thread_local std::map<std::pair<std::uint64_t, unknown_fields>, codec> codecs;
+  return codecs.try_emplace({schema.getProto().getId(), unknown}, schema, unknown)
+      .first->second.json();
+}
+
+/// The size of the first segment of a JsonValue. The default would clear 8 KiB for each message.
+constexpr unsigned json_segment_words = 128;
+
+void write_name(const JsonCodec& json, capnp::Text::Reader name, std::string& out) {
+  if (std::ranges::all_of(name, [](char c) { return c >= '0' && c <= 'z' && c != '\\'; }))
+    out.append("\"").append(name.cStr()).append("\"");
+  else
+    out += json.encode(name).cStr();
+}
+
 void write_json(const JsonCodec& json, JsonValue::Reader value, std::string& out);
 
 void write_array(const JsonCodec& json, capnp::List<JsonValue>::Reader values, std::string& out) {
@@ -121,8 +141,7 @@ void write_object(const JsonCodec& json, capnp::List<JsonValue::Field>::Reader f
   out += '{';
   for (unsigned i = 0; i < fields.size(); ++i) {
     if (i > 0) out += ',';
-    auto name = json.encode(fields[i].getName());
-    out.append(name.begin(), name.end());
+    write_name(json, fields[i].getName(), out);
     out += ':';
     write_json(json, fields[i].getValue(), out);
   }
@@ -195,15 +214,32 @@ std::string one_line(const kj::Exception& e) {
   return text;
 }
 
+/// Parses `text` into `out`, and leaves the syntax tree in `tree`.
+status decode_json(std::string_view text, JsonValue::Builder tree,
+                   capnp::DynamicStruct::Builder out, unknown_fields unknown) {
+  if (kj::encodeUtf16({text.data(), text.size()}).hadErrors)
+    return failure{errc::invalid_config, "the text is not UTF-8"};
+  try {
+    const auto& json = codec_for(out.getSchema(), unknown);
+    auto plain = expand_unicode_escapes(text);
+    json.decodeRaw({plain.data(), plain.size()}, tree);
+    json.decode(tree.asReader(), out);
+    return done{};
+  } catch (const kj::Exception& e) {
+    const auto diagnosis = diagnose_json(text, out.getSchema());
+    return failure{errc::invalid_config, diagnosis.empty() ? one_line(e) : diagnosis};
+  }
+}
+
 }  // namespace
 
 std::string to_json(capnp::DynamicStruct::Reader value) {
-  codec codec{value.getSchema(), unknown_fields::reject};
-  capnp::MallocMessageBuilder arena;
+  const auto& json = codec_for(value.getSchema(), unknown_fields::reject);
+  capnp::MallocMessageBuilder arena{json_segment_words};
   auto root = arena.initRoot<JsonValue>();
-  codec.json().encode(capnp::DynamicValue::Reader{value}, value.getSchema(), root);
+  json.encode(capnp::DynamicValue::Reader{value}, value.getSchema(), root);
   std::string out;
-  write_json(codec.json(), root, out);
+  write_json(json, root, out);
   return out;
 }
 
@@ -214,17 +250,20 @@ std::string to_json(std::string_view text) {
 }
 
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unknown_fields unknown) {
-  if (kj::encodeUtf16({text.data(), text.size()}).hadErrors)
-    return failure{errc::invalid_config, "the text is not UTF-8"};
-  try {
-    codec codec{out.getSchema(), unknown};
-    auto plain = expand_unicode_escapes(text);
-    codec.json().decode({plain.data(), plain.size()}, out);
-    return done{};
-  } catch (const kj::Exception& e) {
-    const auto diagnosis = diagnose_json(text, out.getSchema());
-    return failure{errc::invalid_config, diagnosis.empty() ? one_line(e) : diagnosis};
-  }
+  capnp::MallocMessageBuilder arena{json_segment_words};
+  return decode_json(text, arena.initRoot<JsonValue>(), out, unknown);
+}
+
+status request_from_json(std::string_view text, const service::request_type& type,
+                         capnp::MessageBuilder& out) {
+  capnp::MallocMessageBuilder arena{json_segment_words};
+  auto tree = arena.initRoot<JsonValue>();
+  auto decoded = decode_json(text, tree, out.initRoot<capnp::DynamicStruct>(type.request),
+                             unknown_fields::reject);
+  if (!decoded) return decoded;
+  auto missing = find_missing_key_field(tree, type, out.getRoot<capnp::AnyPointer>().asReader());
+  if (missing.empty()) return done{};
+  return failure{errc::invalid_config, std::move(missing)};
 }
 
 }  // namespace understudy

@@ -7,6 +7,7 @@
 /// - Data is written as a string if the bytes are valid UTF-8, and as an array of bytes otherwise.
 
 #include <understudy/error.hpp>
+#include <understudy/service.hpp>
 
 #include <capnp/dynamic.h>
 
@@ -29,5 +30,10 @@ enum class unknown_fields { reject, skip };
 /// a one-line description if the input is invalid.
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out,
                  unknown_fields unknown = unknown_fields::reject);
+
+/// Parses a request of `type` into the root of `out`, like from_json(). Also fails if `text` omits
+/// a field that determines the record key of the request.
+status request_from_json(std::string_view text, const service::request_type& type,
+                         capnp::MessageBuilder& out);
 
 }  // namespace understudy

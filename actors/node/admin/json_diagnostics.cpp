@@ -1,16 +1,16 @@
 #include "actors/node/admin/json_diagnostics.hpp"
 
-#include "actors/node/admin/json_syntax.hpp"
-
 #include <capnp/compat/json.capnp.h>
 #include <capnp/compat/json.h>
 #include <capnp/dynamic.h>
 #include <capnp/message.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <cmath>
 #include <exception>
 #include <optional>
+#include <tuple>
 
 namespace understudy {
 
@@ -165,20 +165,18 @@ std::string find_schema_error(JsonValue::Reader value, capnp::Type type, const s
   return {};
 }
 
-/// Parses `json` and returns f(JsonValue::Reader). Returns an empty string if the text is not valid
-/// JSON or `f` throws.
-template <class F>
-std::string with_parsed_json(std::string_view json, F f) try {
-  capnp::JsonCodec codec;
-  codec.setMaxNestingDepth(32);
-  capnp::MallocMessageBuilder arena;
-  auto value = arena.initRoot<JsonValue>();
-  codec.decodeRaw({json.data(), json.size()}, value);
-  return f(value.asReader());
-} catch (const std::exception&) {
-  // Also ignores an exception from the service's key function, which throws again when the request
-  // is routed.
+/// Describes the first syntax error and its position, or returns an empty string for valid JSON.
+/// Cap'n Proto's parser reports no positions.
+std::string find_syntax_error(std::string_view json) try {
+  if (json.find_first_not_of(" \t\r\n") == json.npos)
+    return "empty input: expected a JSON object, {...}";
+  std::ignore = nlohmann::json::parse(json);
   return {};
+} catch (const nlohmann::json::parse_error& e) {
+  // Omit the quoted input, which may be long and may end inside a UTF-8 character.
+  const std::string_view text = e.what();
+  const auto description = text.substr(0, text.find("; last read: "));
+  return std::string{description.substr(description.find("line "))};
 }
 
 bool has_member(JsonValue::Reader object, const std::string& name) {
@@ -204,31 +202,38 @@ bool set_probe_value(capnp::DynamicStruct::Builder builder, capnp::StructSchema:
 
 }  // namespace
 
-std::string diagnose_json(std::string_view json, capnp::StructSchema schema) {
+std::string diagnose_json(std::string_view json, capnp::StructSchema schema) try {
   if (auto syntax_error = find_syntax_error(json); !syntax_error.empty()) return syntax_error;
-  return with_parsed_json(json, [&](JsonValue::Reader value) {
-    return value.isObject() ? find_schema_error(value, schema, "")
-                            : find_schema_error(value, capnp::Type{schema}, "the request");
-  });
+  capnp::JsonCodec parser;
+  parser.setMaxNestingDepth(32);
+  capnp::MallocMessageBuilder arena;
+  auto value = arena.initRoot<JsonValue>();
+  parser.decodeRaw({json.data(), json.size()}, value);
+  return value.isObject() ? find_schema_error(value, schema, "")
+                          : find_schema_error(value, capnp::Type{schema}, "the request");
+} catch (const std::exception&) {
+  return {};
 }
 
-std::string find_missing_key_field(std::string_view json, const service::request_type& type,
+std::string find_missing_key_field(JsonValue::Reader json, const service::request_type& type,
                                    capnp::AnyPointer::Reader request) {
   if (!type.keys_of) return {};
   const auto keys = type.keys_of(request).keys;
-  return with_parsed_json(json, [&](JsonValue::Reader value) -> std::string {
-    for (auto field : type.request.getNonUnionFields()) {
-      const auto name = name_of(field);
-      if (has_member(value, name)) continue;
-      capnp::MallocMessageBuilder other;
-      other.setRoot(request);
-      if (!set_probe_value(other.getRoot<capnp::DynamicStruct>(type.request), field)) continue;
+  for (auto field : type.request.getNonUnionFields()) {
+    const auto name = name_of(field);
+    if (has_member(json, name)) continue;
+    capnp::MallocMessageBuilder other;
+    other.setRoot(request);
+    if (!set_probe_value(other.getRoot<capnp::DynamicStruct>(type.request), field)) continue;
+    try {
       if (type.keys_of(other.getRoot<capnp::AnyPointer>().asReader()).keys == keys) continue;
-      return name + " is missing: the field identifies the record that the request accesses. " +
-             display_name(type.request) + " " + describe_fields(type.request);
+    } catch (const std::exception&) {
+      return {};  // The service's key function does not accept the probe value.
     }
-    return {};
-  });
+    return name + " is missing: the field identifies the record that the request accesses. " +
+           display_name(type.request) + " " + describe_fields(type.request);
+  }
+  return {};
 }
 
 }  // namespace understudy

@@ -5,6 +5,7 @@
 #include <understudy/service.hpp>
 
 #include <capnp/any.h>
+#include <capnp/compat/json.h>
 #include <capnp/schema.h>
 
 #include <string>
@@ -17,8 +18,9 @@ namespace understudy {
 std::string diagnose_json(std::string_view json, capnp::StructSchema schema);
 
 /// Returns an error message if `json` omits a field that determines the record key of the request,
-/// otherwise an empty string. `request` is the struct that was parsed from `json`.
-std::string find_missing_key_field(std::string_view json, const service::request_type& type,
+/// otherwise an empty string. `request` is the struct that was parsed from `json`. Propagates an
+/// exception that the key function of the service throws for `request`.
+std::string find_missing_key_field(capnp::JsonValue::Reader json, const service::request_type& type,
                                    capnp::AnyPointer::Reader request);
 
 }  // namespace understudy

@@ -1,0 +1,141 @@
+#include "actors/node/admin/call_batcher.hpp"
+
+#include "actors/node/admin/admin_responses.hpp"
+#include "actors/node/admin/gateway.hpp"
+#include "actors/node/admin/json.hpp"
+
+#include <capnp/dynamic.h>
+
+namespace understudy {
+
+namespace {
+
+/// The size of the largest request or reply that the socket thread converts.
+constexpr std::size_t small_message_bytes_max = 4u << 10;
+
+/// Returns the response headers for the read-your-writes token, the staleness of the reply and the
+/// ETag.
+http_headers headers_of(const call_outcome& outcome) {
+  http_headers headers;
+  if (auto token = format_read_token(outcome.index, outcome.session_token); !token.empty())
+    headers.emplace("Understudy-Index", std::move(token));
+  if (outcome.age)
+    headers.emplace(
+        "Understudy-Age-Ms",
+        std::to_string(std::chrono::ceil<std::chrono::milliseconds>(*outcome.age).count()));
+  if (outcome.etag != 0) headers.emplace(etag_header, format_etag(outcome.etag));
+  return headers;
+}
+
+http_response response_of(const call_outcome& outcome, capnp::StructSchema reply) {
+  switch (outcome.kind) {
+    case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
+    case outcome_kind::unknown: return unknown_response(outcome.text);
+    case outcome_kind::done: break;
+  }
+  capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
+  return {.body = to_json(reader.getRoot<capnp::DynamicStruct>(reply)),
+          .headers = headers_of(outcome)};
+}
+
+/// Returns the response for a request whose outcome never arrives.
+const http_response& fallback_response(const submit_options& options) {
+  static const auto for_reads = rejected_response(
+      message::Reason::TIMED_OUT, "the node stopped or did not respond in time; retry the request");
+  static const auto for_writes = unknown_response(
+      "the node stopped or did not respond in time; the request may or may not have been executed");
+  return options.read_only ? for_reads : for_writes;
+}
+
+}  // namespace
+
+/// The requests to one service that travel to the gateway together. An HTTP thread calls add() and
+/// submit(). Afterwards, only the gateway accesses the batch.
+class call_batcher::batch : public std::enable_shared_from_this<batch> {
+ public:
+  batch(node_ptr node, std::string service)
+      : node_(std::move(node)), service_(std::move(service)) {}
+
+  /// Adds a request, or responds with status 400 if `json` is invalid.
+  void add(const service::request_type& type, std::string_view json, const submit_options& options,
+           const http_reply& reply) {
+    auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
+    if (const auto parsed = request_from_json(json, type, *body); !parsed)
+      return reply.send(error_response(400, parsed.error().text));
+    reply.set_fallback(node_->timing.request_timeout + event_loop_grace,
+                       fallback_response(options));
+    requests_.push_back({type.id, std::move(body), nullptr, options});
+    calls_.push_back({reply, type.reply, {}});
+  }
+
+  void submit() {
+    gateway_ = node_->registry->find(gateway_key(service_));
+    if (!gateway_) {
+      for (const auto& each : calls_)
+        each.reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+      return;
+    }
+    for (std::size_t i = 0; i < requests_.size(); ++i)
+      requests_[i].callback = [self = shared_from_this(), i](call_outcome outcome) {
+        self->on_outcome(i, std::move(outcome));
+      };
+    understudy::post(gateway_, execute_batch{std::exchange(requests_, {})});
+  }
+
+ private:
+  struct call {
+    http_reply reply;
+    capnp::StructSchema schema;
+    call_outcome outcome;
+
+    void respond() const { reply.send(response_of(outcome, schema)); }
+  };
+
+  /// Collects an outcome. The gateway runs the posted task after its current message, and so after
+  /// the other outcomes that have arrived in that message.
+  void on_outcome(std::size_t index, call_outcome outcome) {
+    auto done = std::move(calls_[index]);
+    done.outcome = std::move(outcome);
+    if (done.outcome.reply.size() > small_message_bytes_max)
+      return http_reply{done.reply}.run_on_worker([large = std::move(done)] { large.respond(); });
+    if (completed_.empty())
+      understudy::post(gateway_, task{[self = shared_from_this()] { self->send_completed(); }});
+    completed_.push_back(std::move(done));
+  }
+
+  void send_completed() {
+    const auto any_reply = completed_.front().reply;
+    any_reply.run_on_socket_thread([completed = std::exchange(completed_, {})] {
+      for (const auto& each : completed) each.reply.run([&] { each.respond(); });
+    });
+  }
+
+  node_ptr node_;
+  std::string service_;
+  caf::actor gateway_;
+  std::vector<execute_request> requests_;
+  std::vector<call> calls_;      ///< One element per request, in the same order.
+  std::vector<call> completed_;  ///< The calls whose outcome waits for send_completed().
+};
+
+void call_batcher::execute(const std::string& service_name, const service::request_type& type,
+                           std::string json, const submit_options& options,
+                           const http_reply& reply) {
+  if (json.size() > small_message_bytes_max)
+    return reply.run_on_worker([alone = std::make_shared<batch>(node_, service_name), &type,
+                                json = std::move(json), options, reply] {
+      alone->add(type, json, options, reply);
+      alone->submit();
+    });
+  auto& open = open_batches_[service_name];
+  if (const auto joined = open.lock()) return joined->add(type, json, options, reply);
+  const auto started = std::make_shared<batch>(node_, service_name);
+  open = started;
+  reply.run_on_socket_thread([&open, started] {
+    open.reset();
+    started->submit();
+  });
+  started->add(type, json, options, reply);
+}
+
+}  // namespace understudy

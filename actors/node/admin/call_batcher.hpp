@@ -1,0 +1,40 @@
+#pragma once
+/// Executes the service requests that arrive over HTTP, in batches.
+///
+/// The HTTP server's socket thread converts each request from JSON and collects the requests of all
+/// sockets that are ready. The batch goes to the service's gateway in one message. The outcomes
+/// return to the socket thread together, which converts the replies to JSON. Each direction
+/// therefore costs one thread wake-up per batch. Large requests and replies are converted on the
+/// worker thread, so that no conversion delays other clients.
+
+#include <understudy/options.hpp>
+#include <understudy/service.hpp>
+
+#include "runtime/net/http/http_server.hpp"
+#include "runtime/node/context.hpp"
+
+#include <map>
+#include <memory>
+#include <string>
+
+namespace understudy {
+
+class call_batcher {
+ public:
+  explicit call_batcher(node_ptr node) : node_(std::move(node)) {}
+
+  /// Executes the request `json` and responds through `reply`. Call only on the socket thread.
+  /// `type` must outlive the HTTP server.
+  void execute(const std::string& service_name, const service::request_type& type, std::string json,
+               const submit_options& options, const http_reply& reply);
+
+ private:
+  class batch;
+
+  node_ptr node_;
+  /// The batches that still accept requests, by service. The job that submits a batch owns the
+  /// batch.
+  std::map<std::string, std::weak_ptr<batch>> open_batches_;
+};
+
+}  // namespace understudy

@@ -1,7 +1,6 @@
-// Unit tests for the launcher's handling of child processes: splitting output into lines, buffering
-// terminal output, and describing exit statuses.
+// Unit tests for the launcher's handling of child processes: splitting output into lines, and
+// describing exit statuses.
 #include "apps/cli/launcher/child_process.hpp"
-#include "apps/cli/launcher/terminal.hpp"
 
 #include <gtest/gtest.h>
 
@@ -26,14 +25,6 @@ TEST(LineSplitter, SplitsALineAtTheLengthLimit) {
   EXPECT_EQ(lines.next()->size(), understudy::line_splitter::line_max);
   EXPECT_EQ(lines.next(), std::nullopt);
   EXPECT_EQ(lines.take_remainder(), "xxxxx");
-}
-
-TEST(Terminal, BuffersOutputForASlowReader) {
-  understudy::terminal terminal;
-  EXPECT_FALSE(terminal.has_pending_output());
-  for (int i = 0; i < 3; ++i)
-    terminal.print_line(std::string(understudy::terminal::buffer_bytes_max / 2, 'x'));
-  EXPECT_TRUE(terminal.has_pending_output());
 }
 
 TEST(ChildProcess, DescribesTheExitStatus) {

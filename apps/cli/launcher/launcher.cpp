@@ -43,7 +43,10 @@ int run_cluster(const cluster_config& config, const logging_options& log) {
   return launcher{config, log}.run();
 }
 
-launcher::launcher(const cluster_config& config, const logging_options& log) : signals_{SIGCHLD} {
+launcher::launcher(const cluster_config& config, const logging_options& log)
+    : signals_{SIGCHLD}, output_{[](std::uint64_t count) {
+        return fmt::format("({} lines were dropped)\n", count);
+      }} {
   for (const auto& node : config.nodes) {
     auto& c = children_.emplace_back();
     c.node = node.name;
@@ -52,17 +55,20 @@ launcher::launcher(const cluster_config& config, const logging_options& log) : s
   print_banner(config);
 }
 
+void launcher::print_line(std::string text) {
+  output_.write(line_output::stream::out, std::move(text) + '\n');
+}
+
 void launcher::print_banner(const cluster_config& config) {
   auto count = children_.size();
-  terminal_.print_line(fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}",
-                                   config.name, count, count == 1 ? "" : "s",
-                                   count == 1 ? "it" : "them all"));
+  print_line(fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}", config.name,
+                         count, count == 1 ? "" : "s", count == 1 ? "it" : "them all"));
   for (const auto& node : config.nodes) {
     auto line = fmt::format("  {}  ", node.name);
     for (const auto& [key, address] : node.frontends)
       line += fmt::format("{} {}  ", key, to_string(address));
     if (node.admin.port != 0) line += fmt::format("http://{}/", to_string(node.admin));
-    terminal_.print_line(line);
+    print_line(line);
   }
 }
 
@@ -74,7 +80,6 @@ int launcher::run() {
       throw std::system_error{errno, std::generic_category(), "poll"};
     handle_events(ready);
   }
-  flush();
   return exit_code_;
 }
 
@@ -91,7 +96,7 @@ void launcher::on_ready(child& c) {
       !std::all_of(children_.begin(), children_.end(), [](const child& n) { return n.was_ready; }))
     return;
   ready_announced_ = true;
-  terminal_.print_line("every node is up");
+  print_line("every node is up");
 }
 
 void launcher::on_alarm(child& c) {
@@ -108,8 +113,7 @@ void launcher::on_child_exit(child& c, int status) {
   c.state = phase::exited;
   if (stopping_) return stop_next();
   if (!was_ready && WIFEXITED(status)) {
-    terminal_.print_line(
-        fmt::format("{} cannot start ({}); stopping", c.node, describe_exit(status)));
+    print_line(fmt::format("{} cannot start ({}); stopping", c.node, describe_exit(status)));
     return stop(WEXITSTATUS(status) == exit_usage ? exit_usage : exit_failed);
   }
   schedule_restart(c, status);
@@ -117,18 +121,17 @@ void launcher::on_child_exit(child& c, int status) {
 
 void launcher::schedule_restart(child& c, int status) {
   auto delay = backoff(c.failures++);
-  terminal_.print_line(fmt::format("{} exited with {}; restarting in {} ms", c.node,
-                                   describe_exit(status), delay.count()));
+  print_line(fmt::format("{} exited with {}; restarting in {} ms", c.node, describe_exit(status),
+                         delay.count()));
   c.state = phase::backing_off;
   c.alarm.arm(delay);
 }
 
 void launcher::on_signal(const received_signal& received) {
   if (received.number == SIGCHLD) return reap_children();
-  if (!received.requests_shutdown)
-    return terminal_.print_line(signal_text(received.number) + " is ignored");
+  if (!received.requests_shutdown) return print_line(signal_text(received.number) + " is ignored");
   if (!stopping_) {
-    terminal_.print_line("stopping");
+    print_line("stopping");
     second_signal_timer_.arm(second_signal_delay);
     return stop(exit_ok);
   }
@@ -162,7 +165,7 @@ bool launcher::all_exited() const {
 }
 
 void launcher::forward_lines(child& c) {
-  while (auto line = c.lines.next()) terminal_.print_line(c.node + " | " + *line);
+  while (auto line = c.lines.next()) print_line(c.node + " | " + *line);
 }
 
 // Forwards the remaining output of a child that has exited.
@@ -174,8 +177,7 @@ void launcher::drain(child& c) {
     forward_lines(c);
   }
   forward_lines(c);
-  if (auto rest = c.lines.take_remainder(); !rest.empty())
-    terminal_.print_line(c.node + " | " + rest);
+  if (auto rest = c.lines.take_remainder(); !rest.empty()) print_line(c.node + " | " + rest);
   if (c.process.ready_fd() >= 0 && c.process.read_ready()) on_ready(c);
 }
 
@@ -184,11 +186,10 @@ void launcher::reap_children() {
     if (auto status = c.process.reap()) on_child_exit(c, *status);
 }
 
-// Returns the signal and stdout descriptors, followed by three descriptors per child. poll()
+// Returns the signal descriptor, followed by three descriptors per child. poll()
 // ignores negative descriptors.
 std::vector<pollfd> launcher::poll_set() {
-  std::vector<pollfd> fds{{signals_.fd(), POLLIN, 0},
-                          {terminal_.has_pending_output() ? STDOUT_FILENO : -1, POLLOUT, 0}};
+  std::vector<pollfd> fds{{signals_.fd(), POLLIN, 0}};
   for (auto& c : children_) {
     fds.push_back({c.process.output_fd(), POLLIN, 0});
     fds.push_back({c.process.ready_fd(), POLLIN, 0});
@@ -198,26 +199,19 @@ std::vector<pollfd> launcher::poll_set() {
 }
 
 void launcher::handle_events(const std::vector<pollfd>& ready) {
-  if (ready[1].revents != 0) terminal_.write_some();
   for (std::size_t i = 0; i < children_.size(); ++i) {
     auto& c = children_[i];
     // Print the child's earlier output before handling the readiness notification.
-    if (ready[2 + 3 * i].revents != 0 || ready[3 + 3 * i].revents != 0) {
+    if (ready[1 + 3 * i].revents != 0 || ready[2 + 3 * i].revents != 0) {
       c.process.read_output(c.lines.buffer());
       forward_lines(c);
     }
-    if (ready[3 + 3 * i].revents != 0 && c.process.read_ready()) on_ready(c);
-    if (ready[4 + 3 * i].revents != 0 && c.alarm.expired()) on_alarm(c);
+    if (ready[2 + 3 * i].revents != 0 && c.process.read_ready()) on_ready(c);
+    if (ready[3 + 3 * i].revents != 0 && c.alarm.expired()) on_alarm(c);
   }
   // Handle signals last, because reaping a child invalidates the child's descriptors in `ready`.
   if (ready[0].revents != 0)
     while (auto received = signals_.next()) on_signal(*received);
-}
-
-// Writes the buffered output, and gives up if stdout stays blocked for one second.
-void launcher::flush() {
-  pollfd out{STDOUT_FILENO, POLLOUT, 0};
-  while (terminal_.has_pending_output() && poll(&out, 1, 1000) > 0) terminal_.write_some();
 }
 
 }  // namespace understudy

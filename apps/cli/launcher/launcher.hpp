@@ -1,7 +1,7 @@
 #pragma once
 /// Runs a local cluster with one child process per node, and restarts children that exit.
 ///
-/// The launcher is a single-threaded poll() loop that prints each child's output, prefixed with the
+/// The launcher is a poll() loop that prints each child's output, prefixed with the
 /// node name. Restarts use exponential backoff from 200 ms to 5 s. The backoff resets after a child
 /// has been up for 10 s. If a child exits before ever becoming ready, the launcher stops the whole
 /// cluster, because a restart cannot fix causes such as a TCP port in use.
@@ -12,7 +12,7 @@
 
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/launcher/child_process.hpp"
-#include "apps/cli/launcher/terminal.hpp"
+#include "runtime/live/output/line_output.hpp"
 
 #include <deque>
 #include <poll.h>
@@ -43,6 +43,7 @@ class launcher {
     unsigned failures = 0;  ///< The number of consecutive failures of this child process.
   };
 
+  void print_line(std::string text);
   void print_banner(const cluster_config& config);
   void start(child& c);
   void on_ready(child& c);
@@ -59,10 +60,10 @@ class launcher {
 
   std::vector<pollfd> poll_set();
   void handle_events(const std::vector<pollfd>& ready);
-  void flush();
 
   signal_queue signals_;
-  terminal terminal_;
+  /// Queues the output, so that a slow terminal or pipe blocks neither the launcher nor a child.
+  line_output output_;
   /// Started by the first shutdown signal. After this timer expires, another signal kills all child
   /// processes.
   timer second_signal_timer_;

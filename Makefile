@@ -12,7 +12,7 @@ PROGRAMS = kv counter tags guard balance lab
 # adds the dependencies of the tests and the development tools.
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
   libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
-  libnl-route-3-dev libmimalloc-dev libldns-dev redis-tools
+  libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev redis-tools
 PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev dnsutils redis-server \
   curl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-14-dev clang-tidy clang-format doxygen
 
@@ -86,9 +86,11 @@ mutants: deps
 	@tests/mutants/run.sh $(BUILD)-mutants
 
 bench: build
+	@cmake/install-packages.sh wrk
 	@cmake -S . -B $(BUILD) -DUNDERSTUDY_BENCHMARKS=ON >/dev/null
 	@cmake --build $(BUILD) -j $(JOBS)
 	@for program in $(BUILD)/bench/*; do echo "== $$program"; $$program || exit 1; done
+	@tests/bench/http/rate.sh $(BUILD)/bin
 
 format: deps
 	@$(SOURCES) | xargs clang-format -i

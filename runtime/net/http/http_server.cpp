@@ -13,6 +13,7 @@
 #include <array>
 #include <list>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 namespace understudy {
@@ -97,7 +98,8 @@ class http_channel final : public kj::AsyncIoStream {
   kj::Promise<void> write(kj::ArrayPtr<const kj::ArrayPtr<const kj::byte>> pieces) override {
     if (has_failed_) return fail();
     for (const auto& piece : pieces) output_.append(piece.asChars().begin(), piece.size());
-    return std::exchange(is_corked_, false) ? kj::Promise<void>{kj::READY_NOW} : flush(0);
+    if (std::exchange(is_corked_, false)) return kj::READY_NOW;
+    return flush(send_without_waiting());
   }
 
   kj::Promise<void> whenWriteDisconnected() override { return socket_->whenWriteDisconnected(); }
@@ -117,6 +119,15 @@ class http_channel final : public kj::AsyncIoStream {
         timer_.atTime(deadline).then([this]() -> kj::Promise<std::size_t> {
           return fail(http_error(408, "timed out waiting for the request"));
         }));
+  }
+
+  /// Returns the number of bytes of `output_` that the socket has accepted immediately. Most
+  /// responses fit, and then need neither promises nor a timer. An encrypting stream has no
+  /// descriptor.
+  std::size_t send_without_waiting() {
+    const auto descriptor = socket_->getFd().orDefault(-1);
+    const auto count = ::send(descriptor, output_.data(), output_.size(), MSG_NOSIGNAL);
+    return static_cast<std::size_t>(std::max<ssize_t>(count, 0));
   }
 
   /// Sends `output_` from the offset `sent`, and then frees `output_`.
@@ -308,34 +319,37 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
       return channel_.fail(http_error(400, "the URL is malformed"));
     if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
     exchange_ = std::make_shared<http_exchange>();
-    return send_continue()
-        .then([this, &body] { return read_body(body); })
-        .then([this, &response] {
-          call_handler();
-          return await_response(response);
-        })
-        .attach(kj::defer([this] {
-          std::exchange(exchange_, nullptr)->close();
-          table_.update(entry_, table_.reading, 0);
-        }));
+    auto served =
+        expects_continue()
+            ? send_continue().then([this, &body, &response] { return read_body(body, response); })
+            : read_body(body, response);
+    return served.attach(kj::defer([this] {
+      std::exchange(exchange_, nullptr)->close();
+      std::string{}.swap(outgoing_);
+      table_.update(entry_, table_.reading, 0);
+    }));
   }
 
-  /// Sends "100 Continue" if the client waits for that response before sending the body.
+  /// Returns true if the client waits for "100 Continue" before sending the body.
+  bool expects_continue() const {
+    return channel_.filter().awaits_body() && !channel_.filter().is_http_1_0() &&
+           has_header_token(request_.headers, "Expect", "100-continue");
+  }
+
   kj::Promise<void> send_continue() {
     constexpr std::string_view text = "HTTP/1.1 100 Continue\r\n\r\n";
-    if (!channel_.filter().awaits_body() || channel_.filter().is_http_1_0() ||
-        !has_header_token(request_.headers, "Expect", "100-continue"))
-      return kj::READY_NOW;
     return channel_.write(text.data(), text.size());
   }
 
-  kj::Promise<void> read_body(kj::AsyncInputStream& body) {
+  /// Reads the rest of the body, and then calls the handler and sends the response.
+  kj::Promise<void> read_body(kj::AsyncInputStream& body, Response& out) {
     return body.tryRead(buffer_.begin(), 1, buffer_.size())
-        .then([this, &body](std::size_t count) -> kj::Promise<void> {
-          if (count == 0) return kj::READY_NOW;
+        .then([this, &body, &out](std::size_t count) {
           if (request_.method == "POST") request_.body.append(buffer_.begin(), count);
           table_.update(entry_, table_.reading, request_.body.size());
-          return read_body(body);
+          if (count > 0 && body.tryGetLength().orDefault(1) > 0) return read_body(body, out);
+          call_handler();
+          return await_response(out);
         });
   }
 
@@ -360,16 +374,21 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     return kj::mv(change.promise);
   }
 
-  kj::Promise<void> await_response(Response& out, bool timed_out = false) {
-    std::unique_lock lock{exchange_->mutex};
-    if (exchange_->state == phase::waiting && !timed_out) {
-      auto expired = next_change().then([] { return false; });
-      if (const auto timeout = exchange_->fallback_timeout)
-        expired = expired.exclusiveJoin(
-            timer_.afterDelay(to_kj_duration(*timeout)).then([] { return true; }));
-      return expired.then([this, &out](bool late) { return await_response(out, late); });
-    }
+  /// Makes the fallback the response, unless the handler has responded.
+  void use_fallback() {
+    const std::lock_guard lock{exchange_->mutex};
     if (exchange_->state == phase::waiting) exchange_->state = phase::responded;
+  }
+
+  kj::Promise<void> await_response(Response& out) {
+    std::unique_lock lock{exchange_->mutex};
+    if (exchange_->state == phase::waiting) {
+      auto changed = next_change();
+      if (const auto timeout = exchange_->fallback_timeout)
+        changed = changed.exclusiveJoin(
+            timer_.afterDelay(to_kj_duration(*timeout)).then([this] { use_fallback(); }));
+      return changed.then([this, &out] { return await_response(out); });
+    }
     const bool is_complete = exchange_->state == phase::responded;
     auto response = std::move(exchange_->response);
     lock.unlock();
@@ -387,13 +406,13 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     auto body = send_head(response, out, response.body.size());
     if (is_head_ || response.body.empty()) return kj::READY_NOW;
     channel_.cork();
-    return send_data(*body, std::move(response.body)).attach(kj::mv(body));
+    auto sent = send_data(*body, std::move(response.body));
+    return sent.attach(kj::mv(body));
   }
 
-  static kj::Promise<void> send_data(kj::AsyncOutputStream& body, std::string data) {
-    auto owned = kj::heap<std::string>(std::move(data));
-    auto sent = body.write(owned->data(), owned->size());
-    return sent.attach(kj::mv(owned));
+  kj::Promise<void> send_data(kj::AsyncOutputStream& body, std::string data) {
+    outgoing_ = std::move(data);
+    return body.write(outgoing_.data(), outgoing_.size());
   }
 
   kj::Promise<void> send_stream(const http_response& head, Response& out) {
@@ -438,6 +457,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   kj::Array<char> buffer_ = kj::heapArray<char>(4u << 10);
   http_request request_;
   bool is_head_ = false;
+  std::string outgoing_;  ///< The part of the response body that is being written.
   std::shared_ptr<http_exchange> exchange_;
   kj::Own<kj::PromiseFulfiller<void>> on_change_;
 };

@@ -24,7 +24,8 @@ bool is_control_character(char c) {
 bool is_valid_target(std::string_view target) {
   return (target.starts_with('/') || target.starts_with("http://")) &&
          target.find(' ') == target.npos &&
-         !kj::decodeUriComponent(kj::arrayPtr(target.data(), target.size())).hadErrors;
+         (target.find('%') == target.npos ||
+          !kj::decodeUriComponent(kj::arrayPtr(target.data(), target.size())).hadErrors);
 }
 
 }  // namespace

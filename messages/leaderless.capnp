@@ -1,7 +1,7 @@
 @0x9d27c1e05bb84f36;
 # Messages between the coordinators of a leaderless partition. The coordinators use these messages
 # to find the replicas that accept requests. The replicas exchange version vectors and entries with
-# the messages of leader_leader.capnp.
+# the messages of multi_writer.capnp.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");

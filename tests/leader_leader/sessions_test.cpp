@@ -8,7 +8,7 @@
 
 #include <cstring>
 
-#include "messages/leader_leader.capnp.h"
+#include "messages/multi_writer.capnp.h"
 #include "messages/request.capnp.h"
 
 namespace understudy {

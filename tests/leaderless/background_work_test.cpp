@@ -3,8 +3,8 @@
 
 #include <map>
 
-#include "messages/leader_leader.capnp.h"
 #include "messages/link.capnp.h"
+#include "messages/multi_writer.capnp.h"
 
 namespace understudy::leaderless {
 namespace {

@@ -16,7 +16,7 @@
 #include <span>
 #include <vector>
 
-#include "messages/leader_leader.capnp.h"
+#include "messages/multi_writer.capnp.h"
 
 namespace understudy::multi_writer {
 

@@ -40,9 +40,36 @@ struct Backend {
   reason @5 :Text;              # The failure that this node's own health check reported.
 }
 
+enum Role {
+  # The state of a replica, or of a member of an active-passive group.
+  unknown @0;      # The replica does not respond.
+  partitioned @1;  # The status is the summary of several partitions.
+
+  bootstrap @2;    # Raft: the data directory is empty, and the group may not exist yet.
+  follower @3;
+  candidate @4;    # Raft and active-passive: the node campaigns in an election.
+  leader @5;       # Raft and leader-leader.
+  witness @6;      # Raft: a voter that stores no records.
+  recovering @7;   # Raft: the replica has lost data, and does not count toward quorums yet.
+  removed @8;      # Raft: the node is no longer a member of the group.
+
+  opening @9;      # Multi-writer: the replica loads its log.
+  damaged @10;     # Multi-writer: the log is corrupted, and no peer with data is reachable yet.
+  catchingUp @11 $Json.name("catching up");
+  replica @12;     # Leaderless: the replica serves requests.
+  proxy @13;       # Leaderless: the node stores no replica, and forwards requests.
+  rejecting @14;   # Leaderless: too few replicas are available for the service's quorums.
+
+  active @15;      # Active-passive and stateless services.
+  passive @16;
+  ineligible @17;  # Active-passive: the node must not become active.
+  draining @18;    # Stateless services: the worker is shutting down.
+}
+
 struct ServiceStatus {
+  # The status of one replica, with the same fields for every replication pattern.
   name @0 :Text;
-  role @1 :Text;
+  role @1 :Role;
   epoch @2 :UInt64;
   leader @3 :Text;           # Empty if no leader is known.
   commitIndex @4 :UInt64 $Json.name("commit_index");

@@ -6,16 +6,6 @@
 
 namespace understudy::active_passive {
 
-std::string to_string(role r) {
-  switch (r) {
-    case role::passive: return "passive";
-    case role::candidate: return "candidate";
-    case role::active: return "active";
-    case role::ineligible: return "ineligible";
-  }
-  return "unknown";
-}
-
 std::string node_conditions::ineligible_reason() const {
   if (stopping) return "the node is shutting down";
   if (witness) return "the node is a witness";

@@ -188,7 +188,7 @@ void role_supervisor::send_status(const understudy::sender& from) {
       from.reply_address(), epoch_,
       [this](message::ServiceStatus::Builder status) {
         status.setName(group_->name);
-        status.setRole(to_string(current_role()));
+        status.setRole(static_cast<message::Role>(current_role()));
         status.setEpoch(epoch_.value);
         const auto active = current_role() == role::active ? node().id : active_node_;
         if (!active.is_none()) status.setLeader(node().name_of(active));

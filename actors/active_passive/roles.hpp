@@ -17,6 +17,7 @@
 /// node. A passive node then tries to take over only while selected. An active node or a candidate
 /// becomes passive when no longer selected.
 
+#include "actors/replica/reporting.hpp"
 #include "messages/ids.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/ports/vip_manager.hpp"
@@ -32,8 +33,15 @@ class metrics;
 
 namespace understudy::active_passive {
 
-enum class role : unsigned char { passive, candidate, active, ineligible };
-std::string to_string(role r);
+enum class role : unsigned char {
+  passive = static_cast<unsigned char>(message::Role::PASSIVE),
+  candidate = static_cast<unsigned char>(message::Role::CANDIDATE),
+  active = static_cast<unsigned char>(message::Role::ACTIVE),
+  ineligible = static_cast<unsigned char>(message::Role::INELIGIBLE)
+};
+inline std::string to_string(role r) {
+  return std::string{role_name(static_cast<message::Role>(r))};
+}
 
 constexpr bool is_valid_transition(role from, role to) {
   switch (from) {

@@ -17,16 +17,6 @@
 
 namespace understudy {
 
-std::string_view name_of(role r) {
-  switch (r) {
-    case role::bootstrap: return "bootstrap";
-    case role::follower: return "follower";
-    case role::candidate: return "candidate";
-    case role::leader: return "leader";
-  }
-  return "unknown";
-}
-
 namespace {
 
 constexpr int vote_latency_factor =
@@ -253,10 +243,10 @@ void role_base::start_export(const export_snapshot& request) {
 
 replica_view role_base::view() const {
   // A role that is ending serves no requests, however long the role waits for the disk.
-  const auto role_name = is_ending() ? std::string_view{"ending"} : understudy::name_of(role_);
+  const auto shown_role = is_ending() ? "ending" : role_name(static_cast<message::Role>(role_));
   const auto& members = configuration();
   return {group_->name,
-          role_name,
+          shown_role,
           store_->epoch(),
           leader_,
           store_->commit,
@@ -348,10 +338,10 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
   fill_disk_status(status, log(), store_->losses.get());
   const bool recovering = !store_->recovery.counts_for_quorum() && role_ == role::follower;
   const bool witness = store_->recovery.witness && role_ == role::follower;
-  status.setRole(is_removed() ? "removed"
-                 : recovering ? "recovering"
-                 : witness    ? "witness"
-                              : to_string(role_));
+  status.setRole(is_removed() ? message::Role::REMOVED
+                 : recovering ? message::Role::RECOVERING
+                 : witness    ? message::Role::WITNESS
+                              : static_cast<message::Role>(role_));
   status.setEpoch(epoch().value);
   if (!leader_.is_none()) status.setLeader(name_of(leader_));
   fill_members(status);

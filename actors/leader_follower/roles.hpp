@@ -15,6 +15,7 @@
 ///
 /// Source: Raft thesis (Ongaro 2014), figure 3.3.
 
+#include "actors/replica/reporting.hpp"
 #include "messages/frame.hpp"
 
 #include <memory>
@@ -24,10 +25,14 @@
 
 namespace understudy {
 
-enum class role : unsigned char { bootstrap, follower, candidate, leader };
-std::string_view name_of(role r);
+enum class role : unsigned char {
+  bootstrap = static_cast<unsigned char>(message::Role::BOOTSTRAP),
+  follower = static_cast<unsigned char>(message::Role::FOLLOWER),
+  candidate = static_cast<unsigned char>(message::Role::CANDIDATE),
+  leader = static_cast<unsigned char>(message::Role::LEADER)
+};
 inline std::string to_string(role r) {
-  return std::string{name_of(r)};
+  return std::string{role_name(static_cast<message::Role>(r))};
 }
 
 /// Returns true if the role `to` may follow the role `from`. Independently of these transitions,

@@ -388,7 +388,7 @@ class coordinator final : public node_actor {
                                 available >= writes && availability_.check_write(writes, false)});
     const auto fill = [&](message::ServiceStatus::Builder status) {
       multi_writer::fill_settings(status, node(), group_);
-      status.setRole("proxy");
+      status.setRole(message::Role::PROXY);
       if (rejects || executor.is_none()) return status.setReason(rejects ? reason : notice_.reason);
       status.setLeader(node().name_of(executor));
     };
@@ -434,6 +434,7 @@ class coordinator final : public node_actor {
 
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,
                              multi_writer::group replica_group, settings options) {
+  replica_group.serving_role = message::Role::REPLICA;
   return system.spawn<coordinator>(node, std::move(replica_group), std::move(options));
 }
 

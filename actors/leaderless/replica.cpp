@@ -82,7 +82,7 @@ class replica final : public node_actor {
       core_->fill_status(status);
       status.setPeerDisksFull(command.peer_disks_full);
       if (core_->is_serving() && !command.rejection.empty()) {
-        status.setRole("rejecting");
+        status.setRole(message::Role::REJECTING);
         return status.setReason(command.rejection);
       }
       if (!command.executor.is_none()) status.setLeader(node().name_of(command.executor));

@@ -52,6 +52,7 @@ struct group {
   /// Identifies the assignment of partitions to nodes. A replica ignores peers with another hash.
   std::uint64_t placement_hash = 0;
   pattern_labels words = {};
+  message::Role serving_role = message::Role::LEADER;    ///< The role of a serving replica.
   acknowledgement acknowledge = acknowledgement::async;  ///< The default for requests.
   crdt::merge_plans plans = {};  ///< The merge rules of the service's records.
   bool existing = false;         ///< If true, the partition never starts without data.

@@ -340,13 +340,13 @@ void replica_core::start_export(const export_snapshot& request) {
 void replica_core::fill_status(message::ServiceStatus::Builder status) const {
   fill_settings(status, self_.node(), group_);
   switch (is_merging() ? replica_phase::catching_up : phase_) {
-    case replica_phase::opening: status.setRole("opening"); break;
+    case replica_phase::opening: status.setRole(message::Role::OPENING); break;
     case replica_phase::damaged:
-      status.setRole("damaged");
+      status.setRole(message::Role::DAMAGED);
       status.setReason(damage_);
       break;
-    case replica_phase::serving: status.setRole(std::string{group_.words.leader_role}); break;
-    default: status.setRole("catching up");
+    case replica_phase::serving: status.setRole(group_.serving_role); break;
+    default: status.setRole(message::Role::CATCHING_UP);
   }
   if (open_) fill_state(status, self_.node(), *open_->data, open_->replication.peers());
 }

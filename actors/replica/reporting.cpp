@@ -1,8 +1,17 @@
 #include "actors/replica/reporting.hpp"
 
+#include <capnp/schema.h>
+
 #include <chrono>
 
 namespace understudy {
+
+std::string_view role_name(message::Role role) {
+  if (role == message::Role::CATCHING_UP) return "catching up";
+  const auto roles = capnp::Schema::from<message::Role>().getEnumerants();
+  const auto number = static_cast<unsigned>(role);
+  return roles[number < roles.size() ? number : 0].getProto().getName().cStr();
+}
 
 std::string waiting_for_nodes_text(const std::vector<std::string>& missing,
                                    const std::string& reason) {

@@ -15,6 +15,9 @@
 
 namespace understudy {
 
+/// Returns the name of `role` in status output, such as "leader". The text is never freed.
+std::string_view role_name(message::Role role);
+
 /// Returns the status text for a service that is waiting for the nodes named in `missing` before
 /// starting.
 std::string waiting_for_nodes_text(

@@ -153,7 +153,7 @@ void stateless_worker::send_status(const understudy::sender& to) {
       to.reply_address(), {},
       [this](message::ServiceStatus::Builder status) {
         status.setName(service_.name());
-        status.setRole(is_stopping() ? "draining" : "active");
+        status.setRole(is_stopping() ? message::Role::DRAINING : message::Role::ACTIVE);
       },
       64);
 }

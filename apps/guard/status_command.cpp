@@ -1,6 +1,7 @@
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/json.hpp"
-#include "actors/node/status/cluster_view.hpp"
+#include "actors/node/status/cluster_status.hpp"
+#include "actors/replica/reporting.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 
@@ -40,9 +41,9 @@ node_report query(const config& settings, const understudy::node_config& node) {
   const auto status = response.asReader().getStatus();
   node_report report{false, "", understudy::to_json(status)};
   for (const auto group : status.getServices()) {
-    report.is_active |= group.getRole() == "active";
-    report.row += fmt::format("{:12}  {:11}  {:<6}  {}\n", node.name, group.getRole().cStr(),
-                              group.getEpoch(),
+    report.is_active |= group.getRole() == understudy::message::Role::ACTIVE;
+    report.row += fmt::format("{:12}  {:11}  {:<6}  {}\n", node.name,
+                              understudy::role_name(group.getRole()), group.getEpoch(),
                               group.getLeader().size() == 0 ? "none" : group.getLeader().cStr());
   }
   return report;

@@ -79,18 +79,15 @@ constexpr rejected_key leaderless_rejects[]{
 
 constexpr pattern_labels stateless_labels{
     "active",
-    "active",
     "serves",
     "serves",
     "LEADER",
     "is not replicated: every node serves requests, and there is no leader",
     "is not replicated: the configuration file determines its nodes"};
 
-constexpr pattern_labels leader_follower_labels{"leader", "follower", "leads", "follows",
-                                                "LEADER", "",         ""};
+constexpr pattern_labels leader_follower_labels{"follower", "leads", "follows", "LEADER", "", ""};
 
 constexpr pattern_labels leader_leader_labels{
-    "leader",
     "leader",
     "leads",
     "leads",
@@ -100,7 +97,6 @@ constexpr pattern_labels leader_leader_labels{
     "at a time"};
 
 constexpr pattern_labels leaderless_labels{
-    "replica",
     "replica",
     "serves",
     "serves",

@@ -22,8 +22,6 @@ enum class replication_pattern : unsigned char {
 
 /// The pattern-specific terms for replicas in status output, events and error messages.
 struct pattern_labels {
-  /// The role name that status output shows for a replica that executes client requests.
-  std::string_view leader_role;
   /// The role name that status output shows for a replica that does not execute client requests.
   std::string_view follower_role;
   /// The verb for a replica that executes requests, as in "a leads".

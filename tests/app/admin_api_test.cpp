@@ -44,7 +44,7 @@ TEST_F(AdminApi, IsReadyWhenALeaderIsKnownAndTheReplicaServes) {
   EXPECT_EQ(get("/readyz").status, 503);
   EXPECT_EQ(get("/readyz").body, "{\"error\":\"things: no leader is known\"}");
   script->leader = "a";
-  script->role = "candidate";
+  script->role = message::Role::CANDIDATE;
   EXPECT_EQ(get("/readyz").body, "{\"error\":\"things: this replica is candidate\"}");
 }
 

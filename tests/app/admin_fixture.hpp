@@ -40,7 +40,7 @@ struct silent_log final : understudy::log_sink {
 /// State that a test shares with the fake replica: the replies to send, and the options of the most
 /// recent request.
 struct replica_script {
-  std::string role = "leader";
+  message::Role role = message::Role::LEADER;
   std::string leader = "a";
   std::string status_reason;
   bool disk_full = false;

@@ -91,7 +91,7 @@ TEST_F(AdminApi, RejectsReplicationOptionsForAnUnreplicatedService) {
 // A replica briefly reports no members during a role change. Valid request options must still be
 // accepted.
 TEST_F(AdminApi, AcceptsOptionsDuringALeaderChange) {
-  script->role = "candidate";
+  script->role = message::Role::CANDIDATE;
   script->leader = "";
   for (const auto* option : {"acknowledge", "reads", "after"}) {
     const std::string value = option == std::string{"after"} ? "1"

@@ -19,7 +19,7 @@ constexpr std::chrono::milliseconds node_query_timeout{2500};
 /// leader was not queried.
 bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Reader node,
                       message::ServiceStatus::Reader group) {
-  if (group.getRole() == "active" || is_led_by(group, node.getNode())) return true;
+  if (group.getRole() == message::Role::ACTIVE || is_led_by(group, node.getNode())) return true;
   return group.getLeader().size() > 0 && !was_queried(cluster, group.getLeader());
 }
 

@@ -46,7 +46,7 @@ void fill_services(message::NodeStatus::Builder out, const node_view& view,
     }
     if (statuses.empty()) {
       list[i].setName(service.name);
-      list[i].setRole("unknown");
+      list[i].setRole(message::Role::UNKNOWN);
     } else {
       opened_frame opened{statuses.begin()->second};
       list.setWithCaveats(i, opened.body<message::ServiceStatus>());

@@ -1,7 +1,8 @@
 #include "actors/node/status/partition_status.hpp"
 
+#include "actors/replica/reporting.hpp"
+
 #include <algorithm>
-#include <array>
 #include <map>
 
 namespace understudy {
@@ -82,7 +83,7 @@ bool is_led_by(service_status::Reader status, const std::string& node) {
 void fill_partitioned(service_status::Builder out, const reported_service& service,
                       const service_view& view, const std::string& node, bool per_partition) {
   out.setName(service.name);
-  out.setRole("partitioned");
+  out.setRole(message::Role::PARTITIONED);
   out.setPartitions(service.partitions);
   out.setLeaderlessPartitions(service.partitions);
   out.setMembersCommitted(true);
@@ -114,19 +115,27 @@ void fill_defaults(service_status::Builder out) {
 }
 
 std::string replica_unready_reason(const std::string& name, service_status::Reader status) {
-  const std::string role = status.getRole();
   const std::string reason = status.getReason();
   const bool has_leader = status.getLeader().size() > 0;
-  if (role == "active" || role == "passive") return {};  // These roles need no leader.
-  if (role == "removed" || role == "rejecting" || (!has_leader && !reason.empty()))
-    return name + ": " + reason;
-  constexpr std::array<std::string_view, 6> serving_roles{"leader",  "follower", "witness",
-                                                          "replica", "proxy",    "candidate"};
-  // A candidate is not ready even if a leader is known.
-  const bool is_candidate = role == "candidate";
-  if (std::ranges::find(serving_roles, role) == serving_roles.end() || (has_leader && is_candidate))
-    return name + ": this replica is " + role;
-  return has_leader ? std::string{} : name + ": no leader is known";
+  switch (status.getRole()) {
+    using enum message::Role;
+    case ACTIVE:
+    case PASSIVE: return {};  // These roles need no leader.
+    case REMOVED:
+    case REJECTING: return name + ": " + reason;
+    case CANDIDATE:  // A candidate is not ready even if a leader is known.
+      if (has_leader) break;
+      [[fallthrough]];
+    case LEADER:
+    case FOLLOWER:
+    case WITNESS:
+    case REPLICA:
+    case PROXY:
+      return has_leader ? "" : name + ": " + (reason.empty() ? "no leader is known" : reason);
+    default: break;
+  }
+  if (!has_leader && !reason.empty()) return name + ": " + reason;
+  return name + ": this replica is " + std::string{role_name(status.getRole())};
 }
 
 std::vector<std::uint32_t> partitions_led_by(const service_view& view, const std::string& node) {

@@ -1,6 +1,7 @@
 #include "actors/node/admin/json.hpp"
 #include "actors/node/status/cluster_status.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "actors/replica/reporting.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/node/wall_clocks.hpp"
@@ -22,7 +23,8 @@ using table = text_table;
 
 std::string lag_of(cluster_status::Reader cluster, message::ServiceStatus::Reader status,
                    capnp::Text::Reader node) {
-  for (const auto* role_without_lag : {"active", "passive", "proxy"})
+  for (const auto role_without_lag :
+       {message::Role::ACTIVE, message::Role::PASSIVE, message::Role::PROXY})
     if (status.getRole() == role_without_lag) return "-";
   auto leader = leader_of(cluster, status.getName().cStr(), status.getPartition());
   if (!leader) return "?";
@@ -57,7 +59,8 @@ std::string epoch_of(message::ServiceStatus::Reader status) {
 
 void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
              message::ServiceStatus::Reader status) {
-  rows.push_back({node.getNode(), "up", name_of(status), status.getRole(), epoch_of(status),
+  rows.push_back({node.getNode(), "up", name_of(status), std::string{role_name(status.getRole())},
+                  epoch_of(status),
                   status.getLeader().size() == 0 ? "none" : std::string{status.getLeader()},
                   std::to_string(status.getCommitIndex()), std::to_string(status.getAppliedIndex()),
                   std::to_string(status.getRecords()), lag_of(cluster, status, node.getNode())});
@@ -123,7 +126,7 @@ void print_unavailable_reasons(const cluster_config& config, cluster_status::Rea
     for (auto status : groups_of(node)) {
       const std::string name = status.getName();
       if (config.find_service(name) == nullptr || status.getReason().size() == 0) continue;
-      if (is_led_by(status, node.getNode()) || status.getRole() == "candidate")
+      if (is_led_by(status, node.getNode()) || status.getRole() == message::Role::CANDIDATE)
         leader_reasons.insert(status.getReason());
       else if (!leader_of(cluster, name, status.getPartition()))
         follower_reasons.insert(name + ": " + status.getReason().cStr());
@@ -196,7 +199,7 @@ void print_addresses(cluster_status::Reader cluster) {
       std::string addresses;
       for (auto each : status.getAddresses())
         addresses += (addresses.empty() ? "" : ", ") + std::string{each};
-      const bool holds = status.getRole() == "active";
+      const bool holds = status.getRole() == message::Role::ACTIVE;
       fmt::print("{}: {} {} {}: {}\n", status.getName().cStr(), node.getNode().cStr(),
                  holds ? "holds" : "does not hold", addresses, status.getReason().cStr());
     }

@@ -5,6 +5,7 @@
 
 #include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/node/admin/json.hpp"
+#include "actors/replica/reporting.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -162,7 +163,7 @@ std::optional<role_report> understudy_system::decode_status(std::size_t,
   role_report found;
   for (const auto each : status.asReader().getServices()) {
     const std::string_view name = each.getName().cStr();
-    if (name == service_.name()) found.role = each.getRole().cStr();
+    if (name == service_.name()) found.role = role_name(each.getRole());
     if (name != group) continue;
     found.leader = index_of(each.getLeader().cStr());
     found.epoch = each.getEpoch();

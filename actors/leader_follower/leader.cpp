@@ -291,7 +291,7 @@ caf::behavior leader(leader_actor* self) {
              s.transfer.start_to_any();
            },
        .on_status = [self](auto status) { replicator::fill_status(self, status); },
-       .on_view_changed = [self] { quiescence::unquiesce(self); }});
+       .on_view_changed = [self] { self->state.quiescence.unquiesce(); }});
 }
 
 void start_heartbeats(leader_actor* self) {

@@ -18,6 +18,11 @@ std::vector<node_id> cluster_view::replicas_of(std::string_view service,
   return all;
 }
 
+std::uint64_t cluster_view::placement_hash(std::string_view service) const {
+  const auto found = placements.find(service);
+  return found == placements.end() ? 0 : found->second.hash;
+}
+
 view_ptr view_cell::current() const {
   const std::lock_guard lock{mutex_};
   return current_;

@@ -51,6 +51,8 @@ struct cluster_view {
   const peer* find(node_id node) const;
   /// Returns the nodes that store partition number `partition` of `service`.
   std::vector<node_id> replicas_of(std::string_view service, std::uint32_t partition) const;
+  /// Returns the hash of the placement of `service`, or 0 if the service has no placement.
+  std::uint64_t placement_hash(std::string_view service) const;
 };
 
 /// A shared reference to an immutable view.

@@ -15,11 +15,13 @@ constexpr duration download_retention = std::chrono::minutes{1};
 /// The merge pauses while more log records than this wait for the disk.
 constexpr std::uint64_t unwritten_records_max = 8;
 
-/// Fails with `disk_full` unless the disk can hold a second copy of the file at `path`.
-status check_space_for_copy(disk& storage, const std::string& path, std::uint64_t bytes) {
+/// Fails with `disk_full` unless the disk can hold a second copy of the file at `path`, which has
+/// `bytes` bytes, and `spare_bytes` in addition.
+status check_space_for_copy(disk& storage, const std::string& path, std::uint64_t bytes,
+                            std::uint64_t spare_bytes) {
   auto opened = storage.open(path, open_mode::read_write);
   if (!opened) return opened.error();
-  const auto reserved = (*opened)->reserve(2 * bytes);
+  const auto reserved = (*opened)->reserve(2 * bytes + spare_bytes);
   const auto truncated = (*opened)->truncate(bytes);
   return reserved ? truncated : reserved;
 }
@@ -76,8 +78,8 @@ snapshot_fetcher::snapshot_fetcher(node_actor& self, const group& replica_group,
 void snapshot_fetcher::tick(std::optional<node_id> offered_by) {
   const auto now = self_.now();
   on_durable();
-  if (!source_.is_none() && !download_.is_complete() &&
-      now - last_chunk_at_ >= snapshot_source_timeout) {
+  if (download_.is_busy()) last_chunk_at_ = now;  // The source waits for the local disk.
+  if (!source_.is_none() && now - last_chunk_at_ >= snapshot_source_timeout) {
     report_failure("no chunk has arrived for 5 s");
     end_transfer();
   }
@@ -132,10 +134,11 @@ void snapshot_fetcher::verify() {
   const auto path = download_.path();
   download_.run_steps(
       [blocks = std::make_shared<block_source>(storage, path), path,
-       bytes = download_.total_bytes()](const log_files& files) -> std::optional<status> {
+       bytes = download_.total_bytes(), spare_bytes = 2 * group_.limits.log.segment_bytes](
+          const log_files& files) -> std::optional<status> {
         blocks->read_block();
         if (!blocks->outcome || !*blocks->outcome) return blocks->outcome;
-        return check_space_for_copy(*files.storage, path, bytes);
+        return check_space_for_copy(*files.storage, path, bytes, spare_bytes);
       },
       [this, storage, path] {
         blocks_ = std::make_shared<block_source>(storage, path);
@@ -148,7 +151,7 @@ void snapshot_fetcher::verify() {
 
 void snapshot_fetcher::merge_next_block() {
   const auto& log = store_.log();
-  if (log.is_full())
+  if (!store_.has_room(group_.limits.chunk_bytes))
     return end_merge(failure{errc::disk_full, "the disk has no space for the snapshot"});
   waits_for_log_ =
       log.last_index().value - log.changes().durable_index().value > unwritten_records_max;

@@ -21,7 +21,7 @@ entry_log::entry_log(std::unique_ptr<change_log> changes, log_directory director
       applied_(applied),
       durable_vector_(applied),
       durable_index_(changes_->last_index()),
-      appended_bytes_(directory_.bytes_not_covered_by({})) {
+      appended_bytes_(directory_.bytes_not_covered_by({}) + directory_.abandoned_bytes()) {
   directory_.skip_to(applied);
 }
 

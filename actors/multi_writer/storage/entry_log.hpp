@@ -53,7 +53,8 @@ class entry_log {
   bool is_installing() const { return !pending_installs_.empty(); }
   /// Returns the number of snapshots that were installed since the log was opened.
   std::uint64_t install_count() const { return install_count_; }
-  /// Returns the size of the entry batches that the log had when opened, plus all later appends.
+  /// Returns the size of the entry batches and abandoned snapshot records that the log had when
+  /// opened, plus the size of all later entry batches. A local snapshot would free this space.
   std::uint64_t appended_bytes() const { return appended_bytes_; }
 
   /// Reads records like change_log::read(). Two corrupted reads at the same index fail the log, and

@@ -80,6 +80,10 @@ class log_directory {
   /// Returns the marker of the newest installed snapshot of a peer, or none.
   log_index last_installed() const { return last_installed_; }
   void set_last_installed(log_index marker) { last_installed_ = marker; }
+  /// Returns the size of the records that interrupted merges of a peer's snapshot had left in the
+  /// log when the log was opened.
+  std::uint64_t abandoned_bytes() const { return abandoned_bytes_; }
+  void set_abandoned_bytes(std::uint64_t bytes) { abandoned_bytes_ = bytes; }
 
  private:
   /// The sizes of one origin's entry batches.
@@ -92,6 +96,7 @@ class log_directory {
 
   log_index first_{1};
   log_index last_installed_;
+  std::uint64_t abandoned_bytes_ = 0;
   std::deque<entry_range> ranges_;
   std::map<crdt::origin_id, origin_sizes> sizes_;
   crdt::version_vector logged_vector_;  ///< Covers every entry that was ever logged or skipped.

@@ -37,6 +37,7 @@ result<log_directory> log_replayer::recover(const change_log& log) {
   if (!records_.is_consistent())
     return failure{errc::corrupted, "the snapshot in the log is incomplete"};
   directory.set_last_installed(last_installed_);
+  directory.set_abandoned_bytes(uninstalled_bytes_);
   return directory;
 }
 
@@ -54,9 +55,10 @@ result<entry_range> log_replayer::first_pass(const change_log& log, const log_en
     case log_record_type::snapshot_chunk: merged = merge_chunk(record); break;
     case log_record_type::received_horizon:
     case log_record_type::received_chunk:
-    case log_record_type::received_batch: break;
+    case log_record_type::received_batch: uninstalled_bytes_ += record.size(); break;
     case log_record_type::snapshot_installed: {
       last_installed_ = logged.index;
+      uninstalled_bytes_ = 0;
       auto count = record.substr(1);
       const log_index begin{logged.index.value - crdt::varint_reader{count}.fixed64()};
       if (begin < log.first_index()) break;  // A later local snapshot covers this snapshot.

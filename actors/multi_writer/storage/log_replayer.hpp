@@ -56,6 +56,8 @@ class log_replayer {
   std::set<std::string>& unresolved_keys_;
   batch_decoder decoder_;
   log_index last_installed_;
+  std::uint64_t uninstalled_bytes_ =
+      0;                        ///< The size of the received records after the last marker.
   log_index second_pass_from_;  ///< None if no second pass is needed.
   /// The index ranges [begin, end) of the peers' snapshots that were installed completely.
   std::vector<std::pair<log_index, log_index>> installed_ranges_;

@@ -53,7 +53,6 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
                                             const partition_id& partition) {
   const auto limits = partition_limits(limits_of(*environment.config, settings), partition.count);
   const auto& traits = traits_of(settings.replication);
-  const auto placement = view.placements.find(definition.name());
   return {.service = definition,
           .partition = partition,
           .limits = {.log = limits.log,
@@ -63,7 +62,7 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
                      .loss_journal_bytes = limits.loss_journal_bytes,
                      .frame_bytes = limits.frame_bytes},
           .replicas = view.replicas_of(definition.name(), partition.index),
-          .placement_hash = placement == view.placements.end() ? 0 : placement->second.hash,
+          .placement_hash = view.placement_hash(definition.name()),
           .words = traits.labels,
           .acknowledge = settings.acknowledge,
           .plans = merge_plans_of(definition, settings.conflicts),

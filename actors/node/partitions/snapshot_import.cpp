@@ -17,7 +17,7 @@ namespace understudy {
 
 namespace {
 
-/// A request ends with the record that reaches this size.
+/// The size limit of a request. A larger record gets a request of its own.
 constexpr std::size_t import_request_bytes = 256u << 10;
 
 /// Reads an exported snapshot, one block at a time. Used by one job at a time.
@@ -109,9 +109,11 @@ class snapshot_import final : public node_actor {
           [this](bool) { write_next_records(); });
     unsigned count = 0;
     std::size_t bytes = 0;
-    for (; count < file_->records.size() && bytes < import_request_bytes; ++count) {
-      const auto& each = file_->records[count];
-      bytes += 32 + each.key.size() + (each.value ? each.value->size() : 0);
+    for (const auto& each : file_->records) {
+      const auto size = 32 + each.key.size() + (each.value ? each.value->size() : 0);
+      if (count > 0 && bytes + size > import_request_bytes) break;
+      bytes += size;
+      ++count;
     }
     submit(/*clear=*/false, count, bytes);
   }
@@ -134,6 +136,8 @@ class snapshot_import final : public node_actor {
 
   void on_outcome(const outcome& result) {
     if (result.kind == outcome_kind::done) return defer([this] { write_next_records(); });
+    if (result.reason == message::Reason::FAILED)
+      return finish(failure{errc::invalid_input, "cannot import " + path_ + ": " + result.text});
     finish(failure{errc::unreachable, "the import of " + path_ +
                                           " was interrupted and must be repeated: " + result.text});
   }

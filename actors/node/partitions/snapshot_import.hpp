@@ -9,10 +9,13 @@
 /// replicated like any other write, and the commit hook reports a reset, followed by the records.
 ///
 /// An import is not atomic. Clients should not use the partition meanwhile, and an interrupted
-/// import must be repeated. The actor keeps one block of the file in memory.
+/// import must be repeated. The actor keeps one block of the file in memory. With
+/// multi-writer replication, all replicas must be in sync beforehand, because erasing spares the
+/// writes that the executing replica has not seen.
 ///
-/// Errors: corrupted, newer_format, invalid_input if the file is not an export of this partition,
-/// unreachable if a write is rejected or its outcome is unknown, and disk errors.
+/// Errors: corrupted, newer_format, invalid_input if the file is not an export of this partition or
+/// a request exceeds the size limit, unreachable if a write is rejected or its outcome is unknown,
+/// and disk errors.
 
 #include <understudy/actor.hpp>
 

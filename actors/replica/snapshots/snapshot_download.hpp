@@ -82,10 +82,10 @@ class snapshot_download {
   void abandon();
   /// Deletes the files of ended downloads. Does nothing while a download is in progress.
   void remove_files();
-  /// Returns true from `on_complete` until the download ends.
-  bool is_complete() const { return progress_ && progress_->busy && progress_->is_complete(); }
+  /// Returns true while the download waits for the disk or the installation, not for the sender.
+  bool is_busy() const { return progress_ && progress_->busy; }
 
-  // -- The remaining functions require is_complete().
+  // -- The remaining functions may be called from `on_complete` until the download ends.
 
   const snapshot_id& id() const { return progress_->id; }
   std::uint64_t total_bytes() const { return progress_->total_bytes; }

@@ -2,9 +2,10 @@
 /// Writes the committed records of a running replica to a snapshot file, for any replication
 /// pattern. The file can be imported into the same partition of any cluster (snapshot_import.hpp).
 ///
-/// The export scans the records in chunks while writes continue, and keeps one chunk in memory. If
-/// a record changes after the scan has passed it, the next chunk repeats the record. The file
-/// therefore holds the exact state of the replica at the moment of the last chunk.
+/// The export scans the records in chunks while writes continue. If a record changes after the
+/// scan has passed it, the next chunk repeats the record. The file therefore holds the exact state
+/// of the replica at the moment of the last chunk. The export needs memory for one chunk, plus the
+/// records that change while one chunk is written.
 ///
 /// The file receives its name only after all bytes are synced. Errors: disk errors, and the reason
 /// that was passed to finish().

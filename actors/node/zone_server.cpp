@@ -11,8 +11,8 @@ namespace understudy::dns {
 namespace {
 
 struct responders {
-  std::unique_ptr<dns_udp> udp;
-  std::unique_ptr<dns_tcp> tcp;
+  std::unique_ptr<dns_server> udp;
+  std::unique_ptr<dns_server> tcp;
 };
 
 }  // namespace
@@ -21,10 +21,10 @@ result<caf::actor> zone_server::start(caf::actor_system& system, const node_ptr&
                                       const endpoint& address, const zone_server_options& options) {
   const auto answers = std::make_shared<answer_table_holder>();
   const dns_udp_options udp_options{options.responses_per_second, node->ports.random->next()};
-  auto udp = dns_udp::open(address, udp_options, answers, node->metrics);
+  auto udp = open_dns_udp(address, udp_options, answers, node->metrics);
   if (!udp) return udp.error();
   const dns_tcp_options tcp_options{.connections_max = options.tcp_connections_max};
-  auto tcp = dns_tcp::open(address, tcp_options, answers, node->metrics);
+  auto tcp = open_dns_tcp(address, tcp_options, answers, node->metrics);
   if (!tcp) return tcp.error();
   auto listeners = std::make_shared<responders>(responders{std::move(*udp), std::move(*tcp)});
   node->ports.log->write(severity::info, "dns_listening",

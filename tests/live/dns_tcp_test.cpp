@@ -74,7 +74,7 @@ class DnsTcp : public testing::Test {
  protected:
   void open(const dns_tcp_options& options) {
     answers_->set(dns::test::table_of(dns::test::sample_zone()));
-    auto opened = dns_tcp::open({"127.0.0.1", 0}, options, answers_, std::make_shared<metrics>());
+    auto opened = open_dns_tcp({"127.0.0.1", 0}, options, answers_, std::make_shared<metrics>());
     ASSERT_TRUE(opened) << opened.error().text;
     server_ = std::move(*opened);
   }
@@ -82,7 +82,7 @@ class DnsTcp : public testing::Test {
 
   const bytes query_ = framed(dns::test::make_query("www.example.test", LDNS_RR_TYPE_A));
   std::shared_ptr<dns::answer_table_holder> answers_ = std::make_shared<dns::answer_table_holder>();
-  std::unique_ptr<dns_tcp> server_;
+  std::unique_ptr<dns_server> server_;
 };
 
 TEST_F(DnsTcp, AnswersPipelinedQueriesInOrderWhenSentByteByByte) {

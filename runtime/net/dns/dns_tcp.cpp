@@ -42,8 +42,8 @@ class tcp_responder {
         counters_(registry, "tcp"),
         response_(dns::message_max) {}
 
-  void run(const std::atomic<bool>& stopping) {
-    while (!stopping) {
+  void run(const std::stop_token& stop) {
+    while (!stop.stop_requested()) {
       wait();
       now_ = std::chrono::steady_clock::now();
       auto it = connections_.begin();
@@ -143,24 +143,15 @@ class tcp_responder {
 
 }  // namespace
 
-result<std::unique_ptr<dns_tcp>> dns_tcp::open(
+result<std::unique_ptr<dns_server>> open_dns_tcp(
     const endpoint& address, const dns_tcp_options& options,
     std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry) {
   auto bound = listen_on(address, "dns (TCP)");
   if (!bound) return bound.error();
-  std::unique_ptr<dns_tcp> server{new dns_tcp{std::move(*bound)}};
-  auto responder = std::make_unique<tcp_responder>(server->listener_.get(), options,
-                                                   std::move(answers), *registry);
-  server->thread_ = std::thread{[self = server.get(), responder = std::move(responder), registry] {
-    responder->run(self->stopping_);
-  }};
-  return server;
-}
-
-dns_tcp::~dns_tcp() {
-  stopping_ = true;
-  ::shutdown(listener_.get(), SHUT_RDWR);  // Wakes the responder thread.
-  if (thread_.joinable()) thread_.join();
+  auto responder =
+      std::make_shared<tcp_responder>(bound->get(), options, std::move(answers), *registry);
+  return std::make_unique<dns_server>(
+      std::move(*bound), [responder, registry](std::stop_token stop) { responder->run(stop); });
 }
 
 }  // namespace understudy

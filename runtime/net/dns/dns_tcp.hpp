@@ -13,12 +13,10 @@
 
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/net/dns/dns_counters.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/net/dns/dns_server.hpp"
 
-#include <atomic>
 #include <chrono>
 #include <memory>
-#include <thread>
 
 namespace understudy {
 
@@ -27,23 +25,8 @@ struct dns_tcp_options {
   std::chrono::milliseconds idle_timeout{5000};
 };
 
-class dns_tcp {
- public:
-  static result<std::unique_ptr<dns_tcp>> open(
-      const endpoint& address, const dns_tcp_options& options,
-      std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry);
-  ~dns_tcp();
-  dns_tcp(const dns_tcp&) = delete;
-  dns_tcp& operator=(const dns_tcp&) = delete;
-
-  std::uint16_t port() const { return bound_port(listener_); }
-
- private:
-  explicit dns_tcp(owned_socket s) : listener_(std::move(s)) {}
-
-  owned_socket listener_;
-  std::atomic<bool> stopping_{false};
-  std::thread thread_;
-};
+result<std::unique_ptr<dns_server>> open_dns_tcp(
+    const endpoint& address, const dns_tcp_options& options,
+    std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry);
 
 }  // namespace understudy

@@ -145,8 +145,8 @@ struct udp_responder {
     datagrams.respond(i, summary.size);
   }
 
-  void run(const std::atomic<bool>& stopping) {
-    while (!stopping) {
+  void run(const std::stop_token& stop) {
+    while (!stop.stop_requested()) {
       const auto count = datagrams.receive(socket);
       if (count == 0) continue;
       const auto table = answers->get();
@@ -174,25 +174,16 @@ status configure(int socket, const endpoint& address) {
 
 }  // namespace
 
-result<std::unique_ptr<dns_udp>> dns_udp::open(
+result<std::unique_ptr<dns_server>> open_dns_udp(
     const endpoint& address, const dns_udp_options& options,
     std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry) {
   auto bound = bind_datagrams(address, "dns (UDP)");
   if (!bound) return bound.error();
   if (auto ready = configure(bound->get(), address); !ready) return ready.error();
-  std::unique_ptr<dns_udp> server{new dns_udp{std::move(*bound)}};
-  auto worker = std::make_unique<udp_responder>(server->socket_.get(), options, std::move(answers),
-                                                *registry);
-  server->thread_ = std::thread{[self = server.get(), worker = std::move(worker), registry] {
-    worker->run(self->stopping_);
-  }};
-  return server;
-}
-
-dns_udp::~dns_udp() {
-  stopping_ = true;
-  ::shutdown(socket_.get(), SHUT_RDWR);  // Wakes the responder thread.
-  if (thread_.joinable()) thread_.join();
+  auto responder =
+      std::make_shared<udp_responder>(bound->get(), options, std::move(answers), *registry);
+  return std::make_unique<dns_server>(
+      std::move(*bound), [responder, registry](std::stop_token stop) { responder->run(stop); });
 }
 
 }  // namespace understudy

@@ -10,11 +10,9 @@
 
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/net/dns/dns_counters.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/net/dns/dns_server.hpp"
 
-#include <atomic>
 #include <memory>
-#include <thread>
 
 namespace understudy {
 
@@ -25,25 +23,10 @@ struct dns_udp_options {
   std::uint64_t seed = 0;
 };
 
-class dns_udp {
- public:
-  /// Binds the UDP port and starts the responder thread. Errors have a one-line message for the
-  /// operator.
-  static result<std::unique_ptr<dns_udp>> open(
-      const endpoint& address, const dns_udp_options& options,
-      std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry);
-  ~dns_udp();
-  dns_udp(const dns_udp&) = delete;
-  dns_udp& operator=(const dns_udp&) = delete;
-
-  std::uint16_t port() const { return bound_port(socket_); }
-
- private:
-  explicit dns_udp(owned_socket s) : socket_(std::move(s)) {}
-
-  owned_socket socket_;
-  std::atomic<bool> stopping_{false};
-  std::thread thread_;
-};
+/// Binds the UDP port and starts the responder thread. Errors have a one-line message for the
+/// operator.
+result<std::unique_ptr<dns_server>> open_dns_udp(
+    const endpoint& address, const dns_udp_options& options,
+    std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry);
 
 }  // namespace understudy

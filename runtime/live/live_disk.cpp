@@ -18,21 +18,16 @@ namespace understudy {
 
 namespace {
 
-constexpr int no_lock = -1;
-
 class live_file final : public file {
  public:
-  live_file(int descriptor, std::string path, metrics::counter syncs)
-      : descriptor_(descriptor), path_(std::move(path)), syncs_(syncs) {}
-  ~live_file() override { ::close(descriptor_); }
-  live_file(const live_file&) = delete;
-  live_file& operator=(const live_file&) = delete;
+  live_file(owned_socket descriptor, std::string path, metrics::counter syncs)
+      : handle_(std::move(descriptor)), path_(std::move(path)), syncs_(syncs) {}
 
   result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> out) override {
     std::size_t total = 0;
     while (total < out.size()) {
       auto count = retry_interrupted([&] {
-        return ::pread(descriptor_, out.data() + total, out.size() - total,
+        return ::pread(handle_.get(), out.data() + total, out.size() - total,
                        static_cast<off_t>(offset + total));
       });
       if (count < 0) return posix_failure("read", path_, errno);
@@ -46,7 +41,7 @@ class live_file final : public file {
     std::size_t written = 0;
     while (written < bytes.size()) {
       auto count = retry_interrupted([&] {
-        return ::pwrite(descriptor_, bytes.data() + written, bytes.size() - written,
+        return ::pwrite(handle_.get(), bytes.data() + written, bytes.size() - written,
                         static_cast<off_t>(offset + written));
       });
       if (count < 0) return posix_failure("write", path_, errno);
@@ -60,19 +55,19 @@ class live_file final : public file {
   // succeed without writing the data. Retrying after EINTR is safe.
   status sync() override {
     syncs_.add();
-    if (retry_interrupted([&] { return ::fdatasync(descriptor_); }) != 0)
+    if (retry_interrupted([&] { return ::fdatasync(handle_.get()); }) != 0)
       return posix_failure("sync", path_, errno);
     return done{};
   }
 
   result<std::uint64_t> size() override {
     struct stat info {};
-    if (::fstat(descriptor_, &info) != 0) return posix_failure("stat", path_, errno);
+    if (::fstat(handle_.get(), &info) != 0) return posix_failure("stat", path_, errno);
     return static_cast<std::uint64_t>(info.st_size);
   }
 
   status truncate(std::uint64_t size) override {
-    auto attempt = [&] { return ::ftruncate(descriptor_, static_cast<off_t>(size)); };
+    auto attempt = [&] { return ::ftruncate(handle_.get(), static_cast<off_t>(size)); };
     if (retry_interrupted(attempt) != 0) return posix_failure("truncate", path_, errno);
     return done{};
   }
@@ -80,7 +75,7 @@ class live_file final : public file {
   status reserve(std::uint64_t size) override {
     if (size == 0) return done{};
     int error = 0;
-    do error = ::posix_fallocate(descriptor_, 0, static_cast<off_t>(size));
+    do error = ::posix_fallocate(handle_.get(), 0, static_cast<off_t>(size));
     while (error == EINTR);
     if (error != 0) return posix_failure("reserve", path_, error);
     return done{};
@@ -88,14 +83,14 @@ class live_file final : public file {
 
   std::uint64_t birth_time() const override {
     struct statx info {};
-    if (::statx(descriptor_, "", AT_EMPTY_PATH, STATX_BTIME, &info) != 0) return 0;
+    if (::statx(handle_.get(), "", AT_EMPTY_PATH, STATX_BTIME, &info) != 0) return 0;
     if ((info.stx_mask & STATX_BTIME) == 0) return 0;
     constexpr std::uint64_t ns_per_s = 1'000'000'000;
     return static_cast<std::uint64_t>(info.stx_btime.tv_sec) * ns_per_s + info.stx_btime.tv_nsec;
   }
 
  private:
-  int descriptor_;
+  owned_socket handle_;
   std::string path_;
   metrics::counter syncs_;
 };
@@ -109,8 +104,9 @@ int flags_of(open_mode mode) {
   return O_RDONLY;
 }
 
-int open_descriptor(const std::string& path, int flags) {
-  return retry_interrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, 0640); });
+owned_socket open_descriptor(const std::string& path, int flags) {
+  return owned_socket{
+      retry_interrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, 0640); })};
 }
 
 failure unusable_directory_error(const std::string& directory, int error_number) {
@@ -128,21 +124,15 @@ bool is_inside_root(const std::string& path) {
          std::none_of(parts.begin(), parts.end(), [](const auto& part) { return part == ".."; });
 }
 
-}  // namespace
-
-namespace {
-
 /// Creates and locks the data directory. Returns the file descriptor that holds the lock.
-result<int> lock_directory(const std::string& directory) {
+result<owned_socket> lock_directory(const std::string& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
   if (error) return unusable_directory_error(directory, error.value());
   auto lock = open_descriptor(directory + "/lock", O_RDWR | O_CREAT);
-  if (lock < 0) return unusable_directory_error(directory, errno);
-  if (retry_interrupted([&] { return ::flock(lock, LOCK_EX | LOCK_NB); }) != 0) {
-    auto error_number = errno;
-    ::close(lock);
-    if (error_number != EWOULDBLOCK) return unusable_directory_error(directory, error_number);
+  if (!lock) return unusable_directory_error(directory, errno);
+  if (retry_interrupted([&] { return ::flock(lock.get(), LOCK_EX | LOCK_NB); }) != 0) {
+    if (errno != EWOULDBLOCK) return unusable_directory_error(directory, errno);
     return failure{
         errc::wrong_owner,
         "data directory " + directory +
@@ -156,28 +146,24 @@ result<int> lock_directory(const std::string& directory) {
 result<std::shared_ptr<live_disk>> live_disk::open_directory(const std::string& directory) {
   auto lock = lock_directory(directory);
   if (!lock) return lock.error();
-  return std::shared_ptr<live_disk>{new live_disk{directory, *lock}};
+  return std::shared_ptr<live_disk>{new live_disk{directory, std::move(*lock)}};
 }
 
 result<std::shared_ptr<live_disk>> live_disk::open_read_only(const std::string& directory) {
   std::error_code error;
   if (!std::filesystem::is_directory(directory, error))
     return failure{errc::not_found, "there is no directory " + directory};
-  return std::shared_ptr<live_disk>{new live_disk{directory, no_lock}};
-}
-
-live_disk::~live_disk() {
-  if (lock_ != no_lock) ::close(lock_);
+  return std::shared_ptr<live_disk>{new live_disk{directory, {}}};
 }
 
 void live_disk::release() {
-  if (lock_ != no_lock) (void)::flock(lock_, LOCK_UN);
+  if (lock_) (void)::flock(lock_.get(), LOCK_UN);
 }
 
 bool live_disk::holds_current_lock() const {
   struct stat locked {};
   struct stat current {};
-  if (lock_ == no_lock || ::fstat(lock_, &locked) != 0) return true;
+  if (!lock_ || ::fstat(lock_.get(), &locked) != 0) return true;
   if (::stat(full_path("lock").c_str(), &current) != 0) return errno != ENOENT && errno != ENOTDIR;
   return locked.st_ino == current.st_ino && locked.st_dev == current.st_dev;
 }
@@ -205,7 +191,7 @@ status live_disk::claim(const std::string& cluster, const std::string& node) {
   if (holds_current_lock()) return done{};
   auto lock = lock_directory(root_);
   if (!lock) return lock.error();
-  ::close(std::exchange(lock_, *lock));
+  lock_ = std::move(*lock);
   return claim_directory(*this, cluster, node);
 }
 
@@ -216,8 +202,8 @@ std::string live_disk::full_path(const std::string& path) const {
 result<std::unique_ptr<file>> live_disk::open(const std::string& path, open_mode mode) {
   if (!is_inside_root(path)) return posix_failure("open", path, EPERM);
   auto descriptor = open_descriptor(full_path(path), flags_of(mode));
-  if (descriptor < 0) return posix_failure("open", full_path(path), errno);
-  return std::unique_ptr<file>{new live_file{descriptor, full_path(path), syncs_}};
+  if (!descriptor) return posix_failure("open", full_path(path), errno);
+  return std::unique_ptr<file>{new live_file{std::move(descriptor), full_path(path), syncs_}};
 }
 
 result<std::vector<std::string>> live_disk::list(const std::string& directory) {
@@ -262,11 +248,9 @@ status live_disk::remove(const std::string& path) {
 status live_disk::sync_directory(const std::string& directory) {
   if (!is_inside_root(directory)) return posix_failure("sync", directory, EPERM);
   auto descriptor = open_descriptor(full_path(directory), O_RDONLY | O_DIRECTORY);
-  if (descriptor < 0) return posix_failure("open", full_path(directory), errno);
-  auto error = retry_interrupted([&] { return ::fsync(descriptor); }) != 0;
-  auto error_number = errno;
-  ::close(descriptor);
-  if (error) return posix_failure("sync", full_path(directory), error_number);
+  if (!descriptor) return posix_failure("open", full_path(directory), errno);
+  if (retry_interrupted([&] { return ::fsync(descriptor.get()); }) != 0)
+    return posix_failure("sync", full_path(directory), errno);
   return done{};
 }
 

@@ -8,6 +8,7 @@
 /// in use, and io_failed otherwise. The error text contains the operation, the path and the cause.
 
 #include "runtime/metrics.hpp"
+#include "runtime/net/socket.hpp"
 #include "runtime/ports/disk.hpp"
 
 #include <mutex>
@@ -24,9 +25,6 @@ class live_disk final : public disk {
   /// locks nothing, and the caller must not write. Returns not_found if the directory does not
   /// exist.
   static result<std::shared_ptr<live_disk>> open_read_only(const std::string& directory);
-  ~live_disk() override;
-  live_disk(const live_disk&) = delete;
-  live_disk& operator=(const live_disk&) = delete;
 
   const std::string& directory() const { return root_; }
 
@@ -52,7 +50,7 @@ class live_disk final : public disk {
   std::string real_path(const std::string& path) const override { return full_path(path); }
 
  private:
-  live_disk(std::string root, int lock) : root_(std::move(root)), lock_(lock) {}
+  live_disk(std::string root, owned_socket lock) : root_(std::move(root)), lock_(std::move(lock)) {}
   std::string full_path(const std::string& path) const;
   /// Returns false if the data directory's lock file, on which this object holds an flock(), has
   /// been deleted or replaced by another file.
@@ -62,7 +60,7 @@ class live_disk final : public disk {
   void untrack(const std::string& directory);
 
   std::string root_;
-  int lock_;
+  owned_socket lock_;  ///< Holds the flock(). Empty for a read-only disk.
   /// The metric that counts file syncs. Counts nothing until count_syncs() is called.
   metrics::counter syncs_;
   std::mutex mutex_;

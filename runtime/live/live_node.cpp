@@ -23,37 +23,8 @@ namespace {
 std::vector<peer> nodes_of(const cluster_config& cluster) {
   std::vector<peer> nodes;
   for (const auto& each : cluster.nodes) nodes.push_back({node_id_of(each.name), each.name});
-  std::sort(nodes.begin(), nodes.end(),
-            [](const peer& a, const peer& b) { return a.name < b.name; });
+  std::ranges::sort(nodes, {}, &peer::name);
   return nodes;
-}
-
-/// Returns a random, nonzero id for this start of the node.
-std::uint64_t new_incarnation(const ports& node_ports) {
-  return node_ports.random->next() | 1;
-}
-
-struct owned_ports {
-  ports all;
-  std::shared_ptr<live_executor> executor;
-  std::shared_ptr<live_disk> disk;
-};
-
-result<owned_ports> make_ports(live_system& system, const cluster_config& cluster,
-                               const node_config& self_config, live_node_options& options) {
-  owned_ports owned;
-  auto& node_ports = owned.all;
-  node_ports.clock = std::make_shared<live_clock>(system.actors());
-  node_ports.random = std::make_shared<live_random>();
-  node_ports.executor = owned.executor = std::make_shared<live_executor>();
-  if (options.style.node.empty()) options.style.node = self_config.name;
-  node_ports.log = options.log ? options.log : std::make_shared<live_log_sink>(options.style);
-  auto disk = live_disk::open_directory(self_config.data);
-  if (!disk) return disk.error();
-  if (auto claimed = claim_directory(**disk, cluster.name, self_config.name); !claimed)
-    return claimed.error();
-  node_ports.disk = owned.disk = *disk;
-  return owned;
 }
 
 }  // namespace
@@ -130,44 +101,44 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const cluster_config& cluster,
                                                   const node_config& self_config,
                                                   live_node_options options) {
-  auto owned = make_ports(system, cluster, self_config, options);
-  if (!owned) return owned.error();
+  auto disk = live_disk::open_directory(self_config.data);
+  if (!disk) return disk.error();
+  if (auto claimed = claim_directory(**disk, cluster.name, self_config.name); !claimed)
+    return claimed.error();
+  if (options.style.node.empty()) options.style.node = self_config.name;
+
+  std::unique_ptr<live_node> live{new live_node{system}};
   auto context = std::make_shared<node_context>();
+  live->node_ = context;
+  context->ports.clock = std::make_shared<live_clock>(system.actors());
+  context->ports.random = std::make_shared<live_random>();
+  context->ports.executor = live->executor_ = std::make_shared<live_executor>();
+  context->ports.log = options.log ? options.log : std::make_shared<live_log_sink>(options.style);
+  context->ports.disk = live->disk_ = *disk;
   context->cluster = cluster.name;
   context->name = self_config.name;
   context->id = node_id_of(self_config.name);
-  context->incarnation = new_incarnation(owned->all);
+  // A random, nonzero id for this start of the node.
+  context->incarnation = context->ports.random->next() | 1;
   context->views->publish({.nodes = nodes_of(cluster)});
   context->timing = cluster.timing;
-  context->ports = std::move(owned->all);
   context->metrics = std::make_shared<understudy::metrics>();
-  owned->disk->count_syncs(context->metrics->make_counter("understudy_disk_syncs_total",
+  live->disk_->count_syncs(context->metrics->make_counter("understudy_disk_syncs_total",
                                                           "Syncs of files in the data directory"));
   context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();
-  std::shared_ptr<live_busy_heartbeat> heartbeat;
-  if (options.local)
-    context->ports.network = options.local;
-  else if (options.network)
-    context->ports.network = options.network;
-  else {
-    context->ports.network =
-        std::make_shared<link_network>(context->nodes(), context->id, cluster.link);
-    context->ports.busy_heartbeat = heartbeat = std::make_shared<live_busy_heartbeat>();
-  }
-  std::unique_ptr<live_node> live{new live_node{system}};
-  live->heartbeat_ = heartbeat;
-  live->node_ = context;
-  live->executor_ = owned->executor;
-  live->disk_ = owned->disk;
+
   if (options.local) {
-    live->local_ = options.local;
+    context->ports.network = live->local_ = options.local;
     options.local->join(live->node_);
   } else if (options.network) {
-    return live;
-  } else if (auto started = live->start_links(cluster, self_config); !started) {
-    return started.error();
+    context->ports.network = options.network;
+  } else {
+    context->ports.network =
+        std::make_shared<link_network>(context->nodes(), context->id, cluster.link);
+    context->ports.busy_heartbeat = live->heartbeat_ = std::make_shared<live_busy_heartbeat>();
+    if (auto started = live->start_links(cluster, self_config); !started) return started.error();
   }
   return live;
 }

@@ -3,6 +3,7 @@
 
 #include <understudy/error.hpp>
 
+#include <cerrno>
 #include <string>
 #include <string_view>
 
@@ -14,16 +15,11 @@ failure posix_failure(std::string_view action, std::string_view path, int error_
 
 /// Calls `f` repeatedly while `f` fails with EINTR, and returns the first other result.
 template <class F>
-auto retry_interrupted(F f) -> decltype(f());
-
-}  // namespace understudy
-
-#include <cerrno>
-
-template <class F>
-auto understudy::retry_interrupted(F f) -> decltype(f()) {
+auto retry_interrupted(F f) {
   for (;;) {
     auto outcome = f();
     if (outcome != -1 || errno != EINTR) return outcome;
   }
 }
+
+}  // namespace understudy

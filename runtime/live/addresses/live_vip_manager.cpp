@@ -36,32 +36,12 @@ void live_vip_manager::acquire(time_point until, caf::actor receiver, status_cal
   worker_->acquire(until, bind_to_actor(std::move(receiver), std::move(on_done)));
 }
 
-void live_vip_manager::hold_until(time_point until) {
-  worker_->hold_until(until);
-}
-
 void live_vip_manager::release(caf::actor receiver, status_callback on_done) {
   worker_->release(bind_to_actor(std::move(receiver), std::move(on_done)));
 }
 
-void live_vip_manager::announce() {
-  worker_->announce();
-}
-
 void live_vip_manager::probe(duration wait, caf::actor receiver, probe_callback on_done) {
   worker_->probe(wait, bind_to_actor(std::move(receiver), std::move(on_done)));
-}
-
-const std::vector<ip_prefix>& live_vip_manager::addresses() const {
-  return worker_->options().addresses;
-}
-
-hardware_address live_vip_manager::mac_address() const {
-  return worker_->interface().hardware;
-}
-
-bool live_vip_manager::is_link_up() const {
-  return worker_->interface().up;
 }
 
 }  // namespace understudy

@@ -19,13 +19,13 @@ class live_vip_manager final : public vip_manager {
 
   void watch(caf::actor watcher, event_callback f) override;
   void acquire(time_point until, caf::actor receiver, status_callback on_done) override;
-  void hold_until(time_point until) override;
+  void hold_until(time_point until) override { worker_->hold_until(until); }
   void release(caf::actor receiver, status_callback on_done) override;
-  void announce() override;
+  void announce() override { worker_->announce(); }
   void probe(duration wait, caf::actor receiver, probe_callback on_done) override;
-  const std::vector<ip_prefix>& addresses() const override;
-  hardware_address mac_address() const override;
-  bool is_link_up() const override;
+  const std::vector<ip_prefix>& addresses() const override { return worker_->options().addresses; }
+  hardware_address mac_address() const override { return worker_->interface().hardware; }
+  bool is_link_up() const override { return worker_->interface().up; }
 
  private:
   explicit live_vip_manager(std::unique_ptr<vip_worker> worker) : worker_(std::move(worker)) {}

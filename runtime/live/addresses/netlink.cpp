@@ -26,24 +26,14 @@ namespace {
 constexpr std::uint32_t infinite_lifetime = 0xffffffff;
 constexpr std::uint32_t lowest_priority_metric = 1u << 30;
 
-struct socket_deleter {
-  void operator()(nl_sock* s) const { nl_socket_free(s); }
+/// Releases a libnl object with the function `Release`.
+template <auto Release>
+struct libnl_deleter {
+  void operator()(auto* object) const { Release(object); }
 };
-struct address_deleter {
-  void operator()(rtnl_addr* a) const { rtnl_addr_put(a); }
-};
-struct link_deleter {
-  void operator()(rtnl_link* l) const { rtnl_link_put(l); }
-};
-struct bytes_deleter {
-  void operator()(nl_addr* a) const { nl_addr_put(a); }
-};
-struct cache_deleter {
-  void operator()(nl_cache* c) const { nl_cache_free(c); }
-};
-using socket_ptr = std::unique_ptr<nl_sock, socket_deleter>;
-using address_ptr = std::unique_ptr<rtnl_addr, address_deleter>;
-using link_ptr = std::unique_ptr<rtnl_link, link_deleter>;
+using socket_ptr = std::unique_ptr<nl_sock, libnl_deleter<nl_socket_free>>;
+using address_ptr = std::unique_ptr<rtnl_addr, libnl_deleter<rtnl_addr_put>>;
+using link_ptr = std::unique_ptr<rtnl_link, libnl_deleter<rtnl_link_put>>;
 
 failure netlink_failure(const std::string& action, int error) {
   std::string reason = nl_geterror(error);
@@ -72,7 +62,7 @@ int bytes_of(const ip_prefix& address) {
 
 address_ptr make_address(int interface, const ip_prefix& address, unsigned lifetime_s) {
   address_ptr entry{rtnl_addr_alloc()};
-  std::unique_ptr<nl_addr, bytes_deleter> bytes{
+  std::unique_ptr<nl_addr, libnl_deleter<nl_addr_put>> bytes{
       nl_addr_build(family_of(address), address.bytes.data(), bytes_of(address))};
   rtnl_addr_set_ifindex(entry.get(), interface);
   rtnl_addr_set_family(entry.get(), family_of(address));
@@ -139,24 +129,15 @@ status check_network_capabilities() {
                                       "setcap cap_net_admin,cap_net_raw+ep PROGRAM"};
 }
 
-struct netlink::impl {
-  socket_ptr socket;
-};
-
-netlink::netlink(std::unique_ptr<impl> state) : impl_(std::move(state)) {}
-netlink::~netlink() = default;
-
 result<std::unique_ptr<netlink>> netlink::open() {
   auto s = connect_netlink();
   if (!s) return s.error();
-  auto state = std::make_unique<impl>();
-  state->socket = std::move(*s);
-  return std::unique_ptr<netlink>{new netlink{std::move(state)}};
+  return std::unique_ptr<netlink>{new netlink{std::move(*s)}};
 }
 
 result<interface_state> netlink::interface(const std::string& name) {
   rtnl_link* found = nullptr;
-  if (const auto error = rtnl_link_get_kernel(impl_->socket.get(), 0, name.c_str(), &found);
+  if (const auto error = rtnl_link_get_kernel(socket_.get(), 0, name.c_str(), &found);
       error == -NLE_NODEV || error == -NLE_OBJ_NOTFOUND)
     return failure{errc::not_found, "there is no interface " + name + " (" + nl_geterror(error) +
                                         "); `ip link` lists the available interfaces"};
@@ -174,9 +155,9 @@ result<interface_state> netlink::interface(const std::string& name) {
 
 result<address_origin> netlink::origin(int interface, const ip_prefix& address) {
   nl_cache* raw_cache = nullptr;
-  if (const auto error = rtnl_addr_alloc_cache(impl_->socket.get(), &raw_cache); error < 0)
+  if (const auto error = rtnl_addr_alloc_cache(socket_.get(), &raw_cache); error < 0)
     return netlink_failure("cannot list addresses", error);
-  const std::unique_ptr<nl_cache, cache_deleter> cache{raw_cache};
+  const std::unique_ptr<nl_cache, libnl_deleter<nl_cache_free>> cache{raw_cache};
   address_origin found;
   for (auto* each = nl_cache_get_first(raw_cache); each != nullptr;
        each = nl_cache_get_next(each)) {
@@ -196,7 +177,7 @@ result<address_origin> netlink::origin(int interface, const ip_prefix& address) 
 
 status netlink::add(int interface, const ip_prefix& address, unsigned lifetime_s) {
   const auto entry = make_address(interface, address, lifetime_s);
-  auto* socket = impl_->socket.get();
+  auto* socket = socket_.get();
   auto error = rtnl_addr_add(socket, entry.get(), NLM_F_CREATE | NLM_F_REPLACE);
   if (error < 0) return netlink_failure("cannot add " + to_string(address), error);
   if (!has_subnet(address)) return done{};
@@ -206,7 +187,7 @@ status netlink::add(int interface, const ip_prefix& address, unsigned lifetime_s
 }
 
 status netlink::remove(int interface, const ip_prefix& address) {
-  auto* socket = impl_->socket.get();
+  auto* socket = socket_.get();
   if (has_subnet(address)) (void)change_route(socket, RTM_DELROUTE, interface, address, 0);
   const auto entry = make_address(interface, address, 0);
   const auto error = rtnl_addr_delete(socket, entry.get(), 0);
@@ -216,76 +197,70 @@ status netlink::remove(int interface, const ip_prefix& address) {
   return done{};
 }
 
-struct netlink_monitor::impl {
-  socket_ptr socket;
-  listener callbacks;
+namespace {
 
-  void on_link(nlmsghdr* header) {
-    const auto* info = static_cast<const ifinfomsg*>(nlmsg_data(header));
-    // Ignore messages of other address families, which describe bridge ports, and wireless events,
-    // which contain no MAC address.
-    if (!nlmsg_valid_hdr(header, sizeof *info) || info->ifi_family != AF_UNSPEC) return;
-    const auto* name = nlmsg_find_attr(header, sizeof *info, IFLA_IFNAME);
-    if (name == nullptr || nlmsg_find_attr(header, sizeof *info, IFLA_WIRELESS) != nullptr) return;
-    interface_state current;
-    if (header->nlmsg_type == RTM_NEWLINK) current.index = info->ifi_index;
-    current.up = current.index != 0 && is_up(info->ifi_flags);
-    if (const auto* hardware = nlmsg_find_attr(header, sizeof *info, IFLA_ADDRESS);
-        hardware != nullptr && nla_len(hardware) == static_cast<int>(current.hardware.size()))
-      std::memcpy(current.hardware.data(), nla_data(hardware), current.hardware.size());
-    callbacks.on_link(nla_get_string(name), info->ifi_index, current);
-  }
-  void on_removed(nlmsghdr* header) {
-    const auto* info = static_cast<const ifaddrmsg*>(nlmsg_data(header));
-    if (!nlmsg_valid_hdr(header, sizeof *info)) return;
-    const auto* local = nlmsg_find_attr(header, sizeof *info, IFA_LOCAL);
-    const auto* bytes =
-        local != nullptr ? local : nlmsg_find_attr(header, sizeof *info, IFA_ADDRESS);
-    ip_prefix address;
-    address.v6 = info->ifa_family == AF_INET6;
-    address.length = info->ifa_prefixlen;
-    const std::size_t size = address.v6 ? 16 : 4;
-    if (bytes == nullptr || nla_len(bytes) < static_cast<int>(size)) return;
-    std::memcpy(address.bytes.data(), nla_data(bytes), size);
-    callbacks.on_removed(static_cast<int>(info->ifa_index), address);
-  }
-  static int receive(nl_msg* message, void* self) {
-    auto* header = nlmsg_hdr(message);
-    switch (header->nlmsg_type) {
-      case RTM_NEWLINK:
-      case RTM_DELLINK: static_cast<impl*>(self)->on_link(header); break;
-      case RTM_DELADDR: static_cast<impl*>(self)->on_removed(header); break;
-      default: break;
-    }
-    return NL_OK;
-  }
-};
+void on_link_message(nlmsghdr* header, const netlink_monitor::listener& callbacks) {
+  const auto* info = static_cast<const ifinfomsg*>(nlmsg_data(header));
+  // Ignore messages of other address families, which describe bridge ports, and wireless events,
+  // which contain no MAC address.
+  if (!nlmsg_valid_hdr(header, sizeof *info) || info->ifi_family != AF_UNSPEC) return;
+  const auto* name = nlmsg_find_attr(header, sizeof *info, IFLA_IFNAME);
+  if (name == nullptr || nlmsg_find_attr(header, sizeof *info, IFLA_WIRELESS) != nullptr) return;
+  interface_state current;
+  if (header->nlmsg_type == RTM_NEWLINK) current.index = info->ifi_index;
+  current.up = current.index != 0 && is_up(info->ifi_flags);
+  if (const auto* hardware = nlmsg_find_attr(header, sizeof *info, IFLA_ADDRESS);
+      hardware != nullptr && nla_len(hardware) == static_cast<int>(current.hardware.size()))
+    std::memcpy(current.hardware.data(), nla_data(hardware), current.hardware.size());
+  callbacks.on_link(nla_get_string(name), info->ifi_index, current);
+}
 
-netlink_monitor::netlink_monitor(std::unique_ptr<impl> state) : impl_(std::move(state)) {}
-netlink_monitor::~netlink_monitor() = default;
+void on_address_removed(nlmsghdr* header, const netlink_monitor::listener& callbacks) {
+  const auto* info = static_cast<const ifaddrmsg*>(nlmsg_data(header));
+  if (!nlmsg_valid_hdr(header, sizeof *info)) return;
+  const auto* local = nlmsg_find_attr(header, sizeof *info, IFA_LOCAL);
+  const auto* bytes = local != nullptr ? local : nlmsg_find_attr(header, sizeof *info, IFA_ADDRESS);
+  ip_prefix address;
+  address.v6 = info->ifa_family == AF_INET6;
+  address.length = info->ifa_prefixlen;
+  const std::size_t size = address.v6 ? 16 : 4;
+  if (bytes == nullptr || nla_len(bytes) < static_cast<int>(size)) return;
+  std::memcpy(address.bytes.data(), nla_data(bytes), size);
+  callbacks.on_removed(static_cast<int>(info->ifa_index), address);
+}
+
+int on_notification(nl_msg* message, void* listener) {
+  const auto& callbacks = *static_cast<const netlink_monitor::listener*>(listener);
+  auto* header = nlmsg_hdr(message);
+  if (header->nlmsg_type == RTM_NEWLINK || header->nlmsg_type == RTM_DELLINK)
+    on_link_message(header, callbacks);
+  if (header->nlmsg_type == RTM_DELADDR) on_address_removed(header, callbacks);
+  return NL_OK;
+}
+
+}  // namespace
 
 result<std::unique_ptr<netlink_monitor>> netlink_monitor::open(listener callbacks) {
   auto s = connect_netlink();
   if (!s) return s.error();
-  auto state = std::make_unique<impl>();
-  state->socket = std::move(*s);
-  state->callbacks = std::move(callbacks);
-  auto* raw = state->socket.get();
+  std::unique_ptr<netlink_monitor> monitor{
+      new netlink_monitor{std::move(*s), std::move(callbacks)}};
+  auto* raw = monitor->socket_.get();
   nl_socket_disable_seq_check(raw);
-  nl_socket_modify_cb(raw, NL_CB_VALID, NL_CB_CUSTOM, &impl::receive, state.get());
+  nl_socket_modify_cb(raw, NL_CB_VALID, NL_CB_CUSTOM, &on_notification, &monitor->callbacks_);
   const auto error =
       nl_socket_add_memberships(raw, RTNLGRP_LINK, RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV6_IFADDR, 0);
   if (error < 0) return netlink_failure("cannot subscribe to netlink notifications", error);
   nl_socket_set_nonblocking(raw);
-  return std::unique_ptr<netlink_monitor>{new netlink_monitor{std::move(state)}};
+  return monitor;
 }
 
 int netlink_monitor::descriptor() const {
-  return nl_socket_get_fd(impl_->socket.get());
+  return nl_socket_get_fd(socket_.get());
 }
 
 bool netlink_monitor::read() {
-  const auto error = nl_recvmsgs_default(impl_->socket.get());
+  const auto error = nl_recvmsgs_default(socket_.get());
   return error >= 0 || error == -NLE_AGAIN;
 }
 

@@ -22,6 +22,8 @@
 #include <memory>
 #include <string>
 
+struct nl_sock;
+
 namespace understudy {
 
 /// Returns an error unless this process has CAP_NET_ADMIN and CAP_NET_RAW, which virtual IP
@@ -44,9 +46,6 @@ struct address_origin {
 class netlink {
  public:
   static result<std::unique_ptr<netlink>> open();
-  ~netlink();
-  netlink(const netlink&) = delete;
-  netlink& operator=(const netlink&) = delete;
 
   /// Returns the state of the interface `name`, or not_found if the interface does not exist.
   result<interface_state> interface(const std::string& name);
@@ -59,9 +58,8 @@ class netlink {
   status remove(int interface, const ip_prefix& address);
 
  private:
-  struct impl;
-  explicit netlink(std::unique_ptr<impl> state);
-  std::unique_ptr<impl> impl_;
+  explicit netlink(std::shared_ptr<nl_sock> socket) : socket_(std::move(socket)) {}
+  std::shared_ptr<nl_sock> socket_;
 };
 
 /// Receives the kernel's notifications about changed interfaces and removed addresses.
@@ -76,7 +74,6 @@ class netlink_monitor {
   };
 
   static result<std::unique_ptr<netlink_monitor>> open(listener callbacks);
-  ~netlink_monitor();
   netlink_monitor(const netlink_monitor&) = delete;
   netlink_monitor& operator=(const netlink_monitor&) = delete;
 
@@ -86,9 +83,10 @@ class netlink_monitor {
   bool read();
 
  private:
-  struct impl;
-  explicit netlink_monitor(std::unique_ptr<impl> state);
-  std::unique_ptr<impl> impl_;
+  netlink_monitor(std::shared_ptr<nl_sock> socket, listener callbacks)
+      : socket_(std::move(socket)), callbacks_(std::move(callbacks)) {}
+  std::shared_ptr<nl_sock> socket_;
+  listener callbacks_;
 };
 
 }  // namespace understudy

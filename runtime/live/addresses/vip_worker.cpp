@@ -97,8 +97,7 @@ void vip_worker::post(std::function<void()> command) {
     std::lock_guard lock{mutex_};
     commands_.push_back(std::move(command));
   }
-  const std::uint64_t one = 1;
-  [[maybe_unused]] const auto written = ::write(wakeup_.get(), &one, sizeof one);
+  (void)::eventfd_write(wakeup_.get(), 1);
 }
 
 void vip_worker::watch(event_callback f) {
@@ -177,8 +176,8 @@ void vip_worker::check_link() {
 }
 
 void vip_worker::run_commands() {
-  std::uint64_t count = 0;
-  [[maybe_unused]] const auto read = ::read(wakeup_.get(), &count, sizeof count);
+  eventfd_t count = 0;
+  (void)::eventfd_read(wakeup_.get(), &count);
   std::deque<std::function<void()>> commands;
   {
     std::lock_guard lock{mutex_};
@@ -200,14 +199,11 @@ void vip_worker::check_deadlines() {
   }
   if (held_ && monotonic_now() >= renew_at_)
     if (auto renewed = add_all(); !renewed) notify(vip_event_kind::removed, renewed.error().text);
-  for (auto it = probes_.begin(); it != probes_.end();) {
-    if (it->deadline > monotonic_now()) {
-      ++it;
-      continue;
-    }
-    it->on_done({it->responders.begin(), it->responders.end()});
-    it = probes_.erase(it);
-  }
+  std::erase_if(probes_, [](const running_probe& each) {
+    if (each.deadline > monotonic_now()) return false;
+    each.on_done({each.responders.begin(), each.responders.end()});
+    return true;
+  });
 }
 
 /// Returns an error if another program has configured one of the addresses on the interface. The

@@ -51,15 +51,12 @@ struct live_prober::impl {
   std::list<active_probe> running;  ///< Used only by the prober thread.
   std::vector<pollfd> poll_set;
 
-  void wake() const {
-    const std::uint64_t one = 1;
-    [[maybe_unused]] auto written = ::write(wakeup.get(), &one, sizeof one);
-  }
+  void wake() const { (void)::eventfd_write(wakeup.get(), 1); }
 
   // Starts the queued probes. Returns false if the prober is stopping.
   bool start_pending() {
-    std::uint64_t wakeups = 0;
-    [[maybe_unused]] auto count = ::read(wakeup.get(), &wakeups, sizeof wakeups);
+    eventfd_t wakeups = 0;
+    (void)::eventfd_read(wakeup.get(), &wakeups);
     std::vector<pending_probe> batch;
     {
       std::lock_guard lock{mutex};

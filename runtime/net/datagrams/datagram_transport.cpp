@@ -55,8 +55,7 @@ void datagram_transport::start(callbacks handlers) {
 
 void datagram_transport::stop() {
   if (!thread_.joinable()) return;
-  const std::uint64_t one = 1;
-  [[maybe_unused]] const auto written = ::write(stop_.get(), &one, sizeof one);
+  (void)::eventfd_write(stop_.get(), 1);
   thread_.join();
   handlers_ = callbacks{};
 }

@@ -59,8 +59,7 @@ dialer::~dialer() {
     std::lock_guard lock{mutex_};
     stopping_ = true;
   }
-  std::uint64_t one = 1;
-  (void)!::write(stop_.get(), &one, sizeof one);
+  (void)::eventfd_write(stop_.get(), 1);
   changed_.notify_one();
 }
 

@@ -4,9 +4,8 @@
 
 #include "runtime/simulation/event_queue.hpp"
 #include "runtime/simulation/incarnation.hpp"
-#include "runtime/simulation/ports/sim_busy_heartbeat.hpp"
+#include "runtime/simulation/ports/process_ports.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
-#include "runtime/simulation/ports/sim_log.hpp"
 #include "runtime/simulation/world.hpp"
 
 #include <caf/send.hpp>
@@ -68,14 +67,9 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   context->incarnation = lifecycle_random_.next() | 1;
   context->views->publish({.nodes = world_.members()});
   context->timing = world_.options().timing;
-  context->ports = {
-      make_clock_port(process),
-      std::make_shared<random_stream>(seeds_.stream("random/" + std::to_string(start_count_))),
-      make_disk_port(process->disk),
-      process->executor,
-      make_network_port(process),
-      make_log_port(process),
-      make_busy_heartbeat_port(process)};
+  context->ports = make_process_ports(
+      process,
+      std::make_shared<random_stream>(seeds_.stream("random/" + std::to_string(start_count_))));
   context->metrics = std::make_shared<understudy::metrics>();
   context->registry = std::make_shared<understudy::actor_registry>();
   context->inspector = std::make_shared<understudy::replica_inspector>();

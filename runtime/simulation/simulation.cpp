@@ -59,11 +59,11 @@ fault_plan simulation::play(fault_plan plan) {
 }
 
 void simulation::set_leader_locator(std::function<std::string()> locator) {
-  world_->set_leader_locator(std::move(locator));
+  world_->hooks().leader_locator = std::move(locator);
 }
 
 void simulation::set_disk_loss_guard(std::function<bool(const std::string&)> guard) {
-  world_->set_disk_loss_guard(std::move(guard));
+  world_->hooks().disk_loss_guard = std::move(guard);
 }
 
 fault_plan simulation::run_with_faults(intensity level, duration length) {
@@ -82,15 +82,15 @@ void simulation::heal_all() {
 }
 
 void simulation::set_step_hook(std::function<void(const std::string&)> f) {
-  world_->set_step_hook(std::move(f));
+  world_->hooks().on_step = std::move(f);
 }
 
 void simulation::add_check(std::string name, std::function<std::optional<std::string>()> f) {
-  world_->add_check(std::move(name), std::move(f));
+  world_->hooks().checks.emplace_back(std::move(name), std::move(f));
 }
 
 void simulation::add_replica_check(replica_check f) {
-  world_->add_replica_check(std::move(f));
+  world_->hooks().replica_checks.push_back(std::move(f));
 }
 
 std::uint64_t simulation::trace_hash() const {

@@ -7,6 +7,7 @@
 
 #include <caf/actor_registry.hpp>
 #include <caf/logger.hpp>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -67,7 +68,7 @@ node* world::find(node_id id) {
 }
 
 std::string world::leader() const {
-  auto leader_name = leader_locator_ ? leader_locator_() : std::string{};
+  auto leader_name = hooks_.leader_locator ? hooks_.leader_locator() : std::string{};
   return leader_name.empty() && !names_.empty() ? names_.front() : leader_name;
 }
 
@@ -83,8 +84,7 @@ std::vector<peer> world::members() const {
   std::vector<peer> peers;
   for (const auto& each : nodes_)
     if (each->is_member()) peers.push_back({each->id(), each->name()});
-  std::sort(peers.begin(), peers.end(),
-            [](const peer& x, const peer& y) { return x.name < y.name; });
+  std::ranges::sort(peers, {}, &peer::name);
   return peers;
 }
 
@@ -181,7 +181,7 @@ void world::hash_event(const event& e) {
 
 void world::run_checks() {
   if (violation_) fail(*violation_);
-  for (const auto& [name, check] : checks_)
+  for (const auto& [name, check] : hooks_.checks)
     if (auto violation = check()) fail(name + ": " + *violation);
 }
 
@@ -190,7 +190,7 @@ void world::check_replicas(node& target) {
     for (const auto* replica : target.replicas()) {
       replica->check_invariants();
       if (target.foreign()) continue;
-      for (const auto& check : replica_checks_)
+      for (const auto& check : hooks_.replica_checks)
         if (auto violation = check(target, *replica))
           report_violation(target.name() + ": " + *violation);
     }
@@ -239,7 +239,7 @@ std::size_t world::run_actors(const incarnation& process) {
   std::size_t jobs = 0;
   while (jobs < iteration_jobs_max && system_.step()) {
     ++jobs;
-    if (step_hook_) step_hook_(process.name);
+    if (hooks_.on_step) hooks_.on_step(process.name);
   }
   return jobs;
 }
@@ -258,18 +258,11 @@ void world::report_violation(std::string message) {
   if (!violation_) violation_ = std::move(message);
 }
 
-void world::add_check(std::string name, std::function<std::optional<std::string>()> f) {
-  checks_.emplace_back(std::move(name), std::move(f));
-}
-
 void world::fail(const std::string& message) {
   failed_ = true;
-  char prefix[96];
-  std::snprintf(prefix, sizeof prefix,
-                "seed %llu, event %llu, %.6f s: ", static_cast<unsigned long long>(options_.seed),
-                static_cast<unsigned long long>(event_count_),
-                std::chrono::duration<double>(now_).count());
-  throw simulation_failure{prefix + message + "\n" + timeline_.text()};
+  throw simulation_failure{fmt::format("seed {}, event {}, {:.6f} s: {}\n{}", options_.seed,
+                                       event_count_, std::chrono::duration<double>(now_).count(),
+                                       message, timeline_.text())};
 }
 
 }  // namespace understudy::sim

@@ -25,6 +25,18 @@
 
 namespace understudy::sim {
 
+/// The callbacks that the user of a `simulation` has registered.
+struct world_hooks {
+  /// The function that world::leader() uses to resolve faults that target the leader.
+  std::function<std::string()> leader_locator;
+  /// The predicate that decides whether a fault may destroy a node's disk. Without a predicate, any
+  /// disk may be destroyed.
+  std::function<bool(const std::string&)> disk_loss_guard;
+  std::function<void(const std::string&)> on_step;
+  std::vector<std::pair<std::string, std::function<std::optional<std::string>()>>> checks;
+  std::vector<simulation::replica_check> replica_checks;
+};
+
 class world {
  public:
   explicit world(simulation_options options);
@@ -36,6 +48,7 @@ class world {
   const seed_tree& seeds() const { return seeds_; }
   caf::actor_system& system() { return system_.actors(); }
   sim_network& network() { return network_; }
+  world_hooks& hooks() { return hooks_; }
   timeline& log() { return timeline_; }
   random_stream& workload_random() { return workload_random_; }
   std::vector<std::unique_ptr<node>>& nodes() { return nodes_; }
@@ -47,21 +60,11 @@ class world {
   node* find(node_id id);
   std::vector<peer> members() const;
 
-  /// Sets the function that leader() uses to resolve faults that target the leader.
-  void set_leader_locator(std::function<std::string()> locator) {
-    leader_locator_ = std::move(locator);
-  }
-  /// Returns the name of the current leader, as given by the function passed to
-  /// set_leader_locator(). Returns the lowest node name if that function is unset or names no
-  /// leader.
+  /// Returns the name of the current leader, as given by `world_hooks::leader_locator`. Returns the
+  /// lowest node name if that function is unset or names no leader.
   std::string leader() const;
-  /// Sets the predicate that decides whether a fault may destroy a node's disk. Without a
-  /// predicate, any disk may be destroyed.
-  void set_disk_loss_guard(std::function<bool(const std::string&)> guard) {
-    disk_loss_guard_ = std::move(guard);
-  }
   bool may_lose_disk(const std::string& node) const {
-    return !disk_loss_guard_ || disk_loss_guard_(node);
+    return !hooks_.disk_loss_guard || hooks_.disk_loss_guard(node);
   }
 
   // -- scheduling
@@ -86,9 +89,8 @@ class world {
   template <class Message>
   void deliver(const incarnation& process, const caf::actor& to, Message message) {
     system_.deliver_now(to, std::move(message));
-    if (step_hook_) step_hook_(process.name);
+    if (hooks_.on_step) hooks_.on_step(process.name);
   }
-  void set_step_hook(std::function<void(const std::string&)> f) { step_hook_ = std::move(f); }
 
   // -- logging and checks
   void log_event(std::string message, severity level = severity::info);
@@ -96,8 +98,6 @@ class world {
   /// Records an invariant violation. The run fails after the current event. Only the first
   /// violation is kept.
   void report_violation(std::string message);
-  void add_check(std::string name, std::function<std::optional<std::string>()> f);
-  void add_replica_check(simulation::replica_check f) { replica_checks_.push_back(std::move(f)); }
   /// Runs check_invariants() and the registered replica checks on each replica of `target`.
   void check_replicas(node& target);
   const coverage_counts& coverage() const { return coverage_; }
@@ -132,14 +132,10 @@ class world {
   /// The simulated nodes, in the order in which the nodes were added. Events refer to a node by the
   /// index in this vector.
   std::vector<std::unique_ptr<node>> nodes_;
-  std::function<std::string()> leader_locator_;
-  std::function<bool(const std::string&)> disk_loss_guard_;
   std::vector<std::string> names_;  ///< The node names, sorted.
   understudy::sim::foreign_cluster foreign_;
   sim_network network_;
-  std::vector<std::pair<std::string, std::function<std::optional<std::string>()>>> checks_;
-  std::vector<simulation::replica_check> replica_checks_;
-  std::function<void(const std::string&)> step_hook_;
+  world_hooks hooks_;
   std::optional<std::string> violation_;
   bool in_iteration_ = false;
   bool failed_ = false;

@@ -40,7 +40,7 @@ void create_siblings(simulated_cluster& cluster) {
 
 /// Stands in for the frame limit of a link, which would make the test slow at its real size.
 void block_frames_above(simulated_cluster& cluster, double bytes, duration length) {
-  cluster.network().start_burst(sim::sim_network::burst_kind::hold_large, bytes, length);
+  cluster.network().start_burst(fault_kind::hold_large, bytes, length);
 }
 
 TEST(LeaderLeaderLargeRecords, SiblingsBeyondAFrameAreTransferredAndRestored) {

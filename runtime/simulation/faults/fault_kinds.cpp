@@ -18,7 +18,7 @@ using k = fault_kind;
 // - `fail_reads` and `flip_bits` look like a lost disk to the log.
 // - `disk_rollback` is undetectable if no peer has seen the node's later writes.
 // - `hold_large` has no effect on most services, which send no large frames.
-constexpr std::array<fault_traits, 36> fault_table{{
+constexpr std::array<fault_traits, fault_kind_count> fault_table{{
     {k::crash, "crash", 1, unbounded, 0, -1, 1, 2},
     {k::kill, "kill", 1, unbounded, 0, -1, 1, 1},
     {k::stop, "stop", 1, unbounded, 0, -1, 1, 1},

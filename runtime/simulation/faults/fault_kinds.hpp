@@ -41,7 +41,8 @@ enum class fault_kind : std::uint8_t {
   cut_clients,  ///< Client nodes are isolated from the nodes of the cluster.
   cut_one_way,  ///< Frames from `nodes[0]` to `nodes[1]` are dropped.
   clog,         ///< Frames from `nodes[0]` to `nodes[1]` are held until the fault ends.
-  throttle,     ///< Each link is limited to `amount` bytes per second.
+  /// Each link is limited to `amount` bytes per second. Queued frames are sent when the fault ends.
+  throttle,
   /// Frames larger than `amount` bytes are held until the fault ends. Smaller frames overtake the
   /// held frames.
   hold_large,
@@ -70,6 +71,8 @@ enum class fault_kind : std::uint8_t {
   /// A second cluster with the same name is configured with the address of `nodes[0]`.
   foreign_cluster,
 };
+/// The number of enumerators of `fault_kind`.
+constexpr std::size_t fault_kind_count = static_cast<std::size_t>(fault_kind::foreign_cluster) + 1;
 
 /// The name, the valid parameters and the default weights of one fault kind.
 struct fault_traits {

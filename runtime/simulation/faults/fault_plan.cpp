@@ -2,9 +2,10 @@
 
 #include "runtime/simulation/random_stream.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cmath>
-#include <cstdio>
 #include <utility>
 
 namespace understudy {
@@ -124,15 +125,6 @@ double random_amount(sim::random_stream& random, fault_kind kind,
   }
 }
 
-std::vector<std::string> random_targets(sim::random_stream& random, fault_kind kind,
-                                        const std::vector<std::string>& nodes, intensity level) {
-  const auto& traits = traits_of(kind);
-  const auto is_partition = kind == fault_kind::partition || kind == fault_kind::partition_one_way;
-  if (is_partition && level != intensity::calm && nodes.size() > 2)
-    return sample_nodes(random, nodes, random.between(1, nodes.size() - 1));
-  return sample_nodes(random, nodes, traits.nodes_min);
-}
-
 std::vector<std::string> choose_targets(sim::random_stream& random, fault_kind kind,
                                         const std::vector<std::string>& nodes, intensity level,
                                         const intensity_profile& profile) {
@@ -143,7 +135,9 @@ std::vector<std::string> choose_targets(sim::random_stream& random, fault_kind k
   if (traits.nodes_max > nodes.size() && !is_partition &&
       random.bernoulli(profile.all_nodes_probability))
     return sample_nodes(random, nodes, nodes.size());
-  auto targets = random_targets(random, kind, nodes, level);
+  const bool has_random_size = is_partition && level != intensity::calm && nodes.size() > 2;
+  const auto count = has_random_size ? random.between(1, nodes.size() - 1) : traits.nodes_min;
+  auto targets = sample_nodes(random, nodes, count);
   if (!targets.empty() && random.bernoulli(profile.leader_probability))
     targets[random.between(0, targets.size() - 1)] = current_leader;
   return targets;
@@ -161,15 +155,11 @@ std::string to_string(intensity level) {
 }
 
 std::string to_string(const fault& f) {
-  char text[96];
-  std::snprintf(text, sizeof text,
-                "at %.3f s for %.3f s: ", std::chrono::duration<double>(f.at).count(),
-                std::chrono::duration<double>(f.lasts).count());
-  auto result = text + to_string(f.kind);
-  for (const auto& name : f.nodes) result += " " + name;
-  if (f.amount == 0) return result;
-  std::snprintf(text, sizeof text, " (%.3f)", f.amount);
-  return result + text;
+  using seconds = std::chrono::duration<double>;
+  auto text = fmt::format("at {:.3f} s for {:.3f} s: {}", seconds{f.at}.count(),
+                          seconds{f.lasts}.count(), to_string(f.kind));
+  for (const auto& name : f.nodes) text += " " + name;
+  return f.amount == 0 ? text : fmt::format("{} ({:.3f})", text, f.amount);
 }
 
 std::string to_string(const fault_plan& plan) {

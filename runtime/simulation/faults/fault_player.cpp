@@ -188,27 +188,11 @@ bool inject_link_fault(world& sim, const fault& f) {
   }
 }
 
-std::optional<sim_network::burst_kind> burst_of(fault_kind kind) {
-  using burst = sim_network::burst_kind;
-  switch (kind) {
-    case fault_kind::throttle: return burst::throttle;
-    case fault_kind::hold_large: return burst::hold_large;
-    case fault_kind::loss: return burst::loss;
-    case fault_kind::delay: return burst::delay_ms;
-    case fault_kind::delay_tail: return burst::delay_tail_ms;
-    case fault_kind::delay_spikes: return burst::delay_spikes_ms;
-    case fault_kind::reorder: return burst::reorder;
-    case fault_kind::duplicate: return burst::duplicate;
-    case fault_kind::corrupt: return burst::corrupt;
-    default: return std::nullopt;
-  }
-}
-
 undo_action inject_fault(world& sim, const fault& f) {
   if (inject_link_fault(sim, f)) return {};
-  const auto burst = burst_of(f.kind);
-  if (!burst) return inject_on_nodes(sim, f);
-  sim.network().start_burst(*burst, f.amount, f.lasts);
+  if (traits_of(f.kind).nodes_max > 0) return inject_on_nodes(sim, f);
+  // The remaining kinds name no nodes, and apply to all links.
+  sim.network().start_burst(f.kind, f.amount, f.lasts);
   return {};
 }
 

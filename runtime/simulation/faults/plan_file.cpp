@@ -3,10 +3,11 @@
 #include "runtime/config/toml_file.hpp"
 #include "runtime/simulation/faults/plan_duration.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <cstdio>
 
 namespace understudy {
 
@@ -103,9 +104,7 @@ std::string toml_string(std::string_view text) {
       result += '\\';
       result += c;
     } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
-      std::array<char, 8> escaped{};
-      std::snprintf(escaped.data(), escaped.size(), "\\u%04X", static_cast<unsigned char>(c));
-      result += escaped.data();
+      result += fmt::format("\\u{:04X}", static_cast<unsigned char>(c));
     } else {
       result += c;
     }

@@ -1,8 +1,5 @@
 #include "runtime/simulation/ports/sim_clock.hpp"
 
-#include "runtime/simulation/incarnation.hpp"
-#include "runtime/simulation/world.hpp"
-
 #include <algorithm>
 
 namespace understudy::sim {
@@ -10,28 +7,6 @@ namespace understudy::sim {
 namespace {
 
 constexpr std::int64_t million = 1'000'000;
-/// The wall clock time at the start of every run: 2024-01-01 00:00 UTC.
-constexpr std::int64_t wall_start_ms = 1'704'067'200'000;
-
-class clock_port final : public understudy::clock {
- public:
-  explicit clock_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
-
-  time_point now() const override {
-    return incarnation_->alive ? incarnation_->clock->now() : incarnation_->died_at;
-  }
-  std::int64_t wall_ms() const override {
-    return incarnation_->alive ? incarnation_->clock->wall_ms() : wall_start_ms;
-  }
-  void after(duration delay, caf::actor receiver, task work) override {
-    if (!incarnation_->alive) return;
-    delay = std::max(delay, duration{0});
-    incarnation_->sim->schedule_timer(*incarnation_, delay, std::move(receiver), std::move(work));
-  }
-
- private:
-  std::shared_ptr<incarnation> incarnation_;
-};
 
 }  // namespace
 
@@ -77,10 +52,6 @@ duration clock_state::virtual_delay(duration local) const {
   auto rate = million + drift_ppm_;
   auto count = local.count();
   return duration{count / rate * million + (count % rate * million + rate - 1) / rate};
-}
-
-std::shared_ptr<understudy::clock> make_clock_port(std::shared_ptr<incarnation> process) {
-  return std::make_shared<clock_port>(std::move(process));
 }
 
 }  // namespace understudy::sim

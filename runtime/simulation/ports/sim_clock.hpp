@@ -8,15 +8,15 @@
 
 #include <chrono>
 #include <cstdint>
-#include <memory>
 
 namespace understudy::sim {
-
-class incarnation;
 
 /// The monotonic clock and the wall clock of one simulated node.
 class clock_state {
  public:
+  /// The wall clock time at the start of every run: 2024-01-01 00:00 UTC.
+  static constexpr std::int64_t wall_start_ms = 1'704'067'200'000;
+
   /// `now` refers to the simulation's virtual time and must outlive this object.
   explicit clock_state(const duration& now) : virtual_now_(now) {}
 
@@ -50,9 +50,5 @@ class clock_state {
   duration anchor_wall_{0};
   std::int64_t drift_ppm_ = 0;
 };
-
-/// Creates the simulated implementation of the clock interface for one process of a simulated node.
-/// @internal
-std::shared_ptr<understudy::clock> make_clock_port(std::shared_ptr<incarnation> process);
 
 }  // namespace understudy::sim

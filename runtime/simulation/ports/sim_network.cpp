@@ -7,6 +7,8 @@
 #include "runtime/simulation/ports/link_lanes.hpp"
 #include "runtime/simulation/world.hpp"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <bit>
 
@@ -22,12 +24,6 @@ bool contains(const sim_network::node_names& group, const std::string& name) {
   return std::find(group.begin(), group.end(), name) != group.end();
 }
 
-std::string join_names(const sim_network::node_names& group) {
-  std::string text;
-  for (const auto& name : group) text += (text.empty() ? "" : ",") + name;
-  return text;
-}
-
 /// Flips up to eight random bits, and at least one bit. No bit is flipped twice, because a second
 /// flip would undo the first flip.
 void flip_random_bits(std::span<std::byte> bytes, random_stream& random) {
@@ -39,19 +35,6 @@ void flip_random_bits(std::span<std::byte> bytes, random_stream& random) {
     bytes[bit / 8] ^= std::byte{1} << (bit % 8);
   }
 }
-
-class network_port final : public understudy::network {
- public:
-  explicit network_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
-
-  errc send(node_id to, const frame& f) override {
-    if (!incarnation_->alive) return errc::unreachable;
-    return incarnation_->sim->network().send(incarnation_->node_index, to, f);
-  }
-
- private:
-  std::shared_ptr<incarnation> incarnation_;
-};
 
 }  // namespace
 
@@ -177,12 +160,12 @@ void sim_network::split(const node_names& side_a, const node_names& side_b) {
       link_at(y, x).rules.cut = true;
     }
   }
-  world_.log_event("split " + join_names(side_a) + " | " + join_names(side_b));
+  world_.log_event(fmt::format("split {} | {}", fmt::join(side_a, ","), fmt::join(side_b, ",")));
 }
 
 void sim_network::isolate(const node_names& group) {
   for_each_crossing_link(group, [](link& l) { l.rules.cut = true; });
-  world_.log_event("isolate " + join_names(group));
+  world_.log_event(fmt::format("isolate {}", fmt::join(group, ",")));
 }
 
 void sim_network::isolate_for(const node_names& group, duration length) {
@@ -227,16 +210,16 @@ void sim_network::heal() {
   world_.log_event("heal the network");
 }
 
-void sim_network::start_burst(burst_kind kind, double amount, duration length) {
+void sim_network::start_burst(fault_kind kind, double amount, duration length) {
   bursts_[static_cast<std::size_t>(kind)] = {amount, world_.now() + length};
 }
 
-double sim_network::burst_amount(burst_kind kind) const {
+double sim_network::burst_amount(fault_kind kind) const {
   const auto& burst = bursts_[static_cast<std::size_t>(kind)];
   return burst.until > world_.now() ? burst.amount : 0;
 }
 
-double sim_network::with_burst(burst_kind kind, double amount) const {
+double sim_network::with_burst(fault_kind kind, double amount) const {
   return std::max(amount, burst_amount(kind));
 }
 
@@ -268,14 +251,14 @@ errc sim_network::send(std::size_t from, node_id to, const frame& f) {
     notify_observer(from, receiver->index(), f, {}, frame_event::outcome::cut);
     return errc::none;
   }
-  if (l.random.bernoulli(with_burst(burst_kind::loss, l.rules.loss))) {
+  if (l.random.bernoulli(with_burst(fault_kind::loss, l.rules.loss))) {
     ++l.stats.lost;
     notify_observer(from, receiver->index(), f, {}, frame_event::outcome::lost);
     return errc::none;
   }
-  const auto in_order = !l.random.bernoulli(with_burst(burst_kind::reorder, l.rules.reorder));
+  const auto in_order = !l.random.bernoulli(with_burst(fault_kind::reorder, l.rules.reorder));
   schedule_delivery(l, from, receiver->index(), f, in_order);
-  if (l.random.bernoulli(with_burst(burst_kind::duplicate, l.rules.duplicate))) {
+  if (l.random.bernoulli(with_burst(fault_kind::duplicate, l.rules.duplicate))) {
     ++l.stats.duplicated;
     schedule_delivery(l, from, receiver->index(), f, false);
   }
@@ -285,7 +268,7 @@ errc sim_network::send(std::size_t from, node_id to, const frame& f) {
 void sim_network::schedule_delivery(link& l, std::size_t from, std::size_t to, const frame& f,
                                     bool in_order) {
   const auto latency = travel_time(l, f, in_order);
-  const auto damaged = l.random.bernoulli(with_burst(burst_kind::corrupt, l.rules.corrupt));
+  const auto damaged = l.random.bernoulli(with_burst(fault_kind::corrupt, l.rules.corrupt));
   l.inflight_bytes += f.size();
   notify_observer(from, to, f, latency,
                   damaged ? frame_event::outcome::damaged : frame_event::outcome::delivered);
@@ -309,8 +292,8 @@ duration sim_network::queueing_delay(const link& l, frame_lane& lane, std::size_
   auto departure = now;
   if (l.rules.bytes_per_second > 0)
     departure = departure_at_rate(static_cast<double>(l.rules.bytes_per_second));
-  if (const auto rate = burst_amount(burst_kind::throttle); rate > 0) {
-    const auto burst_end = bursts_[static_cast<std::size_t>(burst_kind::throttle)].until;
+  if (const auto rate = burst_amount(fault_kind::throttle); rate > 0) {
+    const auto burst_end = bursts_[static_cast<std::size_t>(fault_kind::throttle)].until;
     departure = std::max(departure, std::min(departure_at_rate(rate), burst_end));
   }
   if (departure > now) lane.busy_until = departure;
@@ -319,22 +302,22 @@ duration sim_network::queueing_delay(const link& l, frame_lane& lane, std::size_
 
 duration sim_network::propagation_delay(link& l) const {
   const auto from_ms = [](double ms) { return duration{static_cast<std::int64_t>(ms * 1e6)}; };
-  const auto max = std::max(l.rules.delay_max, from_ms(burst_amount(burst_kind::delay_ms)));
+  const auto max = std::max(l.rules.delay_max, from_ms(burst_amount(fault_kind::delay)));
   auto delay = l.random.between(l.rules.delay_min, max);
-  if (const auto median = from_ms(burst_amount(burst_kind::delay_tail_ms)); median > duration{0}) {
+  if (const auto median = from_ms(burst_amount(fault_kind::delay_tail)); median > duration{0}) {
     // Approximate an exponential distribution with a geometric number of medians plus a uniform
     // remainder. A logarithm could round differently on different machines and break determinism.
     const auto halvings = std::countl_zero(l.random.next() | 1);
     delay += median * halvings + l.random.between(duration{0}, median);
   }
-  if (const auto spike = from_ms(burst_amount(burst_kind::delay_spikes_ms)); spike > duration{0})
+  if (const auto spike = from_ms(burst_amount(fault_kind::delay_spikes)); spike > duration{0})
     if (l.random.bernoulli(0.02)) delay += spike;
   return delay;
 }
 
 duration sim_network::travel_time(link& l, const frame& f, bool in_order) {
   const auto now = world_.now();
-  const auto hold_threshold = burst_amount(burst_kind::hold_large);
+  const auto hold_threshold = burst_amount(fault_kind::hold_large);
   auto& lane = l.lanes.lane_for(
       f, hold_threshold > 0 ? static_cast<std::size_t>(hold_threshold) : small_bytes_max, now);
   const auto departure = now + queueing_delay(l, lane, f.size());
@@ -344,7 +327,7 @@ duration sim_network::travel_time(link& l, const frame& f, bool in_order) {
   const auto delay = propagation_delay(l) * factor;
   auto arrival = std::max(departure + delay, l.clogged_until);
   if (l.lanes.is_large(lane)) {
-    const auto& hold = bursts_[static_cast<std::size_t>(burst_kind::hold_large)];
+    const auto& hold = bursts_[static_cast<std::size_t>(fault_kind::hold_large)];
     arrival = std::max({arrival, hold.until, l.lanes.small_lane().last_arrival});
   }
   if (in_order) arrival = lane.last_arrival = std::max(arrival, lane.last_arrival);
@@ -393,10 +376,6 @@ void sim_network::deliver_frame(link& l, node& receiver, frame f) {
   };
   // std::cref avoids a heap allocation in std::function for each frame.
   receiver.run_iteration(std::cref(deliver));
-}
-
-std::shared_ptr<understudy::network> make_network_port(std::shared_ptr<incarnation> process) {
-  return std::make_shared<network_port>(std::move(process));
 }
 
 }  // namespace understudy::sim

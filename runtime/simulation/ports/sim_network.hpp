@@ -16,6 +16,7 @@
 
 #include "messages/frame.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/simulation/faults/fault_kinds.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
 #include <array>
@@ -28,7 +29,6 @@
 
 namespace understudy::sim {
 
-class incarnation;
 struct frame_lane;
 class node;
 class world;
@@ -139,28 +139,9 @@ class sim_network {
   void heal();
 
   // -- temporary faults, which apply in addition to the link rules and end after `length`
-  /// The kinds of network-wide temporary fault.
-  enum class burst_kind : std::uint8_t {
-    /// Drops each frame with probability `amount`.
-    loss,
-    delay_ms,         ///< Adds a uniform delay of up to `amount` ms.
-    delay_tail_ms,    ///< Adds a delay with an exponential tail and a median of `amount` ms.
-    delay_spikes_ms,  ///< Delays one frame in fifty by `amount` ms.
-    /// Duplicates each frame with probability `amount`.
-    duplicate,
-    /// Exempts each frame from FIFO order with probability `amount`.
-    reorder,
-    /// Damages each frame with probability `amount`.
-    corrupt,
-    /// Limits each link to `amount` bytes per second. Queued frames are sent when this temporary
-    /// fault ends.
-    throttle,
-    hold_large,  ///< Holds frames larger than `amount` bytes until this temporary fault ends.
-  };
-  /// @internal
-  static constexpr std::size_t burst_kind_count = 9;
-  /// Applies a fault to all links for `length`. `kind` determines the unit of `amount`.
-  void start_burst(burst_kind kind, double amount, duration length);
+  /// Applies a fault to all links for `length`. `kind` is one of the kinds from `throttle` to
+  /// `corrupt`, and determines the unit of `amount`.
+  void start_burst(fault_kind kind, double amount, duration length);
   /// Drops the frames from `from` to `to` for `length`.
   void cut_for(std::string_view from, std::string_view to, duration length);
   /// Cuts all links between `group` and the other nodes for `length`, in both directions.
@@ -198,8 +179,8 @@ class sim_network {
   void for_each_crossing_link(const node_names& group, F f);
   /// Returns the strength (`amount`) of the active burst of `kind`, or 0 if no such burst is
   /// active. A burst is a temporary fault on all links.
-  double burst_amount(burst_kind kind) const;
-  double with_burst(burst_kind kind, double amount) const;
+  double burst_amount(fault_kind kind) const;
+  double with_burst(fault_kind kind, double amount) const;
   bool is_cut(const link& l) const;
   void schedule_delivery(link& l, std::size_t from, std::size_t to, const frame& f, bool in_order);
   void notify_observer(std::size_t from, std::size_t to, const frame& f, duration latency,
@@ -213,14 +194,9 @@ class sim_network {
   world& world_;
   std::function<void(const frame_event&)> observer_;
   link_rules defaults_;
-  std::array<burst_state, burst_kind_count> bursts_;
+  std::array<burst_state, fault_kind_count> bursts_;
   std::size_t node_count_ = 0;
   std::vector<std::unique_ptr<link>> links_;  ///< Indexed by `from * node_count_ + to`.
 };
-
-/// Creates the simulated implementation of the network interface for one process of a simulated
-/// node.
-/// @internal
-std::shared_ptr<understudy::network> make_network_port(std::shared_ptr<incarnation> process);
 
 }  // namespace understudy::sim

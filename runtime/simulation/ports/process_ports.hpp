@@ -1,0 +1,16 @@
+#pragma once
+/// Connects one process of a simulated node to the simulator. The clock, network, log and busy
+/// heartbeat ports forward to the simulated world, and do nothing after the process has ended.
+
+#include "runtime/simulation/incarnation.hpp"
+
+#include <memory>
+
+namespace understudy::sim {
+
+/// Creates the ports of `process`, whose disk and executor must be set. The process draws random
+/// numbers from `random`.
+ports make_process_ports(const std::shared_ptr<incarnation>& process,
+                         std::shared_ptr<random_source> random);
+
+}  // namespace understudy::sim

@@ -68,8 +68,7 @@ std::vector<std::size_t> operations_in_prefix(const history& hist,
   for (const auto index : subset) {
     const auto& op = hist[index];
     const bool completed = op.completed_at < until;
-    const bool is_mutation =
-        op.f != "read" && op.f != "get" && op.outcome != operation_outcome::failed;
+    const bool is_mutation = !is_read_function(op.f) && op.outcome != operation_outcome::failed;
     if (op.invoked_at < until && (completed || is_mutation)) visible.push_back(index);
   }
   return visible;

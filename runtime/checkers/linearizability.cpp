@@ -12,9 +12,8 @@ namespace {
 /// Returns false for operations that cannot affect the verdict: failed operations other than cas,
 /// and reads with an unknown result.
 bool is_relevant(const operation& op) {
-  const bool is_read = op.f == "read" || op.f == "get";
   if (op.outcome == operation_outcome::failed) return op.f == "cas";
-  return op.outcome == operation_outcome::done || !is_read;
+  return op.outcome == operation_outcome::done || !is_read_function(op.f);
 }
 
 }  // namespace

@@ -355,20 +355,17 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
 }
 
 const node_config* cluster_config::find_node(std::string_view node) const {
-  auto it = std::find_if(nodes.begin(), nodes.end(),
-                         [node](const node_config& n) { return n.name == node; });
+  const auto it = std::ranges::find(nodes, node, &node_config::name);
   return it == nodes.end() ? nullptr : &*it;
 }
 
 const service_config* cluster_config::find_service(std::string_view service) const {
-  auto it = std::find_if(services.begin(), services.end(),
-                         [service](const service_config& s) { return s.name == service; });
+  const auto it = std::ranges::find(services, service, &service_config::name);
   return it == services.end() ? nullptr : &*it;
 }
 
 const singleton_config* cluster_config::find_singleton(std::string_view singleton) const {
-  auto it = std::find_if(singletons.begin(), singletons.end(),
-                         [singleton](const auto& s) { return s.name == singleton; });
+  const auto it = std::ranges::find(singletons, singleton, &singleton_config::name);
   return it == singletons.end() ? nullptr : &*it;
 }
 

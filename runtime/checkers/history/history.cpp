@@ -41,13 +41,9 @@ void history::set_lines(index op_index, std::size_t invocation_line, std::size_t
 
 namespace {
 
-bool is_read(const operation& op) {
-  return op.f == "read" || op.f == "get";
-}
-
 std::string format_arguments(const operation& op) {
   if (op.f == "cas") return to_text(op.expected) + ", " + to_text(op.input);
-  return is_read(op) ? "" : to_text(op.input);
+  return is_read_function(op.f) ? "" : to_text(op.input);
 }
 
 }  // namespace
@@ -60,7 +56,7 @@ std::string to_text(const operation& op) {
       return text + (op.f == "cas" ? " -> did not match" : ", failed");
     case operation_outcome::done: break;
   }
-  if (is_read(op) || op.output != history_value{}) text += " -> " + to_text(op.output);
+  if (is_read_function(op.f) || op.output != history_value{}) text += " -> " + to_text(op.output);
   return text;
 }
 

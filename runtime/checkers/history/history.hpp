@@ -19,6 +19,7 @@
 #include <limits>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace understudy::checkers {
@@ -126,6 +127,12 @@ class history {
 /// Formats an operation, such as "write(3)", "cas(1, 2)" or "read() -> null". Appends the outcome
 /// if the operation failed or the outcome is unknown.
 std::string to_text(const operation& op);
+
+/// Returns true if the operation with the name `f` only observes the object.
+inline bool is_read_function(std::string_view f) {
+  return f == "read" || f == "get";
+}
+
 /// Formats an operation with the ID of the client process and any line numbers in the history file,
 /// as in "process 4, lines 12-15: write(3)".
 std::string to_text_with_location(const operation& op);

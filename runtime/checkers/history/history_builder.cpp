@@ -8,10 +8,6 @@ namespace {
 
 using maybe_error = std::optional<std::string>;
 
-bool is_read_function(std::string_view f) {
-  return f == "read" || f == "get";
-}
-
 /// Checks the value of an invocation. A cas needs a pair, a write needs a single value, and a read
 /// needs no value. Returns an error message, or nullopt if the value is valid.
 maybe_error validate_input(const history_event& event) {

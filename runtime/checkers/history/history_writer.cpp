@@ -36,11 +36,10 @@ json invocation_json(const operation& op) {
 }
 
 json completion_json(const operation& op) {
-  const bool is_read_op = op.f == "read" || op.f == "get";
   if (op.outcome == operation_outcome::failed)
     return event_json(op, "fail", input_json(op), op.completed_ns);
-  auto line =
-      event_json(op, "ok", is_read_op ? json_of(op.output) : input_json(op), op.completed_ns);
+  auto line = event_json(op, "ok", is_read_function(op.f) ? json_of(op.output) : input_json(op),
+                         op.completed_ns);
   if (op.version > 0) line["version"] = op.version;
   return line;
 }

@@ -26,30 +26,24 @@ using fields = std::array<field, field_count>;
 /// A SAX handler that collects the known fields of one JSON object.
 class event_sax_handler {
  public:
-  using number_integer_t = nlohmann::json::number_integer_t;
-  using number_unsigned_t = nlohmann::json::number_unsigned_t;
-  using number_float_t = nlohmann::json::number_float_t;
-  using string_t = nlohmann::json::string_t;
-  using binary_t = nlohmann::json::binary_t;
-
   const fields& parsed_fields() const { return fields_; }
   const std::string& error() const { return error_; }
 
   bool null() { return add_item(history_value{}); }
   bool boolean(bool) { return reject("is true or false"); }
-  bool number_integer(number_integer_t n) { return add_item(history_value{std::int64_t{n}}); }
-  bool number_unsigned(number_unsigned_t n) {
-    if (n > static_cast<number_unsigned_t>(std::numeric_limits<std::int64_t>::max()))
+  bool number_integer(std::int64_t n) { return add_item(history_value{n}); }
+  bool number_unsigned(std::uint64_t n) {
+    if (n > static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max()))
       return reject("does not fit into a signed 64-bit integer: write it as a string");
     return add_item(history_value{static_cast<std::int64_t>(n)});
   }
-  bool number_float(number_float_t n, const string_t& literal) {
-    if (literal.find_first_of(".eE") == string_t::npos)
+  bool number_float(double n, const std::string& literal) {
+    if (literal.find_first_of(".eE") == std::string::npos)
       return reject("does not fit into a signed 64-bit integer: write it as a string");
     return add_item(number_value(n));
   }
-  bool string(string_t& text) { return add_item(history_value{std::move(text)}); }
-  bool binary(binary_t&) { return reject("is binary"); }
+  bool string(std::string& text) { return add_item(history_value{std::move(text)}); }
+  bool binary(nlohmann::json::binary_t&) { return reject("is binary"); }
 
   bool start_object(std::size_t) {
     if (depth_++ == 0) return true;
@@ -63,7 +57,7 @@ class event_sax_handler {
   }
   bool end_object() { return --depth_, true; }
   bool end_array() { return --depth_, true; }
-  bool key(string_t& name) {
+  bool key(std::string& name) {
     if (depth_ != 1) return true;
     current_ = nullptr;
     for (std::size_t i = 0; i < field_count; ++i)

@@ -9,7 +9,6 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
 namespace understudy {
@@ -39,10 +38,7 @@ std::string path_of(const std::string& directory, std::uint64_t number, loss_fil
 std::optional<std::uint64_t> parse_file_number(std::string_view name, loss_file_kind kind) {
   constexpr std::size_t digits = 16;
   if (name.size() < digits || name.substr(digits) != suffix_of(kind)) return std::nullopt;
-  std::uint64_t number = 0;
-  const auto end = std::from_chars(name.data(), name.data() + digits, number, 16);
-  if (end.ec != std::errc{} || end.ptr != name.data() + digits) return std::nullopt;
-  return number;
+  return parse_hexadecimal(name.substr(0, digits));
 }
 
 std::string encode_file_header(const loss_file_header& header, const file& handle) {

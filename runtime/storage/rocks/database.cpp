@@ -14,12 +14,6 @@ std::string corruption_marker_path(const std::string& path) {
   return path + "/damaged";
 }
 
-std::string records_upper_bound() {
-  std::string key;
-  encode_key(key, state::slot_count, {});
-  return key;
-}
-
 /// Returns the path of the file that lists the unconfirmed corruption errors, one per line.
 std::string suspected_corruption_path(const std::string& path) {
   return path + "/suspected";
@@ -46,6 +40,12 @@ void encode_key(std::string& out, std::uint32_t slot, std::string_view key) {
   out[0] = static_cast<char>(slot >> 8);
   out[1] = static_cast<char>(slot);
   out.append(key);
+}
+
+std::string slot_start_key(std::uint32_t slot) {
+  std::string key;
+  encode_key(key, slot, {});
+  return key;
 }
 
 failure to_failure(const rocksdb::Status& rocks_status, const std::string& path) {
@@ -102,7 +102,6 @@ result<std::shared_ptr<database>> database::open(rocksdb::Options options, const
   if (!outcome.ok()) return to_failure(outcome, path);
   std::shared_ptr<database> instance{new database{path, std::move(listener)}};
   instance->db_.reset(opened);
-  instance->self_ = instance;
   return instance;
 }
 
@@ -168,12 +167,12 @@ std::unique_ptr<record_cursor> database::open_cursor() {
   rocksdb::ReadOptions options;
   options.snapshot = scan->snapshot;
   options.fill_cache = false;
-  static const std::string end = records_upper_bound();
+  static const std::string end = slot_start_key(state::slot_count);
   static const rocksdb::Slice bound{end};
   options.iterate_upper_bound = &bound;
   scan->iterator.reset(db_->NewIterator(options));
   scan->iterator->SeekToFirst();
-  return std::make_unique<snapshot_cursor>(self_.lock(), scan);
+  return std::make_unique<snapshot_cursor>(shared_from_this(), scan);
 }
 
 }  // namespace understudy::rocks

@@ -36,6 +36,8 @@ constexpr std::size_t slot_bytes = 2;
 /// Replaces `out` with the RocksDB key of a record: the number of the record's hash slot (bucket of
 /// keys), followed by `key`. An empty `key` yields the start of that slot's key range.
 void encode_key(std::string& out, std::uint32_t slot, std::string_view key);
+/// Returns the RocksDB key at which the key range of `slot` starts.
+std::string slot_start_key(std::uint32_t slot);
 
 /// Converts a RocksDB error to a failure whose message starts with `path`.
 failure to_failure(const rocksdb::Status& rocks_status, const std::string& path);
@@ -69,7 +71,7 @@ class flush_listener final : public rocksdb::EventListener {
   std::atomic<std::uint64_t> flushed_sequence_{0};
 };
 
-class database {
+class database : public std::enable_shared_from_this<database> {
  public:
   /// Opens the database at `path`. If `create` is true, creates the database, which must not exist
   /// yet. Otherwise fails with `not_found` if the database does not exist.
@@ -103,7 +105,6 @@ class database {
   database(std::string path, std::shared_ptr<flush_listener> listener)
       : path_(std::move(path)), listener_(std::move(listener)) {}
   void release_scan(scan_state& scan);
-  std::weak_ptr<database> self_;
 
   std::string path_;
   std::shared_ptr<flush_listener> listener_;

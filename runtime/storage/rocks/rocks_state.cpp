@@ -69,12 +69,6 @@ rocksdb::WriteOptions no_wal_options() {
   return options;
 }
 
-std::string slot_start_key(std::uint32_t slot) {
-  std::string key;
-  encode_key(key, slot, {});
-  return key;
-}
-
 }  // namespace
 
 rocks_state::rocks_state(std::shared_ptr<database> db, store_name name, std::size_t memtable_bytes)

@@ -46,14 +46,6 @@ void adopt_epoch(
   self->announce_leader({});
 }
 
-bool can_vote(follower_actor* self) {
-  return self->store().recovery.can_vote();
-}
-
-bool counts_for_quorum(follower_actor* self) {
-  return self->store().recovery.counts_for_quorum();
-}
-
 /// Grants the leader a read lease, if leases are enabled. The grant starts when the append request
 /// arrives, not when the follower replies.
 void grant_lease(follower_actor* self) {
@@ -164,7 +156,7 @@ void on_durable(follower_actor* self) {
 void handle_vote_request(follower_actor* self, message::VoteRequest::Reader request,
                          const sender& from) {
   const auto ballot = read_ballot(request, from);
-  if (self->state.diverged || !can_vote(self) ||
+  if (self->state.diverged || !self->store().recovery.can_vote() ||
       !rollback_detector::check_local_disk(self, request.getDurablePositions())) {
     coverage_mark(coverage_point::vote_rejected_recovering);
     return send_vote_reply(self, ballot, request.getPreVote(), false);
@@ -275,7 +267,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
 
 void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader request,
                         const sender& from) {
-  if (!counts_for_quorum(self) || !election_timer::can_campaign(self)) return;
+  if (!self->store().recovery.counts_for_quorum() || !election_timer::can_campaign(self)) return;
   const bool from_leader = from.epoch == self->epoch() && from.node == self->leader();
   if (!from_leader && !mutant(bug::stale_timeout_now_accepted)) return;
   if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();

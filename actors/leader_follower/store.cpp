@@ -11,16 +11,6 @@ namespace understudy {
 
 namespace {
 
-state_change view_of(message::Change::Reader change) {
-  switch (change.which()) {
-    case message::Change::VALUE:
-      return {change_kind::put, text_of(change.getKey()), text_of(change.getValue())};
-    case message::Change::ERASED: return {change_kind::erased, text_of(change.getKey()), {}};
-    case message::Change::CLEARED: break;
-  }
-  return {change_kind::cleared, {}, {}};
-}
-
 /// Updates the loss journal for a committed entry. A write that this replica truncated may have
 /// survived on another replica, or the client may have retried the write.
 void resolve_losses(loss_journal& losses, const log_entry& entry,

@@ -55,10 +55,6 @@ request_reply rejected_read(request_sequence sequence, message::Reason reason, s
   return {sequence, message::Outcome::REJECTED, reason, std::move(text), {}};
 }
 
-request_reply rejected_read(request_sequence sequence, rejection cause) {
-  return rejected_read(sequence, cause.reason, std::move(cause.text));
-}
-
 template <class Base>
 request_reply execute_read(role_base* self, const Base& base, message::Request::Reader request,
                            std::int64_t now_ms) {
@@ -68,7 +64,8 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
   auto outcome =
       understudy::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
                           group.limits.request_changes_bytes());
-  if (outcome.error) return rejected_read(sequence, std::move(*outcome.error));
+  if (outcome.error)
+    return rejected_read(sequence, outcome.error->reason, std::move(outcome.error->text));
   if (!view.is_pure_read())
     return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
   return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(outcome.reply)};

@@ -58,18 +58,6 @@ shared_range find_shared_range(std::string_view request, std::string_view record
 
 namespace {
 
-change change_of(message::Change::Reader reader) {
-  switch (reader.which()) {
-    case message::Change::VALUE:
-      return {change_kind::put, std::string{text_of(reader.getKey())},
-              std::string{text_of(reader.getValue())}};
-    case message::Change::ERASED:
-      return {change_kind::erased, std::string{text_of(reader.getKey())}, {}};
-    case message::Change::CLEARED: break;
-  }
-  return {change_kind::cleared, {}, {}};
-}
-
 constexpr std::size_t words_for(std::size_t bytes) {
   return bytes / sizeof(capnp::word) + 1;
 }
@@ -251,7 +239,10 @@ entry_content effects_of(const log_entry& entry) {
   entry_reader opened{entry};
   auto from = opened.get();
   entry_content content;
-  for (auto c : from.getChanges()) content.changes.push_back(change_of(c));
+  for (auto c : from.getChanges()) {
+    const auto [kind, key, value] = view_of(c);
+    content.changes.push_back({kind, std::string{key}, std::string{value}});
+  }
   for (auto o : from.getOutcomes())
     content.outcomes.push_back(
         {{o.getSession()}, {o.getSequence()}, std::string{text_of(o.getReply())}});

@@ -6,6 +6,7 @@
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "messages/frame.hpp"
+#include "messages/text.hpp"
 #include "runtime/service/request_changes.hpp"
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/state/state.hpp"
@@ -90,6 +91,17 @@ class entry_reader {
 
 /// Returns when the log entry was created, in milliseconds on the Raft group's replicated clock.
 std::int64_t created_ms_of(const log_entry& entry);
+
+/// Returns a change of an encoded entry. The key and the value point into the entry.
+inline state_change view_of(message::Change::Reader change) {
+  switch (change.which()) {
+    case message::Change::VALUE:
+      return {change_kind::put, text_of(change.getKey()), text_of(change.getValue())};
+    case message::Change::ERASED: return {change_kind::erased, text_of(change.getKey()), {}};
+    case message::Change::CLEARED: break;
+  }
+  return {change_kind::cleared, {}, {}};
+}
 
 /// Decodes only the changes, outcomes and session updates of an entry.
 entry_content effects_of(const log_entry& entry);

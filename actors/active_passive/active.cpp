@@ -1,6 +1,6 @@
 #include "actors/active_passive/active.hpp"
 
-#include "actors/active_passive/candidate.hpp"
+#include <caf/actor_system.hpp>
 
 #include <algorithm>
 #include <array>
@@ -19,306 +19,302 @@ constexpr std::array<milliseconds, 2> initial_announce_delays{milliseconds{10}, 
 constexpr milliseconds announce_burst_interval{250};
 constexpr milliseconds announce_burst_duration{5000};
 
-void schedule_announcement(active_actor* self, std::uint64_t generation, milliseconds delay) {
-  self->after(delay, [self, generation] {
-    if (!self->is_ending() && self->state.announce_generation == generation) self->vip().announce();
-  });
-}
+class active_actor final : public role_base {
+ public:
+  active_actor(caf::actor_config& config, role_args args)
+      : role_base(config, std::move(args), message::FailoverRole::ACTIVE) {}
 
-void start_announce_burst(active_actor* self) {
-  self->vip().announce();
-  const auto generation = ++self->state.announce_generation;
-  for (const auto delay : initial_announce_delays) schedule_announcement(self, generation, delay);
-  for (auto delay = announce_burst_interval; delay <= announce_burst_duration;
-       delay += announce_burst_interval)
-    schedule_announcement(self, generation, delay);
-}
-
-void announce_periodically(active_actor* self) {
-  self->after(self->timing().announce_interval, [self] {
-    if (self->is_ending()) return;
-    self->vip().announce();
-    announce_periodically(self);
-  });
-}
-
-/// Returns true if a health check or the link has failed on this node, in which case stepping down
-/// is not graceful.
-bool has_local_fault(active_actor* self) {
-  const auto& local = self->view().local;
-  return !local.health_error.empty() || !local.link_error.empty();
-}
-
-/// Releases the virtual IPs and then transitions to `next`. Notifies the peers immediately, so that
-/// the takeover need not wait for a timeout. If `planned` is true, the node keeps extending the
-/// hold deadline during the release.
-void release_and_step_down(active_actor* self, role next, std::string reason,
-                           bool planned = false) {
-  if (self->is_ending() || self->state.draining) return;
-  if (planned)
-    self->state.draining = true;
-  else
-    self->begin_ending();
-  self->vip().release(self->handle(), [self, next, planned,
-                                       reason = std::move(reason)](const status& released) {
-    auto& view = self->view();
-    if (released && planned) view.previous.graceful = !has_local_fault(self);
-    view.last_active_period = active_period{self->epoch(), self->state.started_at, self->now()};
-    // Release the lease only if the addresses were removed. Otherwise a peer could add the
-    // addresses too.
-    if (!released)
-      self->log_event(self->node().name + " cannot release the address: " + released.error().text);
-    else if (self->state.tally)
-      self->broadcast<message::LeaseRelease>(
-          self->epoch(), [](auto) {}, true);
-    for (const auto& [node, peer] : view.peers)
-      if (peer.role == message::FailoverRole::ACTIVE && peer.epoch >= self->epoch() &&
-          !peer.left_at && self->state.successor != node)
-        self->report_overlap(node, peer);
-    if (!self->state.successor.is_none() && view.last_active_period)
-      view.last_active_period.reset();
-    if (next == role::ineligible || !view.local.selection.selected) self->broadcast_heartbeat(true);
-    self->transition_to(next, reason);
-  });
-}
-
-/// Steps down if the hold deadline has passed, because another node may be active by then. Message
-/// handlers call this function first. Returns true if the role is ending. A draining node takes no
-/// action here, because the VIP manager removes the addresses at the deadline.
-bool step_down_if_expired(active_actor* self) {
-  if (self->is_ending() || self->state.draining) return true;
-  if (self->now() < self->state.held_until) return false;
-  release_and_step_down(self, role::passive,
-                        self->state.tally ? "no majority renewed the lease in time"
-                                          : "the process was paused beyond the hold deadline");
-  return true;
-}
-
-void extend_hold(active_actor* self, time_point until) {
-  auto& s = self->state;
-  if (until <= s.held_until) return;
-  s.held_until = until;
-  self->vip().hold_until(until);
-}
-
-/// Returns the hold deadline in heartbeat mode: one heartbeat timeout from now, which is how long
-/// the peers wait before taking over. Allows ten timeouts if no peer could take over.
-time_point heartbeat_hold_deadline(active_actor* self) {
-  const auto timeout = self->timing().heartbeat_timeout();
-  const bool alone = self->group().selector_name.empty() &&
-                     self->view().contenders(self->now(), timeout * 10).empty();
-  return self->now() + timeout * (alone ? 10 : 1);
-}
-
-void check_eligibility(active_actor* self);
-
-void hand_over_to(active_actor* self, node_id successor, role next, const std::string& reason) {
-  auto& s = self->state;
-  s.successor = successor;
-  s.handover_reason = reason;
-  // Captures by value, because in lease mode the lambda runs after the addresses are released.
-  const auto send_handover = [self, successor](bool already_released) {
-    const auto epoch = self->view().highest_epoch.next();
-    self->send_to<message::Handover>(successor, epoch, [&](message::Handover::Builder handover) {
-      handover.setReleased(already_released);
-      handover.setGraceful(!has_local_fault(self));
-    });
-  };
-  if (s.tally || self->group().release_before_handover) {
-    // Release the addresses before the handover, so that two nodes never hold the addresses at
-    // once.
-    s.draining = true;
-    self->vip().release(self->handle(),
-                        [self, next, reason, send_handover](const status& released) {
-                          if (released) {
-                            self->view().previous.graceful = !has_local_fault(self);
-                            if (self->state.tally)
-                              self->broadcast<message::LeaseRelease>(
-                                  self->epoch(), [](auto) {}, true);
-                            send_handover(true);
-                          }
-                          self->view().last_active_period.reset();
-                          if (next == role::ineligible) self->broadcast_heartbeat(true);
-                          self->transition_to(next, reason);
-                        });
-    return;
-  }
-  // Keep serving until the successor's first heartbeat as active makes this node step down.
-  send_handover(false);
-  const auto generation = ++s.handover_generation;
-  self->after(self->timing().heartbeat_timeout(), [self, generation, next, reason] {
-    if (self->is_ending() || self->state.handover_generation != generation) return;
-    self->state.successor = {};
-    if (next == role::ineligible) return release_and_step_down(self, next, reason, true);
-    check_eligibility(self);  // The conditions may have changed during the handover.
-  });
-}
-
-/// Hands over to the highest-ranked eligible peer. If no peer is eligible, only releases the
-/// addresses.
-void step_down_gracefully(active_actor* self, role next, const std::string& reason) {
-  if (self->is_ending() || self->state.draining || !self->state.successor.is_none()) return;
-  const auto successor = self->best_successor();
-  if (successor.is_none()) return release_and_step_down(self, next, reason, true);
-  hand_over_to(self, successor, next, reason);
-}
-
-void on_handover_request(active_actor* self, const understudy::sender& from) {
-  if (step_down_if_expired(self) || !self->state.successor.is_none() ||
-      !self->node().has_node(from.node))
-    return;
-  const auto& peer = self->view().peers[from.node];
-  if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= self->group().priority)
-    return;
-  hand_over_to(self, from.node, role::passive, self->node().name_of(from.node) + " is preferred");
-}
-
-/// Stops extending the hold deadline if a peer with a higher-ranked claim becomes active while this
-/// node is draining.
-void abort_drain_if_outranked(active_actor* self, node_id from, const peer_view& peer) {
-  const rules::claim own_claim{self->epoch(), self->group().priority, self->node().id};
-  if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at &&
-      rules::outranks({peer.epoch, peer.priority, from}, own_claim))
-    self->begin_ending();
-}
-
-void check_eligibility(active_actor* self) {
-  const auto& local = self->view().local;
-  if (const auto problem = self->view().ineligible_reason(); !problem.empty())
-    return step_down_gracefully(self, role::ineligible, problem);
-  if (!local.selection.selected) step_down_gracefully(self, role::passive, local.selection.reason);
-}
-
-std::string previous_active_name(active_actor* self) {
-  return self->node().name_of(self->view().previous.node);
-}
-
-void on_heartbeat(active_actor* self, node_id from, const peer_view& peer) {
-  auto& s = self->state;
-  if (s.draining) return abort_drain_if_outranked(self, from, peer);
-  if (step_down_if_expired(self)) return;
-  // A peer knows of an activation in a newer epoch. This can happen if a majority of the nodes lost
-  // their lease files.
-  if (self->view().previous.epoch > self->epoch() && peer.role != message::FailoverRole::ACTIVE)
-    return release_and_step_down(self, role::passive,
-                                 previous_active_name(self) + " was active with a newer epoch");
-  if (peer.role != message::FailoverRole::ACTIVE || peer.left_at) {
-    if (s.rival != from) return;
-    // The rival has stepped down. Announce again to correct neighbors that cached the rival's MAC
-    // address.
-    s.rival = {};
-    start_announce_burst(self);
-    return;
-  }
-  const rules::claim own_claim{self->epoch(), self->group().priority, self->node().id};
-  const auto& name = self->node().name_of(from);
-  if (rules::outranks({peer.epoch, peer.priority, from}, own_claim)) {
-    const auto problem = self->view().ineligible_reason();
-    const bool planned = s.successor == from;
-    return release_and_step_down(
-        self, problem.empty() ? role::passive : role::ineligible,
-        planned ? s.handover_reason : name + " is active with a higher-ranked claim");
-  }
-  if (std::exchange(s.rival, from) != from)
-    self->log_event(name + " is also active and will step down: the claim of " + self->node().name +
-                    " (epoch " + to_string(self->epoch()) + ") has a higher epoch or priority");
-  self->send_heartbeat(from);
-  self->vip().announce();
-}
-
-void on_tick(active_actor* self) {
-  auto& s = self->state;
-  if (s.draining ? self->now() >= s.held_until : step_down_if_expired(self)) return;
-  if (s.tally) return request_lease(self, *s.tally);
-  extend_hold(self, heartbeat_hold_deadline(self));
-}
-
-void on_renewal_reply(active_actor* self, message::LeaseReply::Reader reply,
-                      const understudy::sender& from) {
-  auto& s = self->state;
-  if (s.draining ? self->now() >= s.held_until : step_down_if_expired(self)) return;
-  if (!s.tally || from.epoch != self->epoch() || !reply.getGranted()) return;
-  if (self->node().has_node(from.node) && s.tally->record_grant(reply.getRound(), from.node))
-    extend_hold(self, s.tally->held_until());
-}
-
-void acquire_addresses(active_actor* self);
-
-void on_address_event(active_actor* self, const vip_event& event) {
-  switch (event.kind) {
-    case vip_event_kind::expired: return release_and_step_down(self, role::passive, event.reason);
-    case vip_event_kind::removed:
-      self->log_event(event.reason + "; " + self->node().name + " adds it again");
-      return acquire_addresses(self);
-    case vip_event_kind::duplicate: {
-      if (self->view().is_member_mac(event.claimed_by)) return;
-      self->node()
-          .metrics
-          ->make_counter("understudy_vip_duplicates_total",
-                         "Number of times that a host outside the group claimed the address",
-                         {{"group", self->group().name}})
-          .add();
-      self->log_event("duplicate address: " + event.reason + ", which is not in the group; " +
-                      self->node().name + " announces it again");
-      return self->vip().announce();
+ private:
+  caf::behavior make_role_behavior() override {
+    started_at_ = now();
+    set_epoch(handoff().epoch);
+    set_active_since(started_at_);
+    view().damper.record_activation(started_at_);
+    view().last_active_period.reset();
+    if (group().safety == safety::lease) {
+      tally_ = make_lease_tally();
+      held_until_ = handoff().held_until;
+    } else {
+      held_until_ = heartbeat_hold_deadline();
     }
-    case vip_event_kind::mac_changed: return start_announce_burst(self);
-    case vip_event_kind::link_down:
-    // The role supervisor reports link changes through node_conditions.
-    case vip_event_kind::link_up: return;
+    if (group().on_activation) group().on_activation({epoch(), view().previous});
+    view().previous = {node().id, epoch(), false};
+    acquire_addresses();
+    dispatch_table table{
+        {on<message::HandoverRequest>(
+             [this](auto, const understudy::sender& from) { on_handover_request(from); }),
+         on<message::LeaseReply>(std::bind_front(&active_actor::on_renewal_reply, this))}};
+    auto behavior = serve_role(std::move(table));
+    start_announce_burst();
+    announce_periodically();
+    check_eligibility();
+    return behavior;
   }
-}
 
-void acquire_addresses(active_actor* self) {
-  self->vip().acquire(self->state.held_until, self->handle(), [self](const status& released) {
-    if (self->is_ending() || released) return;
-    self->view().campaign_not_before = self->now() + std::chrono::seconds{1};
-    // Another program may have added the addresses to this interface.
-    self->view().conflict_probe_done = false;
-    release_and_step_down(self, role::passive, released.error().text);
-  });
-}
+  void schedule_announcement(std::uint64_t generation, milliseconds delay) {
+    after(delay, [this, generation] {
+      if (!is_ending() && announce_generation_ == generation) vip().announce();
+    });
+  }
+
+  void start_announce_burst() {
+    vip().announce();
+    const auto generation = ++announce_generation_;
+    for (const auto delay : initial_announce_delays) schedule_announcement(generation, delay);
+    for (auto delay = announce_burst_interval; delay <= announce_burst_duration;
+         delay += announce_burst_interval)
+      schedule_announcement(generation, delay);
+  }
+
+  void announce_periodically() {
+    after(timing().announce_interval, [this] {
+      if (is_ending()) return;
+      vip().announce();
+      announce_periodically();
+    });
+  }
+
+  /// Returns true if a health check or the link has failed on this node, in which case stepping
+  /// down is not graceful.
+  bool has_local_fault() {
+    const auto& local = view().local;
+    return !local.health_error.empty() || !local.link_error.empty();
+  }
+
+  /// Releases the virtual IPs and then transitions to `next`. Notifies the peers immediately, so
+  /// that the takeover need not wait for a timeout. If `planned` is true, the node keeps extending
+  /// the hold deadline during the release.
+  void release_and_step_down(role next, std::string reason, bool planned = false) {
+    if (is_ending() || draining_) return;
+    if (planned)
+      draining_ = true;
+    else
+      begin_ending();
+    vip().release(
+        handle(), [this, next, planned, reason = std::move(reason)](const status& released) {
+          if (released && planned) view().previous.graceful = !has_local_fault();
+          view().last_active_period = active_period{epoch(), started_at_, now()};
+          // Release the lease only if the addresses were removed. Otherwise a peer could add the
+          // addresses too.
+          if (!released)
+            log_event(node().name + " cannot release the address: " + released.error().text);
+          else if (tally_)
+            release_lease();
+          for (const auto& [node, peer] : view().peers)
+            if (peer.is_active() && peer.epoch >= epoch() && successor_ != node)
+              report_overlap(node, peer);
+          if (!successor_.is_none()) view().last_active_period.reset();
+          if (next == role::ineligible || !view().local.selection.selected)
+            broadcast_heartbeat(true);
+          transition_to(next, reason);
+        });
+  }
+
+  /// Steps down if the hold deadline has passed, because another node may be active by then.
+  /// Message handlers call this function first. Returns true if the role is ending. A draining node
+  /// takes no action here, because the VIP manager removes the addresses at the deadline.
+  bool step_down_if_expired() {
+    if (is_ending() || draining_) return true;
+    if (now() < held_until_) return false;
+    release_and_step_down(role::passive, tally_
+                                             ? "no majority renewed the lease in time"
+                                             : "the process was paused beyond the hold deadline");
+    return true;
+  }
+
+  void extend_hold(time_point until) {
+    if (until <= held_until_) return;
+    held_until_ = until;
+    vip().hold_until(until);
+  }
+
+  /// Returns the hold deadline in heartbeat mode: one heartbeat timeout from now, which is how long
+  /// the peers wait before taking over. Allows ten timeouts if no peer could take over.
+  time_point heartbeat_hold_deadline() {
+    const auto timeout = timing().heartbeat_timeout();
+    const bool alone =
+        group().selector_name.empty() && view().contenders(now(), timeout * 10).empty();
+    return now() + timeout * (alone ? 10 : 1);
+  }
+
+  void hand_over_to(node_id successor, role next, const std::string& reason) {
+    successor_ = successor;
+    handover_reason_ = reason;
+    // Captures by value, because in lease mode the lambda runs after the addresses are released.
+    const auto send_handover = [this, successor](bool already_released) {
+      const auto next_epoch = view().highest_epoch.next();
+      send_to<message::Handover>(successor, next_epoch, [&](message::Handover::Builder handover) {
+        handover.setReleased(already_released);
+        handover.setGraceful(!has_local_fault());
+      });
+    };
+    if (tally_ || group().release_before_handover) {
+      // Release the addresses before the handover, so that two nodes never hold the addresses at
+      // once.
+      draining_ = true;
+      vip().release(handle(), [this, next, reason, send_handover](const status& released) {
+        if (released) {
+          view().previous.graceful = !has_local_fault();
+          if (tally_) release_lease();
+          send_handover(true);
+        }
+        view().last_active_period.reset();
+        if (next == role::ineligible) broadcast_heartbeat(true);
+        transition_to(next, reason);
+      });
+      return;
+    }
+    // Keep serving until the successor's first heartbeat as active makes this node step down.
+    send_handover(false);
+    const auto generation = ++handover_generation_;
+    after(timing().heartbeat_timeout(), [this, generation, next, reason] {
+      if (is_ending() || handover_generation_ != generation) return;
+      successor_ = {};
+      if (next == role::ineligible) return release_and_step_down(next, reason, true);
+      check_eligibility();  // The conditions may have changed during the handover.
+    });
+  }
+
+  /// Hands over to the highest-ranked eligible peer. If no peer is eligible, only releases the
+  /// addresses.
+  void step_down_gracefully(role next, const std::string& reason) {
+    if (is_ending() || draining_ || !successor_.is_none()) return;
+    const auto successor = best_successor();
+    if (successor.is_none()) return release_and_step_down(next, reason, true);
+    hand_over_to(successor, next, reason);
+  }
+
+  void on_handover_command() override {
+    if (best_successor().is_none()) return log_event("no node can take over from " + node().name);
+    step_down_gracefully(role::passive, "an operator requested a handover");
+  }
+
+  void on_handover_request(const understudy::sender& from) {
+    if (step_down_if_expired() || !successor_.is_none() || !node().has_node(from.node)) return;
+    const auto& peer = view().peers[from.node];
+    if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= group().priority) return;
+    hand_over_to(from.node, role::passive, node().name_of(from.node) + " is preferred");
+  }
+
+  /// Returns true if `peer` is active and has a higher-ranked claim than this node.
+  bool is_outranked_by(node_id from, const peer_view& peer) {
+    const rules::claim own_claim{epoch(), group().priority, node().id};
+    return peer.is_active() && rules::outranks({peer.epoch, peer.priority, from}, own_claim);
+  }
+
+  void check_eligibility() {
+    const auto& local = view().local;
+    if (const auto problem = view().ineligible_reason(); !problem.empty())
+      return step_down_gracefully(role::ineligible, problem);
+    if (!local.selection.selected) step_down_gracefully(role::passive, local.selection.reason);
+  }
+
+  void on_conditions_changed() override { check_eligibility(); }
+
+  void on_heartbeat(node_id from, const peer_view& peer) override {
+    // A draining node stops extending the hold deadline if a higher-ranked peer becomes active.
+    if (draining_ && is_outranked_by(from, peer)) return begin_ending();
+    if (step_down_if_expired()) return;
+    // A peer knows of an activation in a newer epoch. This can happen if a majority of the nodes
+    // lost their lease files.
+    if (view().previous.epoch > epoch() && peer.role != message::FailoverRole::ACTIVE)
+      return release_and_step_down(
+          role::passive, node().name_of(view().previous.node) + " was active with a newer epoch");
+    if (!peer.is_active()) {
+      if (rival_ != from) return;
+      // The rival has stepped down. Announce again to correct neighbors that cached the rival's MAC
+      // address.
+      rival_ = {};
+      start_announce_burst();
+      return;
+    }
+    const auto& name = node().name_of(from);
+    if (is_outranked_by(from, peer)) {
+      const auto problem = view().ineligible_reason();
+      const bool planned = successor_ == from;
+      return release_and_step_down(
+          problem.empty() ? role::passive : role::ineligible,
+          planned ? handover_reason_ : name + " is active with a higher-ranked claim");
+    }
+    if (std::exchange(rival_, from) != from)
+      log_event(name + " is also active and will step down: the claim of " + node().name +
+                " (epoch " + to_string(epoch()) + ") has a higher epoch or priority");
+    send_heartbeat(from);
+    vip().announce();
+  }
+
+  void on_tick(duration) override {
+    if (draining_ ? now() >= held_until_ : step_down_if_expired()) return;
+    if (tally_) return request_lease(*tally_);
+    extend_hold(heartbeat_hold_deadline());
+  }
+
+  void on_renewal_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
+    if (draining_ ? now() >= held_until_ : step_down_if_expired()) return;
+    if (!tally_ || from.epoch != epoch() || !reply.getGranted()) return;
+    if (node().has_node(from.node) && tally_->record_grant(reply.getRound(), from.node))
+      extend_hold(tally_->held_until());
+  }
+
+  void on_address_event(const vip_event& event) override {
+    switch (event.kind) {
+      case vip_event_kind::expired: return release_and_step_down(role::passive, event.reason);
+      case vip_event_kind::removed:
+        log_event(event.reason + "; " + node().name + " adds it again");
+        return acquire_addresses();
+      case vip_event_kind::duplicate: {
+        if (view().is_member_mac(event.claimed_by)) return;
+        node()
+            .metrics
+            ->make_counter("understudy_vip_duplicates_total",
+                           "Number of times that a host outside the group claimed the address",
+                           {{"group", group().name}})
+            .add();
+        log_event("duplicate address: " + event.reason + ", which is not in the group; " +
+                  node().name + " announces it again");
+        return vip().announce();
+      }
+      case vip_event_kind::mac_changed: return start_announce_burst();
+      case vip_event_kind::link_down:
+      // The role supervisor reports link changes through node_conditions.
+      case vip_event_kind::link_up: return;
+    }
+  }
+
+  void acquire_addresses() {
+    vip().acquire(held_until_, handle(), [this](const status& released) {
+      if (is_ending() || released) return;
+      view().campaign_not_before = now() + std::chrono::seconds{1};
+      // Another program may have added the addresses to this interface.
+      view().conflict_probe_done = false;
+      release_and_step_down(role::passive, released.error().text);
+    });
+  }
+
+  time_point started_at_{};
+  /// The time until which the VIP manager was last told to hold the virtual IPs.
+  time_point held_until_{};
+  /// Counts the lease grants of the group's nodes. Set only in lease mode.
+  std::optional<rules::lease_tally> tally_;
+  /// The node to which this node is handing over the virtual IPs, or a null id.
+  node_id successor_;
+  std::string handover_reason_;  ///< The reason for the handover in progress.
+  /// Incremented per handover, so that the timers of earlier handovers are ignored.
+  std::uint64_t handover_generation_ = 0;
+  /// A peer that is also active but must step down in favor of this node, or a null id.
+  node_id rival_;
+  /// Incremented per burst of virtual IP announcements on the network, so that the timers of
+  /// earlier bursts are ignored.
+  std::uint64_t announce_generation_ = 0;
+  /// True while this node releases the virtual IPs gracefully. Until the release ends, the node
+  /// keeps extending the deadline at which the VIP manager removes the virtual IPs.
+  bool draining_ = false;
+};
 
 }  // namespace
 
-caf::behavior active(active_actor* self) {
-  auto& s = self->state;
-  s.started_at = self->now();
-  self->set_epoch(self->handoff().epoch);
-  self->set_active_since(s.started_at);
-  self->view().damper.record_activation(s.started_at);
-  self->view().last_active_period.reset();
-  if (self->group().safety == safety::lease) {
-    s.tally = make_lease_tally(self);
-    s.held_until = self->handoff().held_until;
-  } else {
-    s.held_until = heartbeat_hold_deadline(self);
-  }
-  if (self->group().on_activation)
-    self->group().on_activation({self->epoch(), self->view().previous});
-  self->view().previous = {self->node().id, self->epoch(), false};
-  acquire_addresses(self);
-  dispatch_table table{{on<message::HandoverRequest>([self](auto, const understudy::sender& from) {
-                          on_handover_request(self, from);
-                        }),
-                        on<message::LeaseReply>(std::bind_front(on_renewal_reply, self))}};
-  auto behavior = self->serve_role(
-      {.on_heartbeat = [self](node_id from,
-                              const peer_view& peer) { on_heartbeat(self, from, peer); },
-       .on_tick = [self](duration) { on_tick(self); },
-       .on_conditions_changed = [self] { check_eligibility(self); },
-       .on_handover =
-           [self] {
-             if (self->best_successor().is_none())
-               return self->log_event("no node can take over from " + self->node().name);
-             step_down_gracefully(self, role::passive, "an operator requested a handover");
-           },
-       .on_address_event = [self](const vip_event& event) { on_address_event(self, event); }},
-      std::move(table));
-  start_announce_burst(self);
-  announce_periodically(self);
-  check_eligibility(self);
-  return behavior;
+caf::actor spawn_active(caf::actor_system& system, role_args args) {
+  return system.spawn<active_actor>(std::move(args));
 }
 
 }  // namespace understudy::active_passive

@@ -15,33 +15,11 @@
 /// the lower node id. The remaining node then announces the addresses again, because neighbors may
 /// have cached the wrong MAC address. The role releases the addresses before the next role starts.
 
-#include "actors/active_passive/lease_rules.hpp"
 #include "actors/active_passive/role_actor.hpp"
 
 namespace understudy::active_passive {
 
-struct active_state {
-  time_point started_at{};
-  /// The time until which the VIP manager was last told to hold the virtual IPs.
-  time_point held_until{};
-  /// Counts the lease grants of the group's nodes. Set only in lease mode.
-  std::optional<rules::lease_tally> tally;
-  /// The node to which this node is handing over the virtual IPs, or a null id.
-  node_id successor;
-  std::string handover_reason;  ///< The reason for the handover in progress.
-  /// Incremented per handover, so that the timers of earlier handovers are ignored.
-  std::uint64_t handover_generation = 0;
-  /// A peer that is also active but must step down in favor of this node, or a null id.
-  node_id rival;
-  /// Incremented per burst of virtual IP announcements on the network, so that the timers of
-  /// earlier bursts are ignored.
-  std::uint64_t announce_generation = 0;
-  /// True while this node releases the virtual IPs gracefully. Until the release ends, the node
-  /// keeps extending the deadline at which the VIP manager removes the virtual IPs.
-  bool draining = false;
-};
-
-using active_actor = role_actor<active_state, message::FailoverRole::ACTIVE>;
-caf::behavior active(active_actor* self);
+/// Spawns the actor of the active role.
+caf::actor spawn_active(caf::actor_system& system, role_args args);
 
 }  // namespace understudy::active_passive

@@ -1,144 +1,124 @@
 #include "actors/active_passive/candidate.hpp"
 
-#include <chrono>
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
 
 namespace understudy::active_passive {
 
-using std::chrono::duration_cast;
-using std::chrono::microseconds;
-
-void request_lease(role_base* self, rules::lease_tally& tally) {
-  const auto round = tally.start_round(self->now());
-  self->broadcast<message::LeaseRequest>(
-      self->epoch(),
-      [&](message::LeaseRequest::Builder request) {
-        request.setRound(round);
-        request.setLeaseMicros(
-            static_cast<std::uint64_t>(duration_cast<microseconds>(self->timing().lease).count()));
-      },
-      true);
-}
-
-rules::lease_tally make_lease_tally(role_base* self) {
-  const auto& timing = self->timing();
-  return rules::lease_tally{self->node().nodes().size(),
-                            rules::hold_time(timing.lease, timing.drift_ppm),
-                            self->node().ports.random->next() >> 2};
-}
-
 namespace {
 
-/// Ends the candidacy. A random backoff before the next campaign keeps competing candidates from
-/// colliding again.
-void abandon_candidacy(candidate_actor* self, std::string reason) {
-  const auto timeout = static_cast<std::uint64_t>(self->timing().heartbeat_timeout().count());
-  const auto backoff = self->node().ports.random->between(timeout / 2, timeout * 2);
-  self->view().campaign_not_before = self->now() + duration{static_cast<duration::rep>(backoff)};
-  if (self->state.tally)
-    self->broadcast<message::LeaseRelease>(
-        self->epoch(), [](auto) {}, true);
-  const auto problem = self->view().ineligible_reason();
-  self->transition_to(problem.empty() ? role::passive : role::ineligible,
-                      problem.empty() ? reason : problem);
-}
+class candidate_actor final : public role_base {
+ public:
+  candidate_actor(caf::actor_config& config, role_args args)
+      : role_base(config, std::move(args), message::FailoverRole::CANDIDATE) {}
 
-void check_eligibility(candidate_actor* self) {
-  const auto& selection = self->view().local.selection;
-  if (!self->view().ineligible_reason().empty() || !selection.selected)
-    abandon_candidacy(self, selection.reason);
-}
-
-void become_active(candidate_actor* self) {
-  role_handoff handoff = self->handoff();
-  handoff.epoch = self->epoch();
-  if (self->state.tally) handoff.held_until = self->state.tally->held_until();
-  self->transition_to(role::active, self->transition_reason(), handoff);
-}
-
-void fence_previous_active(candidate_actor* self) {
-  if (std::exchange(self->state.fencing, true)) return;
-  const auto& handoff = self->handoff();
-  if (!self->group().fence || handoff.handed_over || handoff.previous.is_none())
-    return become_active(self);
-  const auto& victim = self->node().name_of(handoff.previous);
-  self->log_event(self->node().name + " is fencing " + victim + ", epoch " +
-                  to_string(self->epoch()));
-  self->group().fence({self->group().name, victim, self->epoch(), self->transition_reason()},
-                      self->handle(), [self, victim](bool succeeded, const std::string& reason) {
-                        if (self->is_ending()) return;
-                        if (!succeeded)
-                          return abandon_candidacy(self,
-                                                   "fencing " + victim + " failed: " + reason);
-                        // Fencing may have outlasted the lease.
-                        if (self->state.tally && self->state.tally->held_until() <= self->now())
-                          return abandon_candidacy(self, "the lease ended while fencing " + victim);
-                        become_active(self);
-                      });
-}
-
-void on_lease_reply(candidate_actor* self, message::LeaseReply::Reader reply,
-                    const understudy::sender& from) {
-  auto& s = self->state;
-  if (!s.tally || !self->node().has_node(from.node)) return;
-  if (reply.getGranted()) {
-    if (from.epoch == self->epoch() && s.tally->record_grant(reply.getRound(), from.node))
-      fence_previous_active(self);
-    return;
+ private:
+  caf::behavior make_role_behavior() override {
+    started_at_ = now();
+    auto& newest = view().highest_epoch;
+    newest = std::max(newest.next(), handoff().epoch);
+    set_epoch(newest);
+    if (group().safety == safety::lease) tally_ = make_lease_tally();
+    dispatch_table table{
+        {on<message::LeaseReply>(std::bind_front(&candidate_actor::on_lease_reply, this)),
+         // The active node may choose a candidate as the successor. Defer the Handover to the next
+         // role, because this candidacy may be about to fail.
+         on_frame<message::Handover>([this](const frame& f, const understudy::sender&) {
+           defer_to_next_role(local_message{f});
+         })}};
+    auto behavior = serve_role(std::move(table));
+    check_eligibility();
+    if (!tally_ && !is_ending()) fence_previous_active();
+    return behavior;
   }
-  if (reply.getLeaseMicros() != 0)
-    return abandon_candidacy(self,
-                             self->node().name_of(from.node) + " has a shorter lease configured");
-  if (const understudy::epoch granted_epoch{reply.getGrantedEpoch()};
-      granted_epoch > self->epoch()) {
-    self->view().highest_epoch = std::max(self->view().highest_epoch, granted_epoch);
-    abandon_candidacy(self,
-                      self->node().name_of(from.node) + " has granted a lease in a newer epoch");
+
+  /// Ends the candidacy. A random backoff before the next campaign keeps competing candidates from
+  /// colliding again.
+  void abandon_candidacy(std::string reason) {
+    const auto timeout = static_cast<std::uint64_t>(timing().heartbeat_timeout().count());
+    const auto backoff = node().ports.random->between(timeout / 2, timeout * 2);
+    view().campaign_not_before = now() + duration{static_cast<duration::rep>(backoff)};
+    if (tally_) release_lease();
+    const auto problem = view().ineligible_reason();
+    transition_to(problem.empty() ? role::passive : role::ineligible,
+                  problem.empty() ? reason : problem);
   }
-}
 
-void on_tick(candidate_actor* self, duration lateness) {
-  auto& s = self->state;
-  const auto campaign_timeout = self->timing().lease * 2 + self->timing().heartbeat_timeout() * 2;
-  if (lateness > duration{0}) return abandon_candidacy(self, "the process was paused");
-  if (!s.fencing && self->now() - s.started_at > campaign_timeout)
-    return abandon_candidacy(self, "no majority granted the lease");
-  if (s.tally) request_lease(self, *s.tally);
-}
+  void check_eligibility() {
+    const auto& selection = view().local.selection;
+    if (!view().ineligible_reason().empty() || !selection.selected)
+      abandon_candidacy(selection.reason);
+  }
 
-void on_heartbeat(candidate_actor* self, node_id from, const peer_view& peer) {
-  if (peer.role != message::FailoverRole::ACTIVE || peer.left_at) return;
-  // During a handover, the previous node is still active in the older epoch.
-  if (self->handoff().handed_over && peer.epoch < self->epoch()) return;
-  abandon_candidacy(self, self->node().name_of(from) + " is active");
-}
+  void become_active() {
+    role_handoff next = handoff();
+    next.epoch = epoch();
+    if (tally_) next.held_until = tally_->held_until();
+    transition_to(role::active, transition_reason(), next);
+  }
+
+  void fence_previous_active() {
+    if (std::exchange(fencing_, true)) return;
+    if (!group().fence || handoff().handed_over || handoff().previous.is_none())
+      return become_active();
+    const auto& victim = node().name_of(handoff().previous);
+    log_event(node().name + " is fencing " + victim + ", epoch " + to_string(epoch()));
+    group().fence({group().name, victim, epoch(), transition_reason()}, handle(),
+                  [this, victim](bool succeeded, const std::string& reason) {
+                    if (is_ending()) return;
+                    if (!succeeded)
+                      return abandon_candidacy("fencing " + victim + " failed: " + reason);
+                    // Fencing may have outlasted the lease.
+                    if (tally_ && tally_->held_until() <= now())
+                      return abandon_candidacy("the lease ended while fencing " + victim);
+                    become_active();
+                  });
+  }
+
+  void on_lease_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
+    if (!tally_ || !node().has_node(from.node)) return;
+    if (reply.getGranted()) {
+      if (from.epoch == epoch() && tally_->record_grant(reply.getRound(), from.node))
+        fence_previous_active();
+      return;
+    }
+    if (reply.getLeaseMicros() != 0)
+      return abandon_candidacy(node().name_of(from.node) + " has a shorter lease configured");
+    if (const understudy::epoch granted_epoch{reply.getGrantedEpoch()}; granted_epoch > epoch()) {
+      view().highest_epoch = std::max(view().highest_epoch, granted_epoch);
+      abandon_candidacy(node().name_of(from.node) + " has granted a lease in a newer epoch");
+    }
+  }
+
+  void on_tick(duration lateness) override {
+    const auto campaign_timeout = timing().lease * 2 + timing().heartbeat_timeout() * 2;
+    if (lateness > duration{0}) return abandon_candidacy("the process was paused");
+    if (!fencing_ && now() - started_at_ > campaign_timeout)
+      return abandon_candidacy("no majority granted the lease");
+    if (tally_) request_lease(*tally_);
+  }
+
+  void on_conditions_changed() override { check_eligibility(); }
+  void on_handover_command() override { defer_to_next_role(local_message{handover_command{}}); }
+
+  void on_heartbeat(node_id from, const peer_view& peer) override {
+    if (!peer.is_active()) return;
+    // During a handover, the previous node is still active in the older epoch.
+    if (handoff().handed_over && peer.epoch < epoch()) return;
+    abandon_candidacy(node().name_of(from) + " is active");
+  }
+
+  time_point started_at_{};
+  /// Counts the lease grants of the group's nodes. Set only in lease mode.
+  std::optional<rules::lease_tally> tally_;
+  bool fencing_ = false;
+};
 
 }  // namespace
 
-caf::behavior candidate(candidate_actor* self) {
-  auto& s = self->state;
-  s.started_at = self->now();
-  auto& newest = self->view().highest_epoch;
-  newest = std::max(newest.next(), self->handoff().epoch);
-  self->set_epoch(newest);
-  if (self->group().safety == safety::lease) s.tally = make_lease_tally(self);
-  dispatch_table table{
-      {on<message::LeaseReply>(std::bind_front(on_lease_reply, self)),
-       // The active node may choose a candidate as the successor. Defer the Handover to the next
-       // role, because this candidacy may be about to fail.
-       on_frame<message::Handover>([self](const frame& f, const understudy::sender&) {
-         self->defer_to_next_role(local_message{f});
-       })}};
-  auto behavior = self->serve_role(
-      {.on_heartbeat = [self](node_id from,
-                              const peer_view& peer) { on_heartbeat(self, from, peer); },
-       .on_tick = [self](duration lateness) { on_tick(self, lateness); },
-       .on_conditions_changed = [self] { check_eligibility(self); },
-       .on_handover = [self] { self->defer_to_next_role(local_message{handover_command{}}); },
-       .on_address_event = {}},
-      std::move(table));
-  check_eligibility(self);
-  if (!s.tally && !self->is_ending()) fence_previous_active(self);
-  return behavior;
+caf::actor spawn_candidate(caf::actor_system& system, role_args args) {
+  return system.spawn<candidate_actor>(std::move(args));
 }
 
 }  // namespace understudy::active_passive

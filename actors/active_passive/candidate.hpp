@@ -12,24 +12,11 @@
 /// this node. If fencing fails or no majority grants the lease in time, the node becomes passive
 /// and waits for a random backoff.
 
-#include "actors/active_passive/lease_rules.hpp"
 #include "actors/active_passive/role_actor.hpp"
 
 namespace understudy::active_passive {
 
-struct candidate_state {
-  time_point started_at{};
-  /// Counts the lease grants of the group's nodes. Set only in lease mode.
-  std::optional<rules::lease_tally> tally;
-  bool fencing = false;
-};
-
-using candidate_actor = role_actor<candidate_state, message::FailoverRole::CANDIDATE>;
-caf::behavior candidate(candidate_actor* self);
-
-/// Starts a lease round by sending LeaseRequest to every node of the group, including the local
-/// node. The active role also uses this function to renew the lease.
-void request_lease(role_base* self, rules::lease_tally& tally);
-rules::lease_tally make_lease_tally(role_base* self);
+/// Spawns the actor of the candidate role.
+caf::actor spawn_candidate(caf::actor_system& system, role_args args);
 
 }  // namespace understudy::active_passive

@@ -36,9 +36,7 @@ void previous_active::merge(const previous_active& other) {
 node_id group_view::current_active(time_point now, duration timeout) const {
   std::optional<rules::claim> best;
   for (const auto& [node, peer] : peers) {
-    if (peer.role != message::FailoverRole::ACTIVE || peer.left_at || !peer.last_contact ||
-        now - *peer.last_contact >= timeout)
-      continue;
+    if (!peer.is_active() || !peer.last_contact || now - *peer.last_contact >= timeout) continue;
     const rules::claim claim{peer.epoch, peer.priority, node};
     if (!best || rules::outranks(claim, *best)) best = claim;
   }

@@ -24,6 +24,9 @@ struct peer_view {
   /// The time at which the peer announced its shutdown or the peer's UDP port refused a datagram.
   std::optional<time_point> left_at;
   hardware_address mac_address{};
+
+  /// Returns true if the peer's last heartbeat stated the active role and the peer has not left.
+  bool is_active() const { return role == message::FailoverRole::ACTIVE && !left_at; }
 };
 
 /// The last period in which this node was active, used to measure an overlap with another active

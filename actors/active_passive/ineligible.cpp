@@ -1,5 +1,7 @@
 #include "actors/active_passive/ineligible.hpp"
 
+#include <caf/actor_system.hpp>
+
 #include <chrono>
 
 namespace understudy::active_passive {
@@ -9,45 +11,53 @@ namespace {
 constexpr std::chrono::seconds conflict_probe_interval{2};
 constexpr std::chrono::milliseconds conflict_probe_timeout{200};
 
-void check_eligibility(ineligible_actor* self) {
-  if (self->is_ending()) return;
-  if (self->view().local.stopping) {
-    self->broadcast_heartbeat(true);
-    return self->quit();  // The node is shutting down, so no role follows.
-  }
-  if (self->view().ineligible_reason().empty())
-    self->transition_to(role::passive, "the node is eligible again");
-}
+class ineligible_actor final : public role_base {
+ public:
+  ineligible_actor(caf::actor_config& config, role_args args)
+      : role_base(config, std::move(args), message::FailoverRole::INELIGIBLE) {}
 
-void schedule_conflict_probe(ineligible_actor* self) {
-  if (self->view().address_conflict.empty()) return;
-  self->after(conflict_probe_interval, [self] {
-    if (self->is_ending()) return;
-    self->vip().probe(conflict_probe_timeout, self->handle(), [self](const auto& holders) {
-      if (self->is_ending()) return;
-      self->view().address_conflict = self->find_address_conflict(holders);
-      check_eligibility(self);
-      if (!self->is_ending()) schedule_conflict_probe(self);
+ private:
+  caf::behavior make_role_behavior() override {
+    auto behavior = serve_role();
+    check_eligibility();  // The cause may have cleared during the role change.
+    if (!is_ending()) schedule_conflict_probe();
+    return behavior;
+  }
+
+  void check_eligibility() {
+    if (is_ending()) return;
+    if (view().local.stopping) {
+      broadcast_heartbeat(true);
+      return quit();  // The node is shutting down, so no role follows.
+    }
+    if (view().ineligible_reason().empty())
+      transition_to(role::passive, "the node is eligible again");
+  }
+
+  void on_conditions_changed() override { check_eligibility(); }
+
+  void on_heartbeat(node_id from, const peer_view& peer) override {
+    if (peer.is_active()) report_overlap(from, peer);
+  }
+
+  void schedule_conflict_probe() {
+    if (view().address_conflict.empty()) return;
+    after(conflict_probe_interval, [this] {
+      if (is_ending()) return;
+      vip().probe(conflict_probe_timeout, handle(), [this](const auto& holders) {
+        if (is_ending()) return;
+        view().address_conflict = find_address_conflict(holders);
+        check_eligibility();
+        if (!is_ending()) schedule_conflict_probe();
+      });
     });
-  });
-}
+  }
+};
 
 }  // namespace
 
-caf::behavior ineligible(ineligible_actor* self) {
-  auto behavior =
-      self->serve_role({.on_heartbeat =
-                            [self](node_id from, const peer_view& peer) {
-                              if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at)
-                                self->report_overlap(from, peer);
-                            },
-                        .on_tick = {},
-                        .on_conditions_changed = [self] { check_eligibility(self); },
-                        .on_handover = {},
-                        .on_address_event = {}});
-  check_eligibility(self);  // The cause may have cleared during the role change.
-  if (!self->is_ending()) schedule_conflict_probe(self);
-  return behavior;
+caf::actor spawn_ineligible(caf::actor_system& system, role_args args) {
+  return system.spawn<ineligible_actor>(std::move(args));
 }
 
 }  // namespace understudy::active_passive

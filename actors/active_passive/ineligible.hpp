@@ -10,9 +10,7 @@
 
 namespace understudy::active_passive {
 
-struct ineligible_state {};
-
-using ineligible_actor = role_actor<ineligible_state, message::FailoverRole::INELIGIBLE>;
-caf::behavior ineligible(ineligible_actor* self);
+/// Spawns the actor of the ineligible role.
+caf::actor spawn_ineligible(caf::actor_system& system, role_args args);
 
 }  // namespace understudy::active_passive

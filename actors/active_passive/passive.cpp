@@ -1,5 +1,7 @@
 #include "actors/active_passive/passive.hpp"
 
+#include <caf/actor_system.hpp>
+
 #include <algorithm>
 #include <chrono>
 
@@ -32,180 +34,184 @@ std::optional<time_point> latest_departure(group_view& view) {
   return newest;
 }
 
-/// Returns the time until which this node yields to higher-ranked candidates: one heartbeat timeout
-/// after the last heartbeat of such a candidate.
-time_point defer_to_candidates_until(passive_actor* self) {
-  const rules::contender own{self->group().priority, self->node().id};
-  time_point until{};
-  for (const auto& [node, peer] : self->view().peers)
-    if (peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at &&
-        rules::rank(own, {{peer.priority, node}}) == 1)
-      until = std::max(until, *peer.last_contact + self->timing().heartbeat_timeout());
-  return until;
-}
+class passive_actor final : public role_base {
+ public:
+  passive_actor(caf::actor_config& config, role_args args)
+      : role_base(config, std::move(args), message::FailoverRole::PASSIVE) {}
 
-time_point takeover_deadline(passive_actor* self) {
-  auto& view = self->view();
-  rules::active_observation observed{view.listening_since, std::nullopt, std::nullopt};
-  if (const auto* active = last_active(view)) {
-    observed.last_contact = active->second.last_contact;
-    observed.left_at = active->second.left_at;
-  } else if (const auto left_at = latest_departure(view);
-             left_at && *left_at > view.listening_since) {
-    observed.left_at = left_at;
-  } else if (!self->group().selector_name.empty() && view.peer_released_at > view.listening_since) {
-    // Only the selected node may campaign, so there is no need to wait for a successor.
-    observed.left_at = view.peer_released_at;
+ private:
+  caf::behavior make_role_behavior() override {
+    started_at_ = now();
+    view().listening_since = std::max(view().listening_since, now());
+    dispatch_table table{
+        {on<message::Handover>([this](auto handover, const understudy::sender& from) {
+          on_handover(handover.getGraceful(), from);
+        })}};
+    auto behavior = serve_role(std::move(table));
+    check_eligibility();
+    if (is_ending()) return behavior;
+    probe_for_conflict();
+    schedule_takeover_check();
+    return behavior;
   }
-  return std::max({rules::takeover_deadline(observed, self->takeover_timing(), self->own_rank()),
-                   view.campaign_not_before, defer_to_candidates_until(self)});
-}
 
-void check_takeover(passive_actor* self);
-
-void schedule_takeover_check(passive_actor* self) {
-  if (!self->view().local.selection.selected) return;
-  const auto generation = ++self->state.timer_generation;
-  // While a peer is active or a probe is running, the deadline may be in the past. Poll once per
-  // heartbeat interval instead of spinning.
-  const bool blocked = !self->current_active().is_none() || self->state.probing;
-  const auto delay_min = blocked ? self->timing().heartbeat : duration{0};
-  self->after(std::max(takeover_deadline(self) - self->now(), delay_min), [self, generation] {
-    if (!self->is_ending() && self->state.timer_generation == generation) check_takeover(self);
-  });
-}
-
-void become_candidate(passive_actor* self) {
-  const auto* active = last_active(self->view());
-  role_handoff handoff;
-  std::string reason = "no node is active";
-  if (active != nullptr) {
-    const auto& [node, peer] = *active;
-    const auto& name = self->node().name_of(node);
-    handoff.previous = node;
-    reason = peer.left_at
-                 ? name + " is gone"
-                 : name + " sent no heartbeat for " + format_ms(self->now() - *peer.last_contact);
+  /// Returns the time until which this node yields to higher-ranked candidates: one heartbeat
+  /// timeout after the last heartbeat of such a candidate.
+  time_point defer_to_candidates_until() {
+    const rules::contender own{group().priority, node().id};
+    time_point until{};
+    for (const auto& [node, peer] : view().peers)
+      if (peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at &&
+          rules::rank(own, {{peer.priority, node}}) == 1)
+        until = std::max(until, *peer.last_contact + timing().heartbeat_timeout());
+    return until;
   }
-  self->transition_to(role::candidate, self->takeover_reason(reason), handoff);
-}
 
-void check_takeover(passive_actor* self) {
-  if (!self->view().local.selection.selected) return;
-  if (!self->current_active().is_none() || self->state.probing ||
-      self->now() < takeover_deadline(self))
-    return schedule_takeover_check(self);
-  become_candidate(self);
-}
-
-/// Requests a handover if this node has had a higher priority than the active node for at least
-/// `preempt_delay`.
-void maybe_preempt(passive_actor* self) {
-  auto& s = self->state;
-  const auto& timing = self->timing();
-  const auto now = self->now();
-  const auto active = self->current_active();
-  if (!self->group().preempt || active.is_none() || !self->view().local.selection.selected) return;
-  const auto& peer = self->view().peers[active];
-  if (peer.priority >= self->group().priority || self->view().damper.is_damped(now)) return;
-  const auto since = std::max(s.started_at, peer.active_since.value_or(now));
-  if (now - since < timing.preempt_delay ||
-      now - s.handover_requested_at < timing.heartbeat_timeout())
-    return;
-  s.handover_requested_at = now;
-  self->send_to<message::HandoverRequest>(active, self->view().highest_epoch, [](auto) {});
-}
-
-void on_tick(passive_actor* self, duration lateness) {
-  if (lateness > duration{0}) {
-    // The local process was paused and may have missed heartbeats, so restart the timeout.
-    self->view().listening_since = self->now();
-    schedule_takeover_check(self);
+  time_point takeover_deadline() {
+    rules::active_observation observed{view().listening_since, std::nullopt, std::nullopt};
+    if (const auto* active = last_active(view())) {
+      observed.last_contact = active->second.last_contact;
+      observed.left_at = active->second.left_at;
+    } else if (const auto left_at = latest_departure(view());
+               left_at && *left_at > view().listening_since) {
+      observed.left_at = left_at;
+    } else if (!group().selector_name.empty() && view().peer_released_at > view().listening_since) {
+      // Only the selected node may campaign, so there is no need to wait for a successor.
+      observed.left_at = view().peer_released_at;
+    }
+    return std::max({rules::takeover_deadline(observed, takeover_timing(), own_rank()),
+                     view().campaign_not_before, defer_to_candidates_until()});
   }
-  maybe_preempt(self);
-}
 
-void on_heartbeat(passive_actor* self, node_id from, const peer_view& peer) {
-  if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at) {
-    self->report_overlap(from, peer);
-    // If the active node now hands over, the successor gets a full timeout before this node
-    // campaigns.
-    self->view().listening_since = self->now();
-  }
-  schedule_takeover_check(self);
-}
-
-void on_handover(passive_actor* self, bool graceful, const understudy::sender& from) {
-  if (!self->node().has_node(from.node) || from.epoch <= self->view().highest_epoch) return;
-  if (!self->view().local.selection.selected) return;
-  self->view().previous.merge({from.node, from.epoch.previous(), graceful});
-  role_handoff handoff;
-  handoff.epoch = from.epoch;
-  handoff.handed_over = true;
-  handoff.previous = from.node;
-  self->transition_to(role::candidate,
-                      self->takeover_reason(self->node().name_of(from.node) + " hands over"),
-                      handoff);
-}
-
-/// Makes the node ineligible if a host outside the group uses the virtual IPs, because a takeover
-/// would create a duplicate address.
-void on_conflict_probe_result(passive_actor* self, const std::vector<hardware_address>& holders) {
-  self->state.probing = false;
-  self->view().conflict_probe_done = true;
-  auto& conflict = self->view().address_conflict = self->find_address_conflict(holders);
-  if (!conflict.empty()) return self->transition_to(role::ineligible, conflict);
-  check_takeover(self);
-}
-
-void probe_for_conflict(passive_actor* self) {
-  if (self->view().conflict_probe_done) return;
-  self->state.probing = true;
-  const auto timeout = self->takeover_timing().timeout();
-  self->vip().probe(timeout, self->handle(), [self, timeout](const auto& holders) {
-    if (self->is_ending()) return;
-    if (self->find_address_conflict(holders).empty())
-      return on_conflict_probe_result(self, holders);
-    // The unknown MAC address may be a peer's new address. Wait for the peer's next heartbeats.
-    self->after(timeout, [self, holders] {
-      if (!self->is_ending()) on_conflict_probe_result(self, holders);
+  void schedule_takeover_check() {
+    if (!view().local.selection.selected) return;
+    const auto generation = ++timer_generation_;
+    // While a peer is active or a probe is running, the deadline may be in the past. Poll once per
+    // heartbeat interval instead of spinning.
+    const bool blocked = !current_active().is_none() || probing_;
+    const auto delay_min = blocked ? timing().heartbeat : duration{0};
+    after(std::max(takeover_deadline() - now(), delay_min), [this, generation] {
+      if (!is_ending() && timer_generation_ == generation) check_takeover();
     });
-  });
-}
+  }
+
+  void become_candidate() {
+    const auto* active = last_active(view());
+    role_handoff handoff;
+    std::string reason = "no node is active";
+    if (active != nullptr) {
+      const auto& [id, peer] = *active;
+      const auto& name = node().name_of(id);
+      handoff.previous = id;
+      reason = peer.left_at
+                   ? name + " is gone"
+                   : name + " sent no heartbeat for " + format_ms(now() - *peer.last_contact);
+    }
+    transition_to(role::candidate, takeover_reason(reason), handoff);
+  }
+
+  void check_takeover() {
+    if (!view().local.selection.selected) return;
+    if (!current_active().is_none() || probing_ || now() < takeover_deadline())
+      return schedule_takeover_check();
+    become_candidate();
+  }
+
+  /// Requests a handover if this node has had a higher priority than the active node for at least
+  /// `preempt_delay`.
+  void maybe_preempt() {
+    const auto time = now();
+    const auto active = current_active();
+    if (!group().preempt || active.is_none() || !view().local.selection.selected) return;
+    const auto& peer = view().peers[active];
+    if (peer.priority >= group().priority || view().damper.is_damped(time)) return;
+    const auto since = std::max(started_at_, peer.active_since.value_or(time));
+    if (time - since < timing().preempt_delay ||
+        time - handover_requested_at_ < timing().heartbeat_timeout())
+      return;
+    handover_requested_at_ = time;
+    send_to<message::HandoverRequest>(active, view().highest_epoch, [](auto) {});
+  }
+
+  void check_eligibility() {
+    if (const auto problem = view().ineligible_reason(); !problem.empty())
+      transition_to(role::ineligible, problem);
+  }
+
+  void on_conditions_changed() override {
+    check_eligibility();
+    if (is_ending()) return;
+    if (!group().selector_name.empty())
+      broadcast_heartbeat();  // This node may have just been selected.
+    schedule_takeover_check();
+  }
+
+  void on_tick(duration lateness) override {
+    if (lateness > duration{0}) {
+      // The local process was paused and may have missed heartbeats, so restart the timeout.
+      view().listening_since = now();
+      schedule_takeover_check();
+    }
+    maybe_preempt();
+  }
+
+  void on_heartbeat(node_id from, const peer_view& peer) override {
+    if (peer.is_active()) {
+      report_overlap(from, peer);
+      // If the active node now hands over, the successor gets a full timeout before this node
+      // campaigns.
+      view().listening_since = now();
+    }
+    schedule_takeover_check();
+  }
+
+  void on_handover(bool graceful, const understudy::sender& from) {
+    if (!node().has_node(from.node) || from.epoch <= view().highest_epoch) return;
+    if (!view().local.selection.selected) return;
+    view().previous.merge({from.node, from.epoch.previous(), graceful});
+    role_handoff handoff;
+    handoff.epoch = from.epoch;
+    handoff.handed_over = true;
+    handoff.previous = from.node;
+    transition_to(role::candidate, takeover_reason(node().name_of(from.node) + " hands over"),
+                  handoff);
+  }
+
+  /// Makes the node ineligible if a host outside the group uses the virtual IPs, because a takeover
+  /// would create a duplicate address.
+  void on_conflict_probe_result(const std::vector<hardware_address>& holders) {
+    probing_ = false;
+    view().conflict_probe_done = true;
+    auto& conflict = view().address_conflict = find_address_conflict(holders);
+    if (!conflict.empty()) return transition_to(role::ineligible, conflict);
+    check_takeover();
+  }
+
+  void probe_for_conflict() {
+    if (view().conflict_probe_done) return;
+    probing_ = true;
+    const auto timeout = takeover_timing().timeout();
+    vip().probe(timeout, handle(), [this, timeout](const auto& holders) {
+      if (is_ending()) return;
+      if (find_address_conflict(holders).empty()) return on_conflict_probe_result(holders);
+      // The unknown MAC address may be a peer's new address. Wait for the peer's next heartbeats.
+      after(timeout, [this, holders] {
+        if (!is_ending()) on_conflict_probe_result(holders);
+      });
+    });
+  }
+
+  time_point started_at_{};
+  time_point handover_requested_at_{};  ///< The time of the last HandoverRequest.
+  /// Incremented per takeover timer, so that earlier takeover timers are ignored.
+  std::uint64_t timer_generation_ = 0;
+  bool probing_ = false;
+};
 
 }  // namespace
 
-caf::behavior passive(passive_actor* self) {
-  self->state.started_at = self->now();
-  self->view().listening_since = std::max(self->view().listening_since, self->now());
-  const auto check_eligibility = [self] {
-    if (const auto problem = self->view().ineligible_reason(); !problem.empty())
-      self->transition_to(role::ineligible, problem);
-  };
-  dispatch_table table{
-      {on<message::Handover>([self](auto handover, const understudy::sender& from) {
-        on_handover(self, handover.getGraceful(), from);
-      })}};
-  auto behavior = self->serve_role(
-      {.on_heartbeat = [self](node_id from,
-                              const peer_view& peer) { on_heartbeat(self, from, peer); },
-       .on_tick = [self](duration lateness) { on_tick(self, lateness); },
-       .on_conditions_changed =
-           [self, check_eligibility] {
-             check_eligibility();
-             if (self->is_ending()) return;
-             if (!self->group().selector_name.empty())
-               self->broadcast_heartbeat();  // This node may have just been selected.
-             schedule_takeover_check(self);
-           },
-       .on_handover = {},
-       .on_address_event = {}},
-      std::move(table));
-  check_eligibility();
-  if (self->is_ending()) return behavior;
-  probe_for_conflict(self);
-  schedule_takeover_check(self);
-  return behavior;
+caf::actor spawn_passive(caf::actor_system& system, role_args args) {
+  return system.spawn<passive_actor>(std::move(args));
 }
 
 }  // namespace understudy::active_passive

@@ -15,15 +15,7 @@
 
 namespace understudy::active_passive {
 
-struct passive_state {
-  time_point started_at{};
-  time_point handover_requested_at{};  ///< The time of the last HandoverRequest.
-  /// Incremented per takeover timer, so that earlier takeover timers are ignored.
-  std::uint64_t timer_generation = 0;
-  bool probing = false;
-};
-
-using passive_actor = role_actor<passive_state, message::FailoverRole::PASSIVE>;
-caf::behavior passive(passive_actor* self);
+/// Spawns the actor of the passive role.
+caf::actor spawn_passive(caf::actor_system& system, role_args args);
 
 }  // namespace understudy::active_passive

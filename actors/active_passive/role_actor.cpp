@@ -22,7 +22,6 @@ role_base::role_base(caf::actor_config& config, role_args args,
 
 void role_base::on_exit() {
   supervised_role::on_exit();
-  callbacks_ = {};
   view_.reset();
   args_ = {};
 }
@@ -55,6 +54,25 @@ std::string role_base::find_address_conflict(const std::vector<hardware_address>
 
 void role_base::log_event(const std::string& text) {
   node().ports.log->write(severity::event, group_->name + ": " + text);
+}
+
+rules::lease_tally role_base::make_lease_tally() const {
+  return {node().nodes().size(), rules::hold_time(timing().lease, timing().drift_ppm),
+          node().ports.random->next() >> 2};
+}
+
+void role_base::request_lease(rules::lease_tally& tally) {
+  const auto round = tally.start_round(now());
+  const auto fill = [&](message::LeaseRequest::Builder request) {
+    request.setRound(round);
+    request.setLeaseMicros(static_cast<std::uint64_t>(timing().lease / microseconds{1}));
+  };
+  broadcast<message::LeaseRequest>(epoch_, fill, true);
+}
+
+void role_base::release_lease() {
+  broadcast<message::LeaseRelease>(
+      epoch_, [](auto) {}, true);
 }
 
 void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving) {
@@ -96,7 +114,7 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                                  const understudy::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
   auto& peer = view().peers[from.node];
-  const bool was_active = peer.role == message::FailoverRole::ACTIVE && !peer.left_at;
+  const bool was_active = peer.is_active();
   // Datagrams can be reordered. Ignore a heartbeat from an older epoch of the active peer.
   if (was_active && from.epoch < peer.epoch) return;
   peer.role = heartbeat.getRole();
@@ -118,8 +136,8 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                          {heartbeat.getLastActiveEpoch()},
                          heartbeat.getLastActiveGraceful()});
   view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
-  const auto peer_state = peer;  // Copy, because the callback may modify the view.
-  if (callbacks_.on_heartbeat) callbacks_.on_heartbeat(from.node, peer_state);
+  const auto peer_state = peer;  // Copy, because the handler may modify the view.
+  on_heartbeat(from.node, peer_state);
 }
 
 void role_base::on_connection_refused(node_id node) {
@@ -128,7 +146,7 @@ void role_base::on_connection_refused(node_id node) {
   // If the peer has restarted, the peer's next heartbeat clears `left_at` again.
   it->second.left_at = now();
   const auto peer_state = it->second;
-  if (callbacks_.on_heartbeat) callbacks_.on_heartbeat(node, peer_state);
+  on_heartbeat(node, peer_state);
 }
 
 void role_base::tick() {
@@ -136,8 +154,7 @@ void role_base::tick() {
   const auto lateness = now() - next_tick_at_;
   next_tick_at_ = std::max(next_tick_at_ + timing().heartbeat, now());
   after(next_tick_at_ - now(), [this] { tick(); });
-  if (callbacks_.on_tick)
-    callbacks_.on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
+  on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
   if (!is_ending()) broadcast_heartbeat();
 }
 
@@ -175,25 +192,19 @@ void role_base::on_late_message(const local_message& msg) {
   if (msg.get<node_conditions>() == nullptr) defer_to_next_role(msg);
 }
 
-caf::behavior role_base::serve_role(role_callbacks callbacks, dispatch_table extra_handlers) {
-  callbacks_ = std::move(callbacks);
+caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
   next_tick_at_ = now();
   tick();
   extra_handlers.add(
       on<message::FailoverHeartbeat>(std::bind_front(&role_base::handle_heartbeat, this)));
-  const auto invoke_if_set = [](const std::function<void()>& f) {
-    if (f) f();
-  };
   return serve(
       std::move(extra_handlers),
-      {[this, invoke_if_set](const node_conditions& current) {
+      {[this](const node_conditions& current) {
          view().local = current;
-         invoke_if_set(callbacks_.on_conditions_changed);
+         on_conditions_changed();
        },
-       [this, invoke_if_set](handover_command) { invoke_if_set(callbacks_.on_handover); },
-       [this](const address_notification& notice) {
-         if (callbacks_.on_address_event) callbacks_.on_address_event(notice.event);
-       },
+       [this](handover_command) { on_handover_command(); },
+       [this](const address_notification& notice) { on_address_event(notice.event); },
        [this](const peer_connection_refused& notice) { on_connection_refused(notice.node); }},
       [](const frame&) {});  // Drop frames that only another role handles.
 }

@@ -8,16 +8,16 @@
 /// transition_to() returns the view to the supervisor.
 ///
 /// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
-/// The callbacks receive the lateness, so that a role can wait for new heartbeats before suspecting
+/// on_tick() receives the lateness, so that a role can wait for new heartbeats before suspecting
 /// a peer. After begin_ending(), the actor queues incoming messages for the next role, so a role
 /// change loses no message.
 
 #include <understudy/actor.hpp>
 
 #include "actors/active_passive/group_view.hpp"
+#include "actors/active_passive/lease_rules.hpp"
 #include "actors/replica/supervised_role.hpp"
 
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -33,22 +33,21 @@ struct role_args {
   understudy::active_passive::role_handoff handoff;
 };
 
-/// The role-specific handlers for the events that every role receives. Each callback may be empty.
-struct role_callbacks {
-  std::function<void(node_id, const peer_view&)> on_heartbeat;
-  /// Called once per heartbeat interval. `lateness` is the delay of the heartbeat timer if the
-  /// delay exceeds takeover_timing::pause_max(), which indicates a paused process. Otherwise
-  /// `lateness` is 0.
-  std::function<void(duration lateness)> on_tick;
-  std::function<void()> on_conditions_changed;
-  std::function<void()> on_handover;
-  std::function<void(const vip_event&)> on_address_event;
-};
-
 class role_base : public supervised_role {
  public:
   role_base(caf::actor_config& config, role_args args, message::FailoverRole advertised_role);
   void on_exit() override;
+
+ protected:
+  // The role-specific handlers for the events that every role receives.
+  virtual void on_heartbeat(node_id from, const peer_view& peer) = 0;
+  /// Runs once per heartbeat interval. `lateness` is the delay of the heartbeat timer if the delay
+  /// exceeds takeover_timing::pause_max(), which indicates a paused process. Otherwise `lateness`
+  /// is 0.
+  virtual void on_tick(duration /*lateness*/) {}
+  virtual void on_conditions_changed() = 0;
+  virtual void on_handover_command() {}
+  virtual void on_address_event(const vip_event&) {}
 
   group_view& view() { return *view_; }
   const understudy::active_passive::group& group() const { return *group_; }
@@ -85,6 +84,13 @@ class role_base : public supervised_role {
       if (include_self || member.id != node().id) (void)node().send(member.id, f);
   }
 
+  rules::lease_tally make_lease_tally() const;
+  /// Starts a lease round by sending LeaseRequest to every node of the group, including the local
+  /// node. The active role also uses this function to renew the lease.
+  void request_lease(rules::lease_tally& tally);
+  /// Sends LeaseRelease to every node of the group, including the local node.
+  void release_lease();
+
   void send_heartbeat(node_id to);
   void broadcast_heartbeat(bool leaving = false);
   /// Records when this node became active. Heartbeats report the time elapsed since then.
@@ -107,7 +113,7 @@ class role_base : public supervised_role {
                      understudy::active_passive::role_handoff next_handoff = {});
 
   /// Starts the heartbeats and returns the behavior of the role.
-  caf::behavior serve_role(role_callbacks callbacks, dispatch_table extra_handlers = {});
+  caf::behavior serve_role(dispatch_table extra_handlers = {});
 
  private:
   void handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
@@ -122,28 +128,9 @@ class role_base : public supervised_role {
   group_ptr group_;
   std::unique_ptr<group_view> view_;
   message::FailoverRole advertised_role_;
-  role_callbacks callbacks_;
   understudy::epoch epoch_;
   std::optional<time_point> active_since_;
   time_point next_tick_at_{};
-};
-
-/// A role actor with role-specific state. The `State` is destroyed when the role ends.
-template <class State, message::FailoverRole AdvertisedRole>
-class role_actor final : public role_base {
- public:
-  using behavior_function = caf::behavior (*)(role_actor*);
-
-  role_actor(caf::actor_config& config, role_args args, behavior_function init)
-      : role_base(config, std::move(args), AdvertisedRole), init_(init) {}
-
-  State state;
-
- protected:
-  caf::behavior make_role_behavior() override { return init_(this); }
-
- private:
-  behavior_function init_;
 };
 
 }  // namespace understudy::active_passive

@@ -111,16 +111,16 @@ caf::actor role_supervisor::spawn_role(role_ended previous) {
   role_args args{shared_node(), group_, handle(), previous.view, reason, previous.handoff};
   caf::actor next;
   switch (previous.next) {
-    case role::passive: next = system().spawn<passive_actor>(std::move(args), passive); break;
-    case role::candidate: next = system().spawn<candidate_actor>(std::move(args), candidate); break;
+    case role::passive: next = spawn_passive(system(), std::move(args)); break;
+    case role::candidate: next = spawn_candidate(system(), std::move(args)); break;
     case role::active:
       if (group_->safety == safety::heartbeat) granter_->persist_epoch(epoch_);
       log_event("is active, epoch " + to_string(epoch_) + ": " + reason);
-      next = system().spawn<active_actor>(std::move(args), active);
+      next = spawn_active(system(), std::move(args));
       break;
     case role::ineligible:
       if (!group_->witness) log_event("is ineligible: " + reason);
-      next = system().spawn<ineligible_actor>(std::move(args), ineligible);
+      next = spawn_ineligible(system(), std::move(args));
       break;
   }
   post(group_->listener, role_changed{group_->name, previous.next, epoch_, reason});

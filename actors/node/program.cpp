@@ -36,30 +36,29 @@ struct node_plan {
 };
 using plan_ptr = std::shared_ptr<node_plan>;
 
+/// Returns a start function that calls `spawn` with the actor system and with copies of `args`.
+template <class Spawn, class... Args>
+auto start_with(Spawn spawn, Args... args) {
+  return [=](caf::actor_system& system) { return spawn(system, args...); };
+}
+
 child_spec address_child(const node_ptr& node, const plan_ptr& plan,
                          const service_config& settings) {
   return {.name = leader_address_name(settings.name),
-          .start = [node, name = settings.name, address_settings = *settings.addresses,
-                    vip = plan->make_vip_manager(node, settings.name)](caf::actor_system& system) {
-            return spawn_leader_address(system, node, name, address_settings, vip);
-          }};
+          .start = start_with(spawn_leader_address, node, settings.name, *settings.addresses,
+                              plan->make_vip_manager(node, settings.name))};
 }
 
 child_spec router_child(const node_ptr& node, const service& definition) {
-  return {.name = "router " + definition.name(),
-          .start = [node, definition](caf::actor_system& system) {
-            return spawn_router(
-                system, node,
-                {.service = definition.name(), .idempotent_types = idempotent_types(definition)});
-          }};
+  const router::options options{.service = definition.name(),
+                                .idempotent_types = idempotent_types(definition)};
+  return {.name = "router " + definition.name(), .start = start_with(spawn_router, node, options)};
 }
 
 child_spec gateway_child(const node_ptr& node, const std::string& name, actor_key target,
                          bool final_rejections, const partitioning& partitions) {
   return {.name = "gateway " + name,
-          .start = [node, name, target, final_rejections, partitions](caf::actor_system& system) {
-            return spawn_gateway(system, node, name, target, final_rejections, partitions);
-          }};
+          .start = start_with(spawn_gateway, node, name, target, final_rejections, partitions)};
 }
 
 child_spec singleton_child(const node_ptr& node, const plan_ptr& plan,
@@ -68,10 +67,7 @@ child_spec singleton_child(const node_ptr& node, const plan_ptr& plan,
   for (const auto& each : plan->config->singletons)
     if (each.name == definition.name) settings = each;
   return {.name = "singleton " + definition.name,
-          .start =
-              [node, definition, settings](caf::actor_system& system) {
-                return spawn_singleton(system, node, definition, settings);
-              },
+          .start = start_with(spawn_singleton, node, definition, settings),
           .drain_timeout = settings.drain_timeout + seconds{4}};
 }
 
@@ -84,32 +80,6 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
             if (!started) throw std::runtime_error{started.error().text};
             return *started;
           }};
-}
-
-child_spec app_actor_child(const node_ptr& node, const app_actor& definition) {
-  return {.name = definition.name,
-          .start = [node, start = definition.start](caf::actor_system& system) {
-            return start(system, node);
-          }};
-}
-
-child_spec admin_child(const node_ptr& node, const plan_ptr& plan) {
-  return {.name = "admin", .start = [node, plan](caf::actor_system& system) {
-            return spawn_admin(system, node, plan->reported, plan->node_table);
-          }};
-}
-
-child_spec partitions_child(const node_ptr& node, const plan_ptr& plan) {
-  return {.name = "partitions",
-          .start =
-              [node, plan](caf::actor_system& system) {
-                return spawn_partition_manager(system, node,
-                                               {.services = plan->application.services,
-                                                .config = plan->config,
-                                                .rocks = plan->rocks,
-                                                .on_commit = plan->application.on_commit});
-              },
-          .drain_timeout = seconds{8}};
 }
 
 /// Returns the supervisor of the actors that use the node's replicas.
@@ -138,9 +108,10 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
       if (auto it = local->frontends.find(frontend.config_key); it != local->frontends.end())
         spec.children.push_back(frontend_child(node, plan, frontend, it->second));
   for (const auto& actor : application.actors)
-    spec.children.push_back(app_actor_child(node, actor));
+    spec.children.push_back({.name = actor.name, .start = start_with(actor.start, node)});
   // Starts last, because a registered admin actor signals that the node is up.
-  spec.children.push_back(admin_child(node, plan));
+  spec.children.push_back(
+      {.name = "admin", .start = start_with(spawn_admin, node, plan->reported, plan->node_table)});
   return spec;
 }
 
@@ -162,28 +133,25 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   // must be longer. Otherwise a slow node with a failed disk would restart forever instead of
   // exiting with the error.
   spec.policy.window = std::chrono::minutes{2};
-  spec.children.push_back(
+  const replica_environment replicas{.services = plan->application.services,
+                                     .config = plan->config,
+                                     .rocks = plan->rocks,
+                                     .on_commit = plan->application.on_commit};
+  const auto start_serving = [node, plan](caf::actor_system& system) {
+    return spawn_supervisor(system, node, serving_spec(node, plan)).root;
+  };
+  spec.children = {
       {.name = "data directory",
-       .start =
-           [node](caf::actor_system& system) { return spawn_data_directory_monitor(system, node); },
-       .drain_timeout = seconds{1}});
-  spec.children.push_back({.name = "heartbeat monitor",
-                           .start =
-                               [node, plan](caf::actor_system& system) {
-                                 return spawn_heartbeat_monitor(system, node, plan->node_table);
-                               },
-                           .drain_timeout = seconds{1}});
-  spec.children.push_back(partitions_child(node, plan));
-  spec.children.push_back(
-      {.name = "serving",
-       .start =
-           [node, plan](caf::actor_system& system) {
-             return spawn_supervisor(system, node, serving_spec(node, plan)).root;
-           },
-       .drain_timeout = drain_timeout_of(*plan)});
-  spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
-                             return spawn_cluster_id_actor(system, node);
-                           }});
+       .start = start_with(spawn_data_directory_monitor, node),
+       .drain_timeout = seconds{1}},
+      {.name = "heartbeat monitor",
+       .start = start_with(spawn_heartbeat_monitor, node, plan->node_table),
+       .drain_timeout = seconds{1}},
+      {.name = "partitions",
+       .start = start_with(spawn_partition_manager, node, replicas),
+       .drain_timeout = seconds{8}},
+      {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
+      {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
   return spec;
 }
 

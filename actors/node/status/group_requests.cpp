@@ -63,45 +63,41 @@ struct outcome_collector {
   http_reply reply;
 };
 
-/// Calls `send(group, callback)` for each group. `send` must arrange for an actor to pass the
-/// group's outcome to `callback`.
-template <class Send>
+/// Sends `make_command(group, callback)` to the admin actor for each group. The command must pass
+/// the group's outcome to `callback`.
+template <class MakeCommand>
 void request_all(const node_context& node, const std::string& service,
-                 const std::vector<partition_id>& groups, const http_reply& reply, Send send) {
+                 const std::vector<partition_id>& groups, const http_reply& reply,
+                 MakeCommand make_command) {
+  const auto admin = node.registry->find(admin_key());
+  if (!admin)
+    return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
   reply.set_fallback(node.timing.request_timeout + event_loop_grace,
                      unknown_response(no_reply_outcome().text));
   const auto collector = std::make_shared<outcome_collector>(service, groups, reply);
   for (std::size_t i = 0; i < groups.size(); ++i)
-    send(groups[i],
-         [collector, i](const change_outcome& outcome) { collector->outcomes[i] = outcome; });
-}
-
-http_response stopping_response() {
-  return failure_response(503, "rejected", "stopping", "the node is not serving");
+    post(admin, make_command(groups[i], [collector, i](const change_outcome& outcome) {
+           collector->outcomes[i] = outcome;
+         }));
 }
 
 }  // namespace
 
 void change_group_members(const node_context& node, const members_client::change_request& change,
                           const std::vector<partition_id>& groups, const http_reply& reply) {
-  const auto admin = node.registry->find(admin_key());
-  if (!admin) return reply.send(stopping_response());
   request_all(node, change.service, groups, reply, [&](const partition_id& group, auto callback) {
     auto group_change = change;
     group_change.partition = group;
-    post(admin,
-         members_change_command{group_change, node.timing.request_timeout, std::move(callback)});
+    return members_change_command{group_change, node.timing.request_timeout, std::move(callback)};
   });
 }
 
 void transfer_group_leaders(const node_context& node, const std::string& service,
                             const peer& target, const std::vector<partition_id>& groups,
                             const http_reply& reply) {
-  const auto admin = node.registry->find(admin_key());
-  if (!admin) return reply.send(stopping_response());
   request_all(node, service, groups, reply, [&](const partition_id& group, auto callback) {
-    post(admin, leader_transfer_command{service, group, target, node.timing.request_timeout,
-                                        std::move(callback)});
+    return leader_transfer_command{service, group, target, node.timing.request_timeout,
+                                   std::move(callback)};
   });
 }
 

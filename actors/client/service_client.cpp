@@ -22,12 +22,11 @@ outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string t
 
 outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
                       message::Reply::Reader reply) {
-  auto body = reply.getBody();
   return {
       .kind = kind,
       .reason = reply.getReason(),
-      .text = reply.hasText() ? reply.getText().cStr() : "",
-      .reply = {reinterpret_cast<const char*>(body.begin()), body.size()},
+      .text = reply.getText().cStr(),
+      .reply = text_of(reply.getBody()),
       .index = {replies.getIndex()},
       .age = replies.getStalenessKnown()
                  ? std::optional<duration>{std::chrono::microseconds{replies.getStalenessMicros()}}

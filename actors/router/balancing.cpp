@@ -11,16 +11,6 @@ double load_with_request(const target_load& c) {
 
 }  // namespace
 
-std::string to_string(balancing_strategy strategy) {
-  switch (strategy) {
-    case balancing_strategy::round_robin: return "round-robin";
-    case balancing_strategy::least_in_flight: return "least-in-flight";
-    case balancing_strategy::two_choices: return "two-choices";
-    case balancing_strategy::consistent_hash: return "consistent-hash";
-  }
-  return "unknown";
-}
-
 std::size_t choose_round_robin(std::span<const target_load> candidates,
                                std::vector<double>& credit) {
   double total = 0;

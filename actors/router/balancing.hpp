@@ -11,7 +11,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
-#include <string>
 #include <vector>
 
 namespace understudy {
@@ -22,7 +21,6 @@ enum class balancing_strategy : unsigned char {
   two_choices,      ///< Chooses the less loaded of two random nodes, which avoids herding.
   consistent_hash,  ///< Maps a key to the same node for as long as that node is available.
 };
-std::string to_string(balancing_strategy strategy);
 
 /// The current load of one candidate node.
 struct target_load {

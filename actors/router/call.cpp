@@ -13,29 +13,23 @@ duration resend_timeout(const attempt& a, const call_timing& timing) {
 }  // namespace
 
 bool call::is_in_doubt() const {
-  return std::any_of(attempts.begin(), attempts.end(),
-                     [](const attempt& a) { return !a.rejected; });
+  return std::ranges::any_of(attempts, [](const attempt& a) { return !a.rejected; });
 }
 
 bool call::is_waiting_for(std::size_t target) const {
-  return std::any_of(attempts.begin(), attempts.end(), [target](const attempt& a) {
+  return std::ranges::any_of(attempts, [target](const attempt& a) {
     return a.target == target && !a.rejected && !a.timed_out;
   });
 }
 
 bool call::has_tried(std::size_t target) const {
-  return std::any_of(attempts.begin(), attempts.end(),
-                     [target](const attempt& a) { return a.target == target; });
-}
-
-attempt* call::latest_open_attempt() {
-  auto it = std::find_if(attempts.rbegin(), attempts.rend(),
-                         [](const attempt& a) { return !a.rejected && !a.timed_out; });
-  return it == attempts.rend() ? nullptr : &*it;
+  return std::ranges::any_of(attempts, [target](const attempt& a) { return a.target == target; });
 }
 
 const attempt* call::latest_open_attempt() const {
-  return const_cast<call*>(this)->latest_open_attempt();
+  auto it = std::find_if(attempts.rbegin(), attempts.rend(),
+                         [](const attempt& a) { return !a.rejected && !a.timed_out; });
+  return it == attempts.rend() ? nullptr : &*it;
 }
 
 bool is_overdue(const call& c, time_point now) {

@@ -49,7 +49,6 @@ struct call {
   bool has_tried(std::size_t target) const;
   /// Returns the newest attempt that is neither rejected nor timed out, or null if there is no such
   /// attempt.
-  attempt* latest_open_attempt();
   const attempt* latest_open_attempt() const;
 };
 

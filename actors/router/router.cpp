@@ -2,6 +2,7 @@
 
 #include <understudy/service.hpp>
 
+#include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
 
 #include <algorithm>
@@ -12,14 +13,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::vector<std::pair<node_id, std::string>> target_nodes(const node_context& node,
-                                                          const std::vector<peer>& configured) {
-  std::vector<std::pair<node_id, std::string>> nodes;
-  for (const auto& member : configured.empty() ? node.nodes() : configured)
-    nodes.emplace_back(member.id, member.name);
-  return nodes;
-}
-
 /// Returns true if the service itself has rejected the request, so that every node would do so.
 bool is_final_rejection(message::Reason reason) {
   return reason == message::Reason::FAILED || reason == message::Reason::MALFORMED ||
@@ -27,11 +20,7 @@ bool is_final_rejection(message::Reason reason) {
 }
 
 outcome routed_outcome(outcome_kind kind, message::Reply::Reader reply) {
-  auto body = reply.getBody();
-  return {kind,
-          reply.getReason(),
-          reply.hasText() ? reply.getText().cStr() : "",
-          {reinterpret_cast<const char*>(body.begin()), body.size()}};
+  return {kind, reply.getReason(), reply.getText().cStr(), text_of(reply.getBody())};
 }
 
 }  // namespace
@@ -63,8 +52,8 @@ router::router(node_ptr node, caf::actor host, actor_key key, options config,
       options_(std::move(config)),
       on_outcome_(std::move(on_outcome)),
       counters_(make_counters(channel_.node(), options_.service)),
-      targets_(target_nodes(channel_.node(), options_.targets), options_.balancing,
-               options_.health),
+      targets_(options_.targets.empty() ? channel_.node().nodes() : options_.targets,
+               options_.balancing, options_.health),
       monitor_(channel_, options_.service, targets_, options_.health,
                {.on_target_up = [this] { on_target_up(); },
                 .on_target_down = [this](std::size_t index) { on_target_down(index); }}),
@@ -108,10 +97,6 @@ std::vector<typed_handler> router::handlers() {
 void router::watch_nodes() {
   if (auto heartbeats = channel_.node().registry->find(monitor_key()))
     post(heartbeats, understudy::watch_nodes{host_});
-}
-
-void router::on_node_status_changed(const node_status_changed& change) {
-  monitor_.on_member(change);
 }
 
 request_sequence router::submit(const fill_function& fill, const request_options& request,

@@ -77,7 +77,7 @@ class router : public std::enable_shared_from_this<router> {
   /// Subscribes the host to the node's heartbeat monitor, if the node has a heartbeat monitor. The
   /// host must pass each `node_status_changed` message to `on_node_status_changed`.
   void watch_nodes();
-  void on_node_status_changed(const node_status_changed& change);
+  void on_node_status_changed(const node_status_changed& change) { monitor_.on_member(change); }
 
   /// Submits one request. `fill` sets the type and body of the request. The outcome callback runs
   /// before this function returns only if the router is overloaded.

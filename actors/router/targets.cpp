@@ -6,20 +6,20 @@ namespace understudy {
 
 namespace {
 
-std::vector<std::string> names_of(const std::vector<std::pair<node_id, std::string>>& nodes) {
+std::vector<std::string> names_of(const std::vector<peer>& nodes) {
   std::vector<std::string> names;
-  for (const auto& [node, name] : nodes) names.push_back(name);
+  for (const auto& each : nodes) names.push_back(each.name);
   return names;
 }
 
 }  // namespace
 
-target_table::target_table(const std::vector<std::pair<node_id, std::string>>& nodes,
-                           const balancing_options& balancing, const health_options& health)
+target_table::target_table(const std::vector<peer>& nodes, const balancing_options& balancing,
+                           const health_options& health)
     : health_options_(health), balancing_(balancing), ring_(names_of(nodes)) {
-  for (const auto& [node, name] : nodes)
-    targets_.push_back({.node = node,
-                        .name = name,
+  for (const auto& each : nodes)
+    targets_.push_back({.node = each.id,
+                        .name = each.name,
                         .health = target_health{health_options_},
                         .session = {},
                         .next_sequence = {1},
@@ -37,8 +37,8 @@ bool target_table::is_healthy(const target& t, time_point now) const {
 }
 
 std::size_t target_table::healthy_count(time_point now) const {
-  return static_cast<std::size_t>(std::count_if(
-      targets_.begin(), targets_.end(), [&](const target& t) { return is_healthy(t, now); }));
+  return static_cast<std::size_t>(
+      std::ranges::count_if(targets_, [&](const target& t) { return is_healthy(t, now); }));
 }
 
 void target_table::collect_candidates(time_point now, const exclusion_filter& is_excluded,
@@ -59,10 +59,8 @@ std::optional<std::size_t> target_table::choose(std::uint64_t affinity, time_poi
                                                 const exclusion_filter& is_excluded,
                                                 tier lowest_tier) {
   // The panic threshold counts failed nodes but not draining nodes, which leave on purpose.
-  const auto active_count =
-      static_cast<std::size_t>(std::count_if(targets_.begin(), targets_.end(), [](const target& t) {
-        return t.ever_connected && !t.draining;
-      }));
+  const auto active_count = static_cast<std::size_t>(std::ranges::count_if(
+      targets_, [](const target& t) { return t.ever_connected && !t.draining; }));
   const bool panic = lowest_tier == tier::any && should_panic(healthy_count(now), active_count,
                                                               health_options_.panic_threshold);
   candidates_.clear();

@@ -17,6 +17,7 @@
 #include "actors/router/hash_ring.hpp"
 #include "actors/router/health.hpp"
 #include "messages/ids.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/ports/random.hpp"
 
 #include <functional>
@@ -65,8 +66,8 @@ class target_table {
  public:
   using exclusion_filter = std::function<bool(std::size_t target)>;
 
-  target_table(const std::vector<std::pair<node_id, std::string>>& nodes,
-               const balancing_options& balancing, const health_options& health);
+  target_table(const std::vector<peer>& nodes, const balancing_options& balancing,
+               const health_options& health);
   target_table(const target_table&) = delete;
 
   std::size_t size() const { return targets_.size(); }

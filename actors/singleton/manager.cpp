@@ -3,6 +3,7 @@
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
 #include "actors/singleton/keys.hpp"
+#include "messages/text.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/send.hpp>
@@ -228,9 +229,7 @@ bool manager::is_serving() const {
 
 manager::instance_record_ptr manager::find_instance(std::uint64_t instance_id) const {
   if (current_ && current_->instance_id == instance_id) return current_;
-  const auto it = std::find_if(past_.begin(), past_.end(), [instance_id](const auto& each) {
-    return each->instance_id == instance_id;
-  });
+  const auto it = std::ranges::find(past_, instance_id, &instance_record::instance_id);
   return it == past_.end() ? nullptr : *it;
 }
 
@@ -312,9 +311,7 @@ void manager::send_reply(const instance_record& record, const request_id& id,
         out.setOutcome(result.outcome);
         out.setReason(result.reason);
         if (!result.text.empty()) out.setText(result.text);
-        if (!result.reply.empty())
-          out.setBody(
-              {reinterpret_cast<const kj::byte*>(result.reply.data()), result.reply.size()});
+        if (!result.reply.empty()) out.setBody(data_of(result.reply));
       },
       24 + (result.reply.size() + result.text.size()) / 8);
 }

@@ -5,6 +5,7 @@
 #include "actors/replica/forwarded_requests.hpp"
 #include "actors/singleton/keys.hpp"
 #include "actors/singleton/pending_requests.hpp"
+#include "messages/text.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -130,11 +131,8 @@ class proxy final : public node_actor {
         return send_waiting();
       case pending_requests::reply_action::complete: break;
     }
-    const auto body = reply.getBody().asChars();
-    finish(sequence, {outcome_of(reply.getOutcome()),
-                      reply.getReason(),
-                      reply.hasText() ? reply.getText().cStr() : "",
-                      {body.begin(), body.size()}});
+    finish(sequence, {outcome_of(reply.getOutcome()), reply.getReason(), reply.getText().cStr(),
+                      std::string{text_of(reply.getBody())}});
   }
 
   // -- Timeouts and completion

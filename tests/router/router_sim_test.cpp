@@ -14,6 +14,16 @@ namespace {
 
 using namespace std::chrono_literals;
 
+std::string name_of_strategy(balancing_strategy strategy) {
+  switch (strategy) {
+    case balancing_strategy::round_robin: return "round-robin";
+    case balancing_strategy::least_in_flight: return "least-in-flight";
+    case balancing_strategy::two_choices: return "two-choices";
+    case balancing_strategy::consistent_hash: return "consistent-hash";
+  }
+  return "unknown";
+}
+
 class RouterOverThreeNodes : public testing::Test {
  protected:
   routed_cluster cluster{test_seed()};
@@ -155,9 +165,9 @@ TEST(RouterStrategies, AllStrategiesSucceedAndSpreadLoad) {
     routed_cluster cluster{test_seed(), {.service = "echo", .balancing = {.strategy = strategy}}};
     cluster.sim().run_for(2s);
     cluster.finish();
-    EXPECT_TRUE(cluster.failed(true).empty()) << to_string(strategy);
+    EXPECT_TRUE(cluster.failed(true).empty()) << name_of_strategy(strategy);
     for (const auto& name : routed_cluster::backends())
-      EXPECT_GT(cluster.answered_by(100ms)[name], 100) << to_string(strategy) << " " << name;
+      EXPECT_GT(cluster.answered_by(100ms)[name], 100) << name_of_strategy(strategy) << " " << name;
   }
 }
 

@@ -15,19 +15,6 @@ double seconds(duration d) {
   return std::chrono::duration<double>(d).count();
 }
 
-/// Returns `text` as a JSON string that is safe to embed in an HTML script element.
-std::string script_json_string(std::string_view text) {
-  std::string result = "\"";
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' || byte < 0x20)
-      fmt::format_to(std::back_inserter(result), "\\u{:04x}", byte);
-    else
-      result += c;
-  }
-  return result + '"';
-}
-
 std::string escape_html(std::string_view text) {
   std::string result;
   for (const char c : text) {
@@ -89,6 +76,18 @@ std::string trace_data_script(const trace_record& run) {
 
 }  // namespace
 
+std::string script_json_string(std::string_view text) {
+  std::string result = "\"";
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' || byte < 0x20)
+      fmt::format_to(std::back_inserter(result), "\\u{:04x}", byte);
+    else
+      result += c;
+  }
+  return result + '"';
+}
+
 std::string trace_page(const trace_record& run, const std::string& title) {
   std::string verdict = run.failure.empty() ? "<p class=\"right\">the run passed</p>"
                                             : "<pre>" + escape_html(run.failure) + "</pre>";
@@ -99,7 +98,7 @@ std::string trace_page(const trace_record& run, const std::string& title) {
       "<style>{1}</style></head>\n<body><h1>{0}</h1>\n{2}\n<div id=\"key\"></div>\n"
       "<canvas id=\"lanes\"></canvas><div "
       "id=\"what\"></div>\n<script>\n{3}{4}</script></body></html>\n",
-      escape_html(title), trace_style(), verdict, trace_data_script(run), trace_script());
+      escape_html(title), trace_style, verdict, trace_data_script(run), trace_script);
 }
 
 }  // namespace understudy

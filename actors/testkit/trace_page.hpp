@@ -6,11 +6,15 @@
 #include "actors/testkit/trace_recorder.hpp"
 
 #include <string>
+#include <string_view>
 
 namespace understudy {
 
 /// Returns the HTML document for `run`. `title` is the page heading, for example the seed and the
 /// options of the run.
 std::string trace_page(const trace_record& run, const std::string& title);
+
+/// Returns `text` as a JSON string that is safe to embed in an HTML script element.
+std::string script_json_string(std::string_view text);
 
 }  // namespace understudy

@@ -1,6 +1,8 @@
 #include "actors/testkit/trace_recorder.hpp"
 
-#include <cstdio>
+#include <capnp/schema.h>
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "messages/leader_follower.capnp.h"
@@ -12,24 +14,16 @@ namespace understudy {
 namespace {
 
 template <class... Bodies>
-std::map<std::uint64_t, std::string> names_of(const std::vector<std::string>& names) {
-  std::map<std::uint64_t, std::string> result;
-  std::size_t i = 0;
-  ((result[capnp::typeId<Bodies>()] = names[i++]), ...);
-  return result;
+std::map<std::uint64_t, std::string> names_of() {
+  return {{capnp::typeId<Bodies>(), capnp::Schema::from<Bodies>().getShortDisplayName().cStr()}...};
 }
 
 std::string type_name(std::uint64_t type) {
   using namespace message;
   static const auto names = names_of<VoteRequest, VoteReply, AppendRequest, AppendReply, TimeoutNow,
-                                     SubmitBatch, ReplyBatch, OpenSession, SessionOpened>(
-      {"VoteRequest", "VoteReply", "AppendRequest", "AppendReply", "TimeoutNow", "SubmitBatch",
-       "ReplyBatch", "OpenSession", "SessionOpened"});
+                                     SubmitBatch, ReplyBatch, OpenSession, SessionOpened>();
   const auto it = names.find(type);
-  if (it != names.end()) return it->second;
-  char text[24];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(type));
-  return text;
+  return it != names.end() ? it->second : fmt::format("{:016x}", type);
 }
 
 }  // namespace

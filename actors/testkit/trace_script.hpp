@@ -5,10 +5,10 @@
 
 namespace understudy {
 
-/// @internal Returns the style sheet of a trace page.
-std::string_view trace_style();
-/// @internal Returns the script that draws the JavaScript variable `run` (see trace_page.cpp) on
-///   the page's canvas.
-std::string_view trace_script();
+/// @internal The style sheet of a trace page.
+extern const std::string_view trace_style;
+/// @internal The script that draws the JavaScript variable `run` (see trace_page.cpp) on the page's
+///   canvas.
+extern const std::string_view trace_script;
 
 }  // namespace understudy

@@ -1,5 +1,6 @@
 #include "apps/lab/compare/report/html_report.hpp"
 
+#include "actors/testkit/trace_page.hpp"
 #include "apps/lab/compare/data_files.hpp"
 #include "apps/lab/compare/report/columns.hpp"
 #include "apps/lab/compare/report/units.hpp"
@@ -7,7 +8,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
 #include <string_view>
 
@@ -21,17 +21,10 @@ constexpr std::size_t lost_shown_max = 100;
 /// Quotes `text` as a JSON string that is safe inside an HTML script element. Replaces DEL and
 /// non-ASCII bytes with "?".
 std::string json_string(std::string_view text) {
-  std::string json = "\"";
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x80 || byte == 0x7f)
-      json += '?';
-    else if (c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' || byte < 0x20)
-      fmt::format_to(std::back_inserter(json), "\\u{:04x}", byte);
-    else
-      json += c;
-  }
-  return json + '"';
+  std::string ascii{text};
+  std::ranges::replace_if(
+      ascii, [](unsigned char byte) { return byte >= 0x7f; }, '?');
+  return script_json_string(ascii);
 }
 
 template <class List, class Write>

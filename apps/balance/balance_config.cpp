@@ -127,12 +127,6 @@ understudy::dns::backend read_backend(const understudy::toml_reader& from,
   return b;
 }
 
-understudy::check_config with_target(understudy::check_config check,
-                                     const understudy::dns::backend& b) {
-  check.probe.address = {b.address, b.port};
-  return check;
-}
-
 void read_backends(const understudy::toml_reader& file, config& out) {
   understudy::check_config fallback;
   if (auto from = file.table("check")) fallback = understudy::read_check(*from, fallback);
@@ -140,7 +134,8 @@ void read_backends(const understudy::toml_reader& file, config& out) {
   for (const auto& from : file.elements_of("backend")) {
     auto b = read_backend(from, out.zone);
     validator.add(from, b);
-    auto check = with_target(fallback, b);
+    auto check = fallback;
+    check.probe.address = {b.address, b.port};
     if (auto check_table = from.table("check")) check = understudy::read_check(*check_table, check);
     out.checks.push_back({b.name, check});
     out.zone.backends.push_back(std::move(b));

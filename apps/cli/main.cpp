@@ -73,23 +73,20 @@ void add_losses_command(command_parser& parser, cli_options& cli) {
   command->add_flag("--json", losses.json, "Print JSON, including the requests");
   auto* replay = command->add_flag("--replay", losses.replay,
                                    "Resubmit the lost writes that were acknowledged");
-  command
-      ->add_flag(
-          "--copies", losses.include_copies,
-          "Also replay writes that another node executed (use if that node's journal is lost)")
-      ->needs(replay);
+  const auto add_replay_flag = [&](const char* name, bool& value, const char* text) {
+    command->add_flag(name, value, text)->needs(replay);
+  };
+  add_replay_flag(
+      "--copies", losses.include_copies,
+      "Also replay writes that another node executed (use if that node's journal is lost)");
   command
       ->add_option("--entry", losses.entries,
                    "Replay only this entry, given as EPOCH/ENTRY from the listing")
       ->needs(replay);
-  command
-      ->add_flag("--uncertain", losses.include_uncertain,
-                 "Also replay requests that may already have been executed again")
-      ->needs(replay);
-  command
-      ->add_flag("--overwrite", losses.overwrite,
-                 "Also replay requests whose records were modified after the loss")
-      ->needs(replay);
+  add_replay_flag("--uncertain", losses.include_uncertain,
+                  "Also replay requests that may already have been executed again");
+  add_replay_flag("--overwrite", losses.overwrite,
+                  "Also replay requests whose records were modified after the loss");
   command->footer(
       "A replayed request is executed on the current records. With --overwrite a SET or "
       "DEL\n"

@@ -25,10 +25,6 @@ milliseconds read_ms(const toml_reader& from, const char* key, understudy::durat
                                       std::chrono::duration_cast<milliseconds>(fallback).count())};
 }
 
-std::vector<std::string> read_command(const toml_reader& from, const char* key) {
-  return from.has(key) ? from.strings(key) : std::vector<std::string>{};
-}
-
 /// Returns the default timing of a profile. Failover takes up to 100 ms (local), 600 ms (lan) or 3
 /// s (wan).
 understudy::active_passive::group_timing profile_timing(const std::string& profile) {
@@ -86,10 +82,10 @@ void read_hooks(const toml_reader& file, hook_settings& out) {
   const auto from = file.table("hook");
   if (!from) return;
   from->allow_only({"active", "passive", "fault", "fence", "timeout_ms"});
-  out.active = read_command(*from, "active");
-  out.passive = read_command(*from, "passive");
-  out.fault = read_command(*from, "fault");
-  out.fence = read_command(*from, "fence");
+  out.active = from->strings_or("active", {});
+  out.passive = from->strings_or("passive", {});
+  out.fault = from->strings_or("fault", {});
+  out.fence = from->strings_or("fence", {});
   out.timeout = read_ms(*from, "timeout_ms", out.timeout);
 }
 

@@ -53,7 +53,7 @@ program::program(const std::string& path, std::vector<std::string> arguments, ou
     _exit(127);
   }
   close(ends[1]);
-  output_end_ = understudy::unique_fd{ends[0]};
+  output_end_ = understudy::owned_socket{ends[0]};
 }
 
 program::~program() {
@@ -67,7 +67,7 @@ bool program::fill(milliseconds limit) {
   char bytes[4096];
   auto got = read(output_end_.get(), bytes, sizeof bytes);
   if (got <= 0) {
-    output_end_.reset();
+    output_end_ = {};
     return false;
   }
   lines_.buffer().append(bytes, static_cast<std::size_t>(got));
@@ -116,7 +116,7 @@ temporary_directory::~temporary_directory() {
 
 // All sockets stay bound until the function returns, so the kernel cannot assign a port twice.
 std::vector<std::uint16_t> free_ports(std::size_t count) {
-  std::vector<understudy::unique_fd> held;
+  std::vector<understudy::owned_socket> held;
   std::vector<std::uint16_t> ports;
   for (std::size_t i = 0; i < count; ++i) {
     held.emplace_back(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -134,7 +134,7 @@ std::vector<std::uint16_t> free_ports(std::size_t count) {
 }
 
 bool wait_for_process_exit(pid_t pid, milliseconds limit) {
-  understudy::unique_fd process{static_cast<int>(syscall(SYS_pidfd_open, pid, 0))};
+  understudy::owned_socket process{static_cast<int>(syscall(SYS_pidfd_open, pid, 0))};
   return !process || readable(process.get(), limit);
 }
 

@@ -29,7 +29,7 @@ class program {
   std::optional<std::string> line_with(const std::string& text,
                                        std::chrono::milliseconds limit = std::chrono::seconds{30});
   void signal(int number) const;
-  void close_terminal() { output_end_.reset(); }
+  void close_terminal() { output_end_ = {}; }
   /// Reads the remaining output and waits for the process to exit. Returns the exit code, or the
   /// negated signal number. Throws on timeout.
   int wait(std::chrono::milliseconds limit = std::chrono::seconds{30});
@@ -41,7 +41,7 @@ class program {
 
   pid_t pid_ = -1;
   int status_ = 0;
-  understudy::unique_fd output_end_;
+  understudy::owned_socket output_end_;
   understudy::line_splitter lines_;
   std::string output_;
 };

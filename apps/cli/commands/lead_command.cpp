@@ -14,19 +14,13 @@ namespace understudy {
 
 namespace {
 
-std::uint32_t partitions_of(const cluster_config& config, const std::string& service) {
-  const auto* settings = config.find_service(service);
-  return settings == nullptr ? 1 : settings->partitions;
-}
-
 /// Returns the number of selected partitions that each node leads, and raises `epoch` to the
 /// highest epoch of these partitions. Fails if a partition has no known leader.
 result<std::map<std::string, std::size_t>> current_leaders(message::ClusterStatus::Reader cluster,
-                                                           const cluster_config& config,
                                                            const lead_options& options,
+                                                           std::uint32_t count,
                                                            std::uint64_t& epoch) {
   std::map<std::string, std::size_t> leaders;
-  const auto count = partitions_of(config, options.service);
   for (std::uint32_t i = 0; i < count; ++i) {
     if (options.partition && *options.partition != i) continue;
     const auto status = leader_of(cluster, options.service, i);
@@ -68,12 +62,12 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
     if (config.services.size() != 1) return usage_error("name the service: --service NAME");
     options.service = config.services.front().name;
   }
-  if (config.find_service(options.service) == nullptr)
-    return usage_error(unknown_service_message(config, options.service));
+  const auto* settings = config.find_service(options.service);
+  if (settings == nullptr) return usage_error(unknown_service_message(config, options.service));
   if (const auto& vocabulary = vocabulary_of(config, options.service);
       !vocabulary.lead_unsupported.empty())
     return report_failure(options.service + " " + std::string{vocabulary.lead_unsupported});
-  const auto count = partitions_of(config, options.service);
+  const auto count = settings->partitions;
   if (options.partition && *options.partition >= count)
     return usage_error(options.service + " has partitions 0 to " + std::to_string(count - 1));
   capnp::MallocMessageBuilder arena;
@@ -84,7 +78,7 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
       !reason.empty())
     return usage_error(reason);
   std::uint64_t epoch = 0;
-  auto leaders = current_leaders(cluster.asReader(), config, options, epoch);
+  auto leaders = current_leaders(cluster.asReader(), options, count, epoch);
   if (!leaders) return report_failure(leaders.error().text);
   // With several partitions, the target also receives the request if its address is known, so that
   // the partitions already on the target stay there.

@@ -77,7 +77,7 @@ bool child_process::read_output(std::string& out) {
   out.resize(size + static_cast<std::size_t>(bytes_read > 0 ? bytes_read : 0));
   if (bytes_read > 0) return true;
   if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR)) return true;
-  output_.reset();
+  output_ = {};
   return false;
 }
 
@@ -85,7 +85,7 @@ bool child_process::read_ready() {
   char byte = 0;
   auto bytes_read = read(ready_.get(), &byte, 1);
   if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR)) return false;
-  ready_.reset();
+  ready_ = {};
   return bytes_read == 1;
 }
 

@@ -41,8 +41,8 @@ class child_process {
 
  private:
   pid_t pid_ = -1;
-  unique_fd output_;
-  unique_fd ready_;
+  owned_socket output_;
+  owned_socket ready_;
 };
 
 /// Formats a waitpid() status, for example as "exit code 1" or "signal 9 (Killed)".

@@ -17,9 +17,9 @@ namespace understudy {
 
 namespace {
 
-unique_fd checked_fd(int number, const char* syscall) {
+owned_socket checked_fd(int number, const char* syscall) {
   if (number < 0) throw std::system_error{errno, std::generic_category(), syscall};
-  return unique_fd{number};
+  return owned_socket{number};
 }
 
 /// The signals that terminate a process by default, except program faults and signals caused by a
@@ -29,7 +29,7 @@ constexpr int terminating_signals[]{SIGHUP,  SIGINT,  SIGQUIT,  SIGTERM,   SIGUS
                                     SIGPWR,  SIGXCPU, SIGSTKFLT};
 
 bool has_terminal() {
-  return static_cast<bool>(unique_fd{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
+  return static_cast<bool>(owned_socket{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
 }
 
 void add_unless_handled(sigset_t& set, int number) {
@@ -48,11 +48,6 @@ void set_timer(int fd, std::chrono::milliseconds delay) {
 }
 
 }  // namespace
-
-void unique_fd::reset() {
-  if (fd_ >= 0) close(fd_);
-  fd_ = -1;
-}
 
 signal_queue::signal_queue(std::initializer_list<int> extra_signals)
     : had_terminal_(has_terminal()) {
@@ -112,11 +107,11 @@ void wakeup::notify() const {
   [[maybe_unused]] auto written = write(fd_.get(), &one, sizeof one);
 }
 
-std::pair<unique_fd, unique_fd> make_pipe() {
+std::pair<owned_socket, owned_socket> make_pipe() {
   int ends[2] = {-1, -1};
   if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
     throw std::system_error{errno, std::generic_category(), "pipe"};
-  return {unique_fd{ends[0]}, unique_fd{ends[1]}};
+  return {owned_socket{ends[0]}, owned_socket{ends[1]}};
 }
 
 }  // namespace understudy

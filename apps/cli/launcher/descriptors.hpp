@@ -1,8 +1,10 @@
 #pragma once
-/// RAII wrappers for file descriptors, including descriptors that expose signals and timers to
-/// poll(). Only the event loops of the CLI use these classes; nodes do not.
+/// RAII wrappers for the file descriptors that expose signals and timers to poll(). Only the event
+/// loops of the CLI use these classes; nodes do not.
 ///
 /// Functions that create a descriptor throw std::system_error on failure.
+
+#include "runtime/net/socket.hpp"
 
 #include <chrono>
 #include <initializer_list>
@@ -11,25 +13,6 @@
 #include <utility>
 
 namespace understudy {
-
-class unique_fd {
- public:
-  unique_fd() = default;
-  explicit unique_fd(int number) : fd_(number) {}
-  unique_fd(unique_fd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  unique_fd& operator=(unique_fd&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~unique_fd() { reset(); }
-
-  int get() const { return fd_; }
-  explicit operator bool() const { return fd_ >= 0; }
-  void reset();
-
- private:
-  int fd_ = -1;
-};
 
 struct received_signal {
   int number;
@@ -51,7 +34,7 @@ class signal_queue {
   std::optional<received_signal> next();
 
  private:
-  unique_fd fd_;
+  owned_socket fd_;
   bool had_terminal_;
 };
 
@@ -75,7 +58,7 @@ class timer {
   bool expired();
 
  private:
-  unique_fd fd_;
+  owned_socket fd_;
 };
 
 /// An eventfd that lets any thread wake up a poll() call. The descriptor stays readable after
@@ -87,10 +70,10 @@ class wakeup {
   void notify() const;
 
  private:
-  unique_fd fd_;
+  owned_socket fd_;
 };
 
 /// Creates a non-blocking, close-on-exec pipe. Returns the read end and the write end.
-std::pair<unique_fd, unique_fd> make_pipe();
+std::pair<owned_socket, owned_socket> make_pipe();
 
 }  // namespace understudy

@@ -92,9 +92,7 @@ void launcher::on_ready(child& c) {
   c.state = phase::up;
   c.was_ready = true;
   if (!stopping_) c.alarm.arm(backoff_reset_after);
-  if (ready_announced_ ||
-      !std::all_of(children_.begin(), children_.end(), [](const child& n) { return n.was_ready; }))
-    return;
+  if (ready_announced_ || !std::ranges::all_of(children_, &child::was_ready)) return;
   ready_announced_ = true;
   print_line("every node is up");
 }
@@ -109,10 +107,9 @@ void launcher::on_child_exit(child& c, int status) {
   drain(c);
   c.alarm.disarm();
   c.process = {};
-  auto was_ready = c.was_ready;
   c.state = phase::exited;
   if (stopping_) return stop_next();
-  if (!was_ready && WIFEXITED(status)) {
+  if (!c.was_ready && WIFEXITED(status)) {
     print_line(fmt::format("{} cannot start ({}); stopping", c.node, describe_exit(status)));
     return stop(WEXITSTATUS(status) == exit_usage ? exit_usage : exit_failed);
   }
@@ -160,8 +157,7 @@ void launcher::stop_next() {
 }
 
 bool launcher::all_exited() const {
-  return std::all_of(children_.begin(), children_.end(),
-                     [](const child& c) { return c.state == phase::exited; });
+  return std::ranges::all_of(children_, [](const child& c) { return c.state == phase::exited; });
 }
 
 void launcher::forward_lines(child& c) {
@@ -170,8 +166,7 @@ void launcher::forward_lines(child& c) {
 
 // Forwards the remaining output of a child that has exited.
 void launcher::drain(child& c) {
-  for (;;) {
-    if (c.process.output_fd() < 0) break;
+  while (c.process.output_fd() >= 0) {
     auto size = c.lines.buffer().size();
     if (!c.process.read_output(c.lines.buffer()) || c.lines.buffer().size() == size) break;
     forward_lines(c);

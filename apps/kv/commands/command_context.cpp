@@ -3,6 +3,7 @@
 #include "apps/kv/commands/numbers.hpp"
 
 #include <limits>
+#include <utility>
 
 namespace kv {
 
@@ -13,6 +14,21 @@ bool equals_ignore_case(std::string_view word, std::string_view upper) {
     if ((c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c) != upper[i]) return false;
   }
   return true;
+}
+
+std::string to_lower(std::string_view word) {
+  std::string result{word};
+  for (auto& c : result)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return result;
+}
+
+const char* database_error(std::string_view argument) {
+  const auto number = parse_integer(argument);
+  if (!number) return text::not_integer;
+  if (!std::in_range<int>(*number))
+    return "ERR value is out of range, value must between -2147483648 and 2147483647";
+  return *number == 0 ? nullptr : "ERR DB index is out of range";
 }
 
 understudy::record<Value>* command_context::find(std::string_view key) {

@@ -43,6 +43,10 @@ inline capnp::Data::Reader as_data(std::string_view bytes) {
 
 /// Compares `word` with `upper`, ignoring the case of ASCII letters. `upper` must be in upper case.
 bool equals_ignore_case(std::string_view word, std::string_view upper);
+/// Converts the ASCII letters of `word` to lower case.
+std::string to_lower(std::string_view word);
+/// Returns the error text for the database number `argument`, or null if the number is 0.
+const char* database_error(std::string_view argument);
 
 constexpr std::int64_t no_expiry = 0;  ///< The expiry time of a key that never expires.
 

@@ -2,8 +2,6 @@
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/numbers.hpp"
 
-#include <limits>
-
 namespace kv::run {
 
 namespace {
@@ -31,20 +29,6 @@ bool move_record(command_context& c, bool only_absent) {
   copy_record(c, *source, to);
   c.erase(from);
   return true;
-}
-
-// Returns true if argument `i` selects database 0, the only database. Otherwise sets an error
-// reply.
-bool check_database(command_context& c, unsigned i) {
-  const auto number = c.integer_argument(i);
-  if (!number) return false;
-  if (*number > std::numeric_limits<int>::max() || *number < std::numeric_limits<int>::min())
-    c.error("ERR value is out of range, value must between -2147483648 and 2147483647");
-  else if (*number != 0)
-    c.error("ERR DB index is out of range");
-  else
-    return true;
-  return false;
 }
 
 }  // namespace
@@ -75,7 +59,7 @@ void copy(command_context& c) {
     if (c.is_option(i, "REPLACE")) {
       replace = true;
     } else if (c.is_option(i, "DB") && i + 1 < c.argument_count()) {
-      if (!check_database(c, ++i)) return;
+      if (const char* error = database_error(c.argument(++i))) return c.error(error);
     } else {
       return c.error(text::syntax);
     }

@@ -2,16 +2,11 @@
 
 #include "apps/kv/commands/numbers.hpp"
 
+#include <charconv>
+
 namespace kv {
 
 namespace {
-
-int hex_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
 
 char unescape(char c) {
   switch (c) {
@@ -65,10 +60,10 @@ bool inline_reader::read_quoted(char quote) {
 
 void inline_reader::read_escape() {
   if (position + 3 < line.size() && line[position + 1] == 'x') {
-    const int high = hex_value(line[position + 2]);
-    const int low = hex_value(line[position + 3]);
-    if (high >= 0 && low >= 0) {
-      put(static_cast<char>(high * 16 + low));
+    const char* digits = &line[position + 2];
+    unsigned char byte = 0;
+    if (std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2) {
+      put(static_cast<char>(byte));
       position += 4;
       return;
     }

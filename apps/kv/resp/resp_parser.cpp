@@ -4,7 +4,6 @@
 #include "apps/kv/resp/inline_words.hpp"
 
 #include <algorithm>
-#include <cstring>
 
 namespace kv {
 
@@ -59,14 +58,12 @@ resp_parser::result resp_parser::fail(std::string text) {
 }
 
 bool resp_parser::read_line(std::span<const char> input, std::string_view& line) {
-  const auto from = std::max(scanned_, position_);
-  const void* end =
-      from < input.size() ? std::memchr(input.data() + from, '\r', input.size() - from) : nullptr;
-  if (end == nullptr) {
+  const auto stop =
+      std::string_view{input.data(), input.size()}.find('\r', std::max(scanned_, position_));
+  if (stop == std::string_view::npos) {
     scanned_ = input.size();
     return false;
   }
-  const auto stop = static_cast<std::size_t>(static_cast<const char*>(end) - input.data());
   if (stop + 2 > input.size()) {
     scanned_ = stop;
     return false;
@@ -139,16 +136,14 @@ resp_parser::result resp_parser::parse_header(std::span<const char> input) {
 }
 
 resp_parser::result resp_parser::parse_inline(std::span<char> input, bool& skipped) {
-  const auto from = std::max(scanned_, position_);
-  const void* end =
-      from < input.size() ? std::memchr(input.data() + from, '\n', input.size() - from) : nullptr;
-  if (end == nullptr) {
+  auto stop =
+      std::string_view{input.data(), input.size()}.find('\n', std::max(scanned_, position_));
+  if (stop == std::string_view::npos) {
     scanned_ = input.size();
     if (input.size() - position_ > line_bytes_max) return fail("too big inline request");
     return result::incomplete;
   }
   const auto start = position_;
-  auto stop = static_cast<std::size_t>(static_cast<const char*>(end) - input.data());
   position_ = stop + 1;
   if (stop > start && input[stop - 1] == '\r') --stop;
   begin_command();

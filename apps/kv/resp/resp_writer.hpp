@@ -34,7 +34,6 @@ class resp_writer {
   /// case the output is incomplete.
   void write_reply(Reply::Reader reply);
 
-  bool resp3() const { return resp3_; }
   std::string& out() { return out_; }
 
  private:

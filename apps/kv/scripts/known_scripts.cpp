@@ -130,10 +130,6 @@ constexpr known_script scripts[] = {
     {"12c93ff475b2fa8badc1bcee7255b6a36daa3582", any_keys, 1, release_all},
 };
 
-bool is_blank(char c) {
-  return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 bool is_word(char c) {
   return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
 }
@@ -150,7 +146,7 @@ std::string normalize_script(std::string_view text) {
       needs_separator = true;
       continue;
     }
-    if (is_blank(c) || c == ';') {
+    if (is_space(c) || c == ';') {
       needs_separator = true;
       continue;
     }
@@ -162,13 +158,6 @@ std::string normalize_script(std::string_view text) {
     normalized += c;
   }
   return normalized;
-}
-
-std::string lower_case(std::string_view digest) {
-  std::string lower{digest};
-  for (auto& c : lower)
-    if (c >= 'A' && c <= 'F') c = static_cast<char>(c - 'A' + 'a');
-  return lower;
 }
 
 }  // namespace
@@ -197,7 +186,7 @@ const known_script* script_cache::add(std::string_view text) {
 }
 
 const known_script* script_cache::find(std::string_view sha1) const {
-  const auto it = by_sha1_.find(lower_case(sha1));
+  const auto it = by_sha1_.find(to_lower(sha1));
   return it == by_sha1_.end() ? nullptr : it->second;
 }
 

@@ -9,11 +9,13 @@ namespace kv {
 
 namespace {
 
+bool is_printable(std::string_view word) {
+  return std::ranges::all_of(word, [](char x) { return x >= '!' && x <= '~'; });
+}
+
 /// Returns false after replying with an error.
 bool set_client_name(local_call& c, std::string_view name) {
-  const bool printable =
-      std::all_of(name.begin(), name.end(), [](char x) { return x >= '!' && x <= '~'; });
-  if (!printable) {
+  if (!is_printable(name)) {
     c.writer.error("ERR Client names cannot contain spaces, newlines or special characters.");
     return false;
   }
@@ -47,12 +49,10 @@ bool apply_hello_options(local_call& c) {
 void describe_server(local_call& c) {
   resp_writer writer{c.writer.out(), c.client.resp3};
   writer.map(7);
-  const std::pair<std::string_view, std::string_view> texts[] = {{"server", "redis"},
-                                                                 {"version", "7.0.15"}};
-  for (auto [name, value] : texts) {
-    writer.bulk(name);
-    writer.bulk(value);
-  }
+  writer.bulk("server");
+  writer.bulk("redis");
+  writer.bulk("version");
+  writer.bulk("7.0.15");
   writer.bulk("proto");
   writer.integer(c.client.resp3 ? 3 : 2);
   writer.bulk("id");
@@ -96,12 +96,10 @@ void client_getname(local_call& c) {
 
 void client_setinfo(local_call& c) {
   const auto value = c.arguments[3];
-  const bool printable =
-      std::all_of(value.begin(), value.end(), [](char x) { return x >= '!' && x <= '~'; });
   const bool name = equals_ignore_case(c.arguments[2], "LIB-NAME");
   if (!name && !equals_ignore_case(c.arguments[2], "LIB-VER"))
     return c.writer.error("ERR Unrecognized option '" + std::string{c.arguments[2]} + "'");
-  if (!printable)
+  if (!is_printable(value))
     return c.writer.error("ERR " + std::string{name ? "lib-name" : "lib-ver"} +
                           " cannot contain spaces, newlines or special characters.");
   (name ? c.client.library : c.client.library_version) = value;
@@ -130,11 +128,7 @@ void client_reads(local_call& c) {
   if (c.arguments.size() == 2) return c.writer.bulk(understudy::to_string(c.client.reads));
   c.client.record_change(session_settings::read_mode, false);
   if (c.arguments.size() > 3) return c.writer.error(text::syntax);
-  std::string policy_name{c.arguments[2]};
-  std::transform(policy_name.begin(), policy_name.end(), policy_name.begin(), [](char x) {
-    return x >= 'A' && x <= 'Z' ? static_cast<char>(x - 'A' + 'a') : x;
-  });
-  const auto policy = understudy::parse_read_policy(policy_name);
+  const auto policy = understudy::parse_read_policy(to_lower(c.arguments[2]));
   if (!policy)
     return c.writer.error(
         "ERR CLIENT READS takes LINEARIZABLE, QUORUM, ALL, LOCAL, or a maximum staleness "
@@ -195,11 +189,6 @@ constexpr std::string_view client_help_lines[] = {
     "    Prints this help.",
 };
 
-void client_help(local_call& c) {
-  c.writer.array(std::size(client_help_lines));
-  for (auto line : client_help_lines) c.writer.simple(line);
-}
-
 constexpr subcommand client_commands[] = {
     {"SETNAME", 3,
      [](local_call& c) {
@@ -214,7 +203,7 @@ constexpr subcommand client_commands[] = {
     {"LIST", -2, client_list},
     {"SETINFO", 4, client_setinfo},
     {"NO-EVICT", 3, client_no_evict},
-    {"HELP", 2, client_help},
+    {"HELP", 2, [](local_call& c) { write_help(c, client_help_lines); }},
 };
 
 }  // namespace

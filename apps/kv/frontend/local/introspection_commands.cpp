@@ -124,11 +124,6 @@ constexpr std::string_view command_help_lines[] = {
     "    Prints this help.",
 };
 
-void command_help(local_call& c) {
-  c.writer.array(std::size(command_help_lines));
-  for (auto line : command_help_lines) c.writer.simple(line);
-}
-
 constexpr subcommand command_commands[] = {
     {"COUNT", 2,
      [](local_call& c) { c.writer.integer(static_cast<std::int64_t>(commands().size())); }},
@@ -136,7 +131,7 @@ constexpr subcommand command_commands[] = {
     {"DOCS", -2, command_docs},
     {"LIST", -2, command_list},
     {"GETKEYS", -4, command_getkeys},
-    {"HELP", 2, command_help},
+    {"HELP", 2, [](local_call& c) { write_help(c, command_help_lines); }},
 };
 
 }  // namespace

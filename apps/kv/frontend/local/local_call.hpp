@@ -27,6 +27,8 @@ struct subcommand {
 
 /// Runs the subcommand that the call names, or replies with the same error as Redis.
 void run_subcommand(local_call& c, std::string_view parent, std::span<const subcommand> known);
+/// Replies to a HELP subcommand with `lines`.
+void write_help(local_call& c, std::span<const std::string_view> lines);
 
 namespace local_commands {
 // client_commands.cpp

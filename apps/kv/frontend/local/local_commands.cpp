@@ -5,7 +5,6 @@
 #include "apps/kv/frontend/local/local_call.hpp"
 
 #include <algorithm>
-#include <limits>
 
 namespace kv {
 
@@ -34,13 +33,9 @@ void auth(local_call& c) {
 }
 
 void select(local_call& c) {
-  const auto number = parse_integer(c.arguments[1]);
-  c.client.record_change(session_settings::database, number == 0);
-  if (!number) return c.writer.error(text::not_integer);
-  if (*number > std::numeric_limits<int>::max() || *number < std::numeric_limits<int>::min())
-    return c.writer.error(
-        "ERR value is out of range, value must between -2147483648 and 2147483647");
-  if (*number != 0) return c.writer.error("ERR DB index is out of range");
+  const char* error = database_error(c.arguments[1]);
+  c.client.record_change(session_settings::database, error == nullptr);
+  if (error != nullptr) return c.writer.error(error);
   c.writer.ok();
 }
 
@@ -102,9 +97,7 @@ constexpr local_command_entry local_command_table[] = {
 
 after_reply execute_local_command(const command& spec, std::span<const std::string_view> arguments,
                                   session& client, const server_info& server, resp_writer& writer) {
-  const auto* match =
-      std::find_if(std::begin(local_command_table), std::end(local_command_table),
-                   [&](const local_command_entry& each) { return each.name == spec.name; });
+  const auto* match = std::ranges::find(local_command_table, spec.name, &local_command_entry::name);
   if (match == std::end(local_command_table)) {
     writer.error(unknown_command_text(arguments));
     return after_reply::keep_open;
@@ -120,15 +113,17 @@ void run_subcommand(local_call& c, std::string_view parent, std::span<const subc
     if (!equals_ignore_case(name, each.name)) continue;
     const auto count = static_cast<int>(c.arguments.size());
     if (each.arity >= 0 ? count == each.arity : count >= -each.arity) return each.run(c);
-    std::string full = std::string{parent} + "|" + std::string{each.name};
-    std::transform(full.begin(), full.end(), full.begin(), [](char letter) {
-      return letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
-    });
+    const auto full = to_lower(parent) + "|" + to_lower(each.name);
     return c.writer.error(wrong_arity_text(full));
   }
   const auto shown = name.substr(0, std::min<std::size_t>(name.find('\0'), 128));
   c.writer.error("ERR unknown subcommand '" + std::string{shown} + "'. Try " + std::string{parent} +
                  " HELP.");
+}
+
+void write_help(local_call& c, std::span<const std::string_view> lines) {
+  c.writer.array(lines.size());
+  for (const auto line : lines) c.writer.simple(line);
 }
 
 }  // namespace kv

@@ -41,15 +41,12 @@ constexpr std::string_view script_help_lines[] = {
     "    Prints this help.",
 };
 
-void script_help(local_call& c) {
-  c.writer.array(std::size(script_help_lines));
-  for (auto line : script_help_lines) c.writer.simple(line);
-}
-
-constexpr subcommand script_commands[] = {{"LOAD", 3, script_load},
-                                          {"EXISTS", -3, script_exists},
-                                          {"FLUSH", -2, script_flush},
-                                          {"HELP", 2, script_help}};
+constexpr subcommand script_commands[] = {
+    {"LOAD", 3, script_load},
+    {"EXISTS", -3, script_exists},
+    {"FLUSH", -2, script_flush},
+    {"HELP", 2, [](local_call& c) { write_help(c, script_help_lines); }},
+};
 
 }  // namespace
 

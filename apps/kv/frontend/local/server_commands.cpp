@@ -68,13 +68,6 @@ key_value_list config_values(const server_info& server) {
   };
 }
 
-std::string to_lower(std::string_view word) {
-  std::string result{word};
-  for (auto& c : result)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return result;
-}
-
 void config_get(local_call& c) {
   key_value_list found;
   for (auto& [name, value] : config_values(c.server)) {
@@ -118,16 +111,11 @@ constexpr std::string_view config_help_lines[] = {
     "    Prints this help.",
 };
 
-void config_help(local_call& c) {
-  c.writer.array(std::size(config_help_lines));
-  for (auto line : config_help_lines) c.writer.simple(line);
-}
-
 constexpr subcommand config_commands[] = {
     {"GET", -3, config_get},
     {"SET", -4, config_set},
     {"RESETSTAT", 2, [](local_call& c) { c.writer.ok(); }},
-    {"HELP", 2, config_help},
+    {"HELP", 2, [](local_call& c) { write_help(c, config_help_lines); }},
 };
 
 }  // namespace

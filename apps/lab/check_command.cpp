@@ -14,6 +14,8 @@
 
 namespace lab {
 
+namespace checkers = understudy::checkers;
+
 namespace {
 
 constexpr int exit_linearizable = 0;
@@ -29,8 +31,8 @@ struct check_options {
   double seconds = 0;
 };
 
-understudy::checkers::search_limits limits_of(const check_options& options) {
-  understudy::checkers::search_limits limits;
+checkers::search_limits limits_of(const check_options& options) {
+  checkers::search_limits limits;
   limits.memory_bytes = options.memory_mib << 20u;
   if (options.seconds > 0) {
     using clock = std::chrono::steady_clock;
@@ -41,13 +43,11 @@ understudy::checkers::search_limits limits_of(const check_options& options) {
   return limits;
 }
 
-understudy::result<understudy::checkers::history> load_history(
-    const check_options& options, understudy::checkers::object_model model) {
-  const auto format = options.format == "porcupine"
-                          ? understudy::checkers::history_format::porcupine
-                          : understudy::checkers::history_format::json_lines;
-  if (options.file == "-")
-    return understudy::checkers::read_history(std::cin, "standard input", model, format);
+understudy::result<checkers::history> load_history(const check_options& options,
+                                                   checkers::object_model model) {
+  const auto format = options.format == "porcupine" ? checkers::history_format::porcupine
+                                                    : checkers::history_format::json_lines;
+  if (options.file == "-") return checkers::read_history(std::cin, "standard input", model, format);
   std::error_code error;
   if (std::filesystem::is_directory(options.file, error))
     return understudy::failure{understudy::errc::invalid_input,
@@ -56,19 +56,19 @@ understudy::result<understudy::checkers::history> load_history(
   if (!in)
     return understudy::failure{understudy::errc::invalid_input,
                                options.file + ": cannot be opened for reading"};
-  return understudy::checkers::read_history(in, options.file, model, format);
+  return checkers::read_history(in, options.file, model, format);
 }
 
-int print_verdict(const understudy::checkers::linearizability_result& result) {
+int print_verdict(const checkers::linearizability_result& result) {
   switch (result.verdict) {
-    case understudy::checkers::verdict::linearizable:
+    case checkers::verdict::linearizable:
       std::cout << "linearizable: true" << std::endl;
       return exit_linearizable;
-    case understudy::checkers::verdict::not_linearizable:
+    case checkers::verdict::not_linearizable:
       std::cout << "linearizable: false" << std::endl;
       std::cerr << result.explanation;
       return exit_not_linearizable;
-    case understudy::checkers::verdict::undecided: break;
+    case checkers::verdict::undecided: break;
   }
   std::cout << "linearizable: undecided" << std::endl;
   std::cerr << result.explanation << "raise the limit with --memory or --seconds\n";
@@ -76,7 +76,7 @@ int print_verdict(const understudy::checkers::linearizability_result& result) {
 }
 
 int run_check(const check_options& options) {
-  const auto model = *understudy::checkers::parse_object_model(options.model);
+  const auto model = *checkers::parse_object_model(options.model);
   const auto loaded = load_history(options, model);
   if (!loaded) {
     std::cerr << loaded.error().text << std::endl;
@@ -86,8 +86,7 @@ int run_check(const check_options& options) {
     std::cerr << options.file << ": the history contains no operations" << std::endl;
     return exit_unreadable;
   }
-  return print_verdict(
-      understudy::checkers::check_linearizable(*loaded, model, limits_of(options)));
+  return print_verdict(checkers::check_linearizable(*loaded, model, limits_of(options)));
 }
 
 int check_within_memory(const check_options& options) {

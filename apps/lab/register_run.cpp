@@ -45,13 +45,13 @@ run_totals register_run::execute() {
 }
 
 void register_run::check_history() {
-  understudy::checkers::search_limits limits;
+  checkers::search_limits limits;
   limits.memory_bytes = std::size_t{1} << 30u;
-  const auto result = understudy::checkers::check_linearizable(
-      history_, understudy::checkers::object_model::cas_register, limits);
-  if (result.verdict == understudy::checkers::verdict::not_linearizable)
+  const auto result =
+      checkers::check_linearizable(history_, checkers::object_model::cas_register, limits);
+  if (result.verdict == checkers::verdict::not_linearizable)
     cluster_.world().fail("not linearizable: " + result.explanation);
-  if (result.verdict == understudy::checkers::verdict::undecided)
+  if (result.verdict == checkers::verdict::undecided)
     cluster_.world().fail("cannot decide whether the history is linearizable: " +
                           result.explanation);
 }
@@ -80,11 +80,12 @@ understudy::simulated_client& register_run::connection(std::uint32_t client) {
   return cluster_.client_at(nodes[node_index], client);
 }
 
-understudy::checkers::history::index register_run::record_invocation(
-    std::uint32_t client, const char* f, const std::string& key,
-    understudy::checkers::history_value input, understudy::checkers::history_value expected) {
+checkers::history::index register_run::record_invocation(std::uint32_t client, const char* f,
+                                                         const std::string& key,
+                                                         checkers::history_value input,
+                                                         checkers::history_value expected) {
   busy_clients_.insert(client);
-  understudy::checkers::invocation call;
+  checkers::invocation call;
   call.process = client;
   call.f = f;
   call.key = key;
@@ -94,10 +95,9 @@ understudy::checkers::history::index register_run::record_invocation(
   return history_.invoke(std::move(call));
 }
 
-void register_run::record_completion(std::uint32_t client,
-                                     understudy::checkers::history::index op_index,
+void register_run::record_completion(std::uint32_t client, checkers::history::index op_index,
                                      understudy::outcome_kind outcome,
-                                     understudy::checkers::completion result) {
+                                     checkers::completion result) {
   busy_clients_.erase(client);
   result.time_ns = cluster_.now().count();
   switch (outcome) {
@@ -123,7 +123,7 @@ void register_run::read(std::uint32_t client, const std::string& key) {
       .call<message::Read, message::Register>(
           [&](message::Read::Builder request) { request.setKey(key); })
       .then([this, client, op_index](const understudy::simulated_call<message::Register>& call) {
-        understudy::checkers::completion result;
+        checkers::completion result;
         if (call.done() && call.reply().getWritten())
           result.output = std::int64_t{call.reply().getValue()};
         record_completion(client, op_index, *call.outcome(), std::move(result));
@@ -157,7 +157,7 @@ void register_run::cas(std::uint32_t client, const std::string& key) {
         request.setValue(value);
       })
       .then([this, client, op_index](const understudy::simulated_call<message::CasReply>& call) {
-        understudy::checkers::completion result;
+        checkers::completion result;
         if (call.done() && !call.reply().getMatched()) result.outcome = operation_outcome::failed;
         record_completion(client, op_index, *call.outcome(), std::move(result));
       });

@@ -20,6 +20,8 @@
 
 namespace lab {
 
+namespace checkers = understudy::checkers;
+
 /// The settings of a run. The default values apply if there is no configuration file.
 struct run_options {
   understudy::cluster_options cluster{.nodes = 5};
@@ -50,7 +52,7 @@ class register_run {
 
   understudy::simulated_cluster& cluster() { return cluster_; }
   /// Returns the operations of the clients so far, also after execute() has thrown.
-  const understudy::checkers::history& history() const { return history_; }
+  const checkers::history& history() const { return history_; }
 
  private:
   void issue_request();
@@ -58,16 +60,16 @@ class register_run {
   void write(std::uint32_t client, const std::string& key);
   void cas(std::uint32_t client, const std::string& key);
   understudy::simulated_client& connection(std::uint32_t client);
-  understudy::checkers::history::index record_invocation(
-      std::uint32_t client, const char* f, const std::string& key,
-      understudy::checkers::history_value input, understudy::checkers::history_value expected = {});
-  void record_completion(std::uint32_t client, understudy::checkers::history::index op_index,
-                         understudy::outcome_kind outcome, understudy::checkers::completion result);
+  checkers::history::index record_invocation(std::uint32_t client, const char* f,
+                                             const std::string& key, checkers::history_value input,
+                                             checkers::history_value expected = {});
+  void record_completion(std::uint32_t client, checkers::history::index op_index,
+                         understudy::outcome_kind outcome, checkers::completion result);
   void check_history();
 
   const run_options options_;
   understudy::simulated_cluster cluster_;
-  understudy::checkers::history history_;
+  checkers::history history_;
   run_totals totals_;
   std::set<std::uint32_t> busy_clients_;  ///< The clients that have a request in flight.
   std::uint32_t next_client_ = 0;

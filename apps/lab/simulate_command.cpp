@@ -4,6 +4,7 @@
 #include "actors/testkit/trace_page.hpp"
 #include "apps/lab/compare/command.hpp"
 #include "apps/lab/compare/parallel.hpp"
+#include "apps/lab/compare/report/units.hpp"
 #include "apps/lab/simulate_config.hpp"
 #include "runtime/checkers/history/history_file.hpp"
 #include "runtime/simulation/faults/plan_file.hpp"
@@ -39,14 +40,11 @@ struct simulate_options {
   std::string history;
 };
 
+using understudy::compare::to_seconds;
 using real_clock = std::chrono::steady_clock;
 
-double seconds(understudy::duration d) {
-  return std::chrono::duration<double>(d).count();
-}
-
 void print_totals(const run_totals& totals, real_clock::time_point started_at) {
-  const auto elapsed = seconds(real_clock::now() - started_at);
+  const auto elapsed = to_seconds(real_clock::now() - started_at);
   const auto requests = std::max<std::uint64_t>(totals.done + totals.rejected + totals.unknown, 1);
   fmt::print("requests      {} done, {} rejected, {} unknown: {:.3f} % answered\n", totals.done,
              totals.rejected, totals.unknown,
@@ -54,7 +52,7 @@ void print_totals(const run_totals& totals, real_clock::time_point started_at) {
   fmt::print(
       "virtual time  {:.2f} hours in {:.1f} s: {:.0f} times faster than real time; {:.1f} million "
       "events\n",
-      seconds(totals.length) / 3600, elapsed, seconds(totals.length) / elapsed,
+      to_seconds(totals.length) / 3600, elapsed, to_seconds(totals.length) / elapsed,
       static_cast<double>(totals.events) / 1e6);
 }
 

@@ -2,6 +2,7 @@
 
 #include <understudy/lab.hpp>
 
+#include "apps/cli/commands/commands.hpp"
 #include "apps/lab/compare/real/run.hpp"
 #include "apps/lab/compare/report/agreement.hpp"
 #include "apps/lab/compare/report/html_report.hpp"
@@ -22,10 +23,6 @@
 namespace understudy::compare {
 
 namespace {
-
-constexpr int exit_ok = 0;
-constexpr int exit_failed = 1;
-constexpr int exit_usage = 2;
 
 constexpr const char* simulated_setup_text =
     "Simulated in virtual time. A message takes 0.1 to 0.4 ms between nodes and 0.1 ms between a "
@@ -172,11 +169,9 @@ int exit_code_of(const std::function<int()>& work) {
   try {
     return work();
   } catch (const std::invalid_argument& e) {
-    std::cerr << e.what() << std::endl;
-    return exit_usage;
+    return usage_error(e.what());
   } catch (const std::exception& e) {
-    std::cerr << e.what() << std::endl;
-    return exit_failed;
+    return report_failure(e.what());
   }
 }
 

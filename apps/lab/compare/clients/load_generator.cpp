@@ -1,5 +1,7 @@
 #include "apps/lab/compare/clients/load_generator.hpp"
 
+#include "messages/text.hpp"
+
 #include <capnp/message.h>
 #include <capnp/serialize.h>
 
@@ -174,7 +176,7 @@ void load_generator::switch_node(std::uint32_t client, std::size_t node) {
 }
 
 write_ref load_generator::identify_write(message::TrackedRequest::Reader request) {
-  return {intern_key(std::string{bytes_of(request.getKey())}), request.getWriteId()};
+  return {intern_key(std::string{text_of(request.getKey())}), request.getWriteId()};
 }
 
 std::optional<std::map<std::uint32_t, write_id_set>> load_generator::read_all(duration limit) {

@@ -1,5 +1,6 @@
 #include "apps/lab/compare/clients/write_tracking.hpp"
 
+#include "messages/text.hpp"
 #include "runtime/crdt/merge_plan.hpp"
 
 #include <capnp/message.h>
@@ -19,7 +20,7 @@ namespace {
 constexpr const char* kind_name = "compare";
 
 std::string write_ids_key(capnp::Data::Reader key) {
-  return std::string{'\0'} + kind_name + '\0' + std::string{bytes_of(key)};
+  return std::string{'\0'} + kind_name + '\0' + std::string{text_of(key)};
 }
 
 /// A record_view decorator that detects whether a request changes any record.
@@ -76,7 +77,7 @@ void execute_tracked(const understudy::service& inner, record_view& records,
   if (type == nullptr) throw rejected{"the service has no such request"};
   change_detecting_view view{records};
   capnp::MallocMessageBuilder inner_reply;
-  capnp::FlatArrayMessageReader body{as_words(bytes_of(request.getBody()))};
+  capnp::FlatArrayMessageReader body{as_words(text_of(request.getBody()))};
   type->run(view, body.getRoot<capnp::AnyPointer>(), inner_reply);
   const auto bytes = capnp::messageToFlatArray(inner_reply);
   reply.setBody(bytes.asBytes());
@@ -147,7 +148,7 @@ void write_id_set::write(capnp::List<message::WriteIdRange>::Builder to) const {
 }
 
 void write(const tracked_request& from, message::TrackedRequest::Builder to) {
-  to.setKey({reinterpret_cast<const kj::byte*>(from.key.data()), from.key.size()});
+  to.setKey(data_of(from.key));
   to.setWriteId(from.write_id);
   to.setType(from.type);
   to.setBody(from.body.asBytes());

@@ -42,10 +42,6 @@ class write_id_set {
   std::vector<id_range> ranges_;
 };
 
-inline std::string_view bytes_of(capnp::Data::Reader data) {
-  return {reinterpret_cast<const char*>(data.begin()), data.size()};
-}
-
 /// The in-memory form of message::TrackedRequest: a service's request with a key and a write ID.
 struct tracked_request {
   std::uint64_t type = 0;

@@ -1,7 +1,8 @@
 #include "apps/lab/compare/real/netns.hpp"
 
+#include "runtime/live/probes/live_command.hpp"
+
 #include <sched.h>
-#include <spawn.h>
 
 #include <cerrno>
 #include <cstring>
@@ -10,8 +11,6 @@
 #include <stdexcept>
 #include <sys/wait.h>
 #include <unistd.h>
-
-extern char** environ;
 
 namespace understudy::compare {
 
@@ -23,32 +22,22 @@ bool run_silently(const std::string& command) {
   std::istringstream text{command};
   std::vector<std::string> words;
   for (std::string word; text >> word;) words.push_back(word);
-  std::vector<char*> arguments;
-  for (auto& word : words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  for (const int output : {STDOUT_FILENO, STDERR_FILENO})
-    posix_spawn_file_actions_addopen(&actions, output, "/dev/null", O_WRONLY, 0);
-  pid_t pid = -1;
-  const auto error =
-      ::posix_spawnp(&pid, arguments[0], &actions, nullptr, arguments.data(), environ);
-  posix_spawn_file_actions_destroy(&actions);
+  const auto started = start_without_output(words);
   int status = 0;
-  return error == 0 && ::waitpid(pid, &status, 0) == pid && WIFEXITED(status) &&
-         WEXITSTATUS(status) == 0;
+  return started.error.empty() && ::waitpid(started.pid, &status, 0) == started.pid &&
+         result_of(status).succeeded;
 }
 
-int open_current_namespace() {
+owned_socket open_current_namespace() {
   const int number = ::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
   if (number < 0)
     throw std::runtime_error{std::string{"/proc/thread-self/ns/net: "} + std::strerror(errno)};
-  return number;
+  return owned_socket{number};
 }
 
 /// Returns a path for the namespace that `ip ... netns` accepts.
-std::string path_of(int namespace_fd) {
-  return "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(namespace_fd);
+std::string path_of(const owned_socket& namespace_fd) {
+  return "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(namespace_fd.get());
 }
 
 std::string device_name(const char* prefix, std::size_t rack) {
@@ -61,12 +50,12 @@ bool netns_topology::is_supported() {
   return ::geteuid() == 0 && run_silently("ip -V") && run_silently("nft --version");
 }
 
-int netns_topology::create_namespace() const {
+owned_socket netns_topology::create_namespace() const {
   if (::unshare(CLONE_NEWNET) != 0)
     throw std::runtime_error{std::string{"cannot create a network namespace: "} +
                              std::strerror(errno)};
   // The guard's destructor returns the thread to the original namespace.
-  const scope guard{-1, original_namespace_};
+  const scope guard{-1, original_namespace_.get()};
   return open_current_namespace();
 }
 
@@ -80,21 +69,12 @@ netns_topology::netns_topology(std::size_t racks)
   for (std::size_t i = 0; i < racks; ++i) add_rack(i);
 }
 
-netns_topology::~netns_topology() {
-  for (const auto& each : racks_) {
-    ::close(each.node);
-    ::close(each.clients);
-  }
-  ::close(switch_namespace_);
-  ::close(original_namespace_);
-}
-
-void netns_topology::run_in(int namespace_fd, const std::string& command) const {
-  const scope guard{namespace_fd, original_namespace_};
+void netns_topology::run_in(const owned_socket& namespace_fd, const std::string& command) const {
+  const scope guard{namespace_fd.get(), original_namespace_.get()};
   if (!run_silently(command)) throw std::runtime_error{"network setup command failed: " + command};
 }
 
-void netns_topology::connect_host(int namespace_fd, const std::string& port,
+void netns_topology::connect_host(const owned_socket& namespace_fd, const std::string& port,
                                   const std::string& address) const {
   run_in(namespace_fd, "ip link add name e0 type veth peer name " + port + " netns " +
                            path_of(switch_namespace_));
@@ -112,7 +92,7 @@ void netns_topology::add_rack(std::size_t number) {
   run_in(switch_namespace_, "ip link set dev " + uplink + " master between up");
   run_in(switch_namespace_,
          "ip link set dev " + device_name("up", number) + " master " + bridge + " up");
-  const auto hosts = racks_.emplace_back(rack{create_namespace(), create_namespace()});
+  const auto& hosts = racks_.emplace_back(rack{create_namespace(), create_namespace()});
   connect_host(hosts.node, device_name("node", number), address(number));
   connect_host(hosts.clients, device_name("clients", number),
                "10.79.0." + std::to_string(101 + number));
@@ -141,9 +121,9 @@ void netns_topology::heal(std::size_t rack) const {
 }
 
 netns_topology::scope::scope(const netns_topology& topology, std::size_t rack, host host_kind)
-    : scope(host_kind == host::node ? topology.racks_.at(rack).node
-                                    : topology.racks_.at(rack).clients,
-            topology.original_namespace_) {}
+    : scope(host_kind == host::node ? topology.racks_.at(rack).node.get()
+                                    : topology.racks_.at(rack).clients.get(),
+            topology.original_namespace_.get()) {}
 
 /// Enters the namespace `namespace_fd`. If `namespace_fd` is -1, stays in the current namespace.
 netns_topology::scope::scope(int namespace_fd, int original) : original_namespace_(original) {

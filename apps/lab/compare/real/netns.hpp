@@ -9,6 +9,8 @@
 ///
 /// Failures throw std::runtime_error with a one-line message.
 
+#include "runtime/net/socket.hpp"
+
 #include <cstddef>
 #include <string>
 #include <vector>
@@ -18,9 +20,6 @@ namespace understudy::compare {
 class netns_topology {
  public:
   explicit netns_topology(std::size_t racks);
-  ~netns_topology();
-  netns_topology(const netns_topology&) = delete;
-  netns_topology& operator=(const netns_topology&) = delete;
 
   /// Returns true if the process runs as root and the `ip` and `nft` tools are installed.
   static bool is_supported();
@@ -56,19 +55,20 @@ class netns_topology {
 
  private:
   struct rack {
-    int node;
-    int clients;
+    owned_socket node;
+    owned_socket clients;
   };
 
-  int create_namespace() const;
-  void run_in(int namespace_fd, const std::string& command) const;
-  void connect_host(int namespace_fd, const std::string& rack, const std::string& address) const;
+  owned_socket create_namespace() const;
+  void run_in(const owned_socket& namespace_fd, const std::string& command) const;
+  void connect_host(const owned_socket& namespace_fd, const std::string& rack,
+                    const std::string& address) const;
   void add_rack(std::size_t number);
 
-  int original_namespace_;
+  owned_socket original_namespace_;
   /// The file descriptor of the network namespace that acts as the switch. That namespace contains
   /// the bridge of each rack and the bridge that connects the racks.
-  int switch_namespace_;
+  owned_socket switch_namespace_;
   std::vector<rack> racks_;
 };
 

@@ -9,6 +9,7 @@
 
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/real/tcp_client.hpp"
+#include "runtime/net/http/message.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -39,6 +40,11 @@ struct role_report {
   std::optional<std::size_t> leader;
   std::uint64_t epoch = 0;  ///< The epoch (Raft term) of `leader`. A higher epoch is newer.
 };
+
+/// Encodes `request` for the HTTP server at `address`.
+inline tcp_request http_over_tcp(const endpoint& address, const http_request& request) {
+  return {address, serialize_http(request, to_string(address))};
+}
 
 class system_under_test {
  public:

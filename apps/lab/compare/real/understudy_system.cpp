@@ -6,6 +6,7 @@
 #include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/node/admin/json.hpp"
 #include "actors/replica/reporting.hpp"
+#include "messages/text.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -35,9 +36,7 @@ bool run_as_node_called = false;
 
 /// Encodes `bytes` as a JSON array of numbers, because a JSON string must be valid UTF-8.
 std::string json_bytes(kj::ArrayPtr<const kj::byte> bytes) {
-  std::string text = "[";
-  for (const auto byte : bytes) text += (text.size() > 1 ? "," : "") + std::to_string(byte);
-  return text + "]";
+  return fmt::format("[{}]", fmt::join(bytes, ","));
 }
 
 }  // namespace
@@ -97,9 +96,8 @@ http_request understudy_system::to_http_request(const tracked_request& request) 
   if (track_writes_)
     return {"POST", path + "TrackedRequest",
             fmt::format(R"({{"key":{},"writeId":"{}","type":"{}","body":{}}})",
-                        json_bytes({reinterpret_cast<const kj::byte*>(request.key.data()),
-                                    request.key.size()}),
-                        request.write_id, request.type, json_bytes(request.body.asBytes()))};
+                        json_bytes(data_of(request.key)), request.write_id, request.type,
+                        json_bytes(request.body.asBytes()))};
   const auto* type = service_.find(request.type);
   if (type == nullptr)
     throw std::invalid_argument{"the workload has a request type that the service does not handle"};
@@ -111,7 +109,7 @@ http_request understudy_system::to_http_request(const tracked_request& request) 
 tcp_request understudy_system::encode_request(std::size_t node,
                                               const tracked_request& request) const {
   const auto& address = combo_.uses_vip() ? vip_ : nodes_[node].client_address;
-  return {address, serialize_http(to_http_request(request), to_string(address))};
+  return http_over_tcp(address, to_http_request(request));
 }
 
 node_reply understudy_system::decode_reply(const tcp_client::tcp_response& raw) const {
@@ -138,11 +136,6 @@ node_reply understudy_system::decode_reply(const tcp_client::tcp_response& raw) 
 }
 
 // -- monitoring
-
-tcp_request understudy_system::get_request(std::size_t node, const std::string& path) const {
-  const auto& address = nodes_[node].client_address;
-  return {address, serialize_http(http_request{"GET", path, ""}, to_string(address))};
-}
 
 std::optional<std::size_t> understudy_system::index_of(std::string_view name) const {
   const auto it = std::ranges::find(nodes_, name, &node_layout::name);

@@ -25,18 +25,17 @@ class understudy_system final : public system_under_test {
   tcp_request encode_request(std::size_t node, const tracked_request& request) const override;
   node_reply decode_reply(const tcp_client::tcp_response& raw) const override;
   tcp_request status_request(std::size_t node) const override {
-    return get_request(node, "/api/v1/status");
+    return http_over_tcp(nodes_[node].client_address, {"GET", "/api/v1/status", ""});
   }
   std::optional<role_report> decode_status(std::size_t node, const std::string& raw) const override;
   tcp_request counters_request(std::size_t node) const override {
-    return get_request(node, "/metrics");
+    return http_over_tcp(nodes_[node].client_address, {"GET", "/metrics", ""});
   }
   counter_names counters() const override {
     return {{"understudy_link_sent_bytes_total"}, {"understudy_disk_syncs_total"}};
   }
 
  private:
-  tcp_request get_request(std::size_t node, const std::string& path) const;
   http_request to_http_request(const tracked_request& request) const;
   std::optional<std::size_t> index_of(std::string_view name) const;
 

@@ -1,5 +1,6 @@
 #include "actors/node/admin/json.hpp"
 #include "apps/lab/compare/real/baselines/baselines.hpp"
+#include "messages/text.hpp"
 #include "runtime/net/http/message.hpp"
 
 #include <capnp/message.h>
@@ -19,19 +20,15 @@ std::string member_url(const endpoint& address) {
   return "http://" + to_string(address);
 }
 
-kj::ArrayPtr<const kj::byte> as_bytes(std::string_view text) {
-  return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
-}
-
 /// Encodes `text` in base64, which etcd's JSON gateway requires for keys and values.
 std::string to_base64(std::string_view text) {
-  return kj::encodeBase64(as_bytes(text)).cStr();
+  return kj::encodeBase64(data_of(text)).cStr();
 }
 
 /// Returns the etcd key prefix for the write IDs of a record. Each write ID is a separate etcd key
 /// under the prefix.
 std::string write_ids_prefix(std::string_view key) {
-  return std::string{"mark/"} + kj::encodeHex(as_bytes(key)).cStr() + "/";
+  return std::string{"mark/"} + kj::encodeHex(data_of(key)).cStr() + "/";
 }
 
 std::string put_operation(std::string_view key, std::string_view value) {
@@ -54,7 +51,7 @@ std::string get_operation(std::string_view key) {
 
 void add_write_id(message::EtcdTransaction::Pair::Reader pair, write_id_set& to) {
   const auto key = kj::decodeBase64(pair.getKey());
-  const std::string_view text{reinterpret_cast<const char*>(key.begin()), key.size()};
+  const auto text = text_of(key.asPtr());
   if (!text.starts_with("mark/")) return;
   const auto number = text.substr(text.rfind('/') + 1);
   std::uint64_t write_id = 0;
@@ -104,11 +101,12 @@ class etcd final : public system_under_test {
     if (request.write_id == 0)
       operations += get_operation("record/" + request.key);
     else
-      operations += put_operation("record/" + request.key, bytes_of(request.body.asBytes()));
+      operations += put_operation("record/" + request.key, text_of(request.body.asBytes()));
     if (track_writes_ && request.write_id != 0)
       operations +=
           "," + put_operation(write_ids_prefix(request.key) + std::to_string(request.write_id), "");
-    return post(node, "/v3/kv/txn", R"({"success":[)" + operations + "]}");
+    return http_over_tcp(nodes_[node].client_address,
+                         {"POST", "/v3/kv/txn", R"({"success":[)" + operations + "]}"});
   }
 
   /// An error response counts as an unknown outcome, because etcd may already have proposed the
@@ -126,7 +124,7 @@ class etcd final : public system_under_test {
   }
 
   tcp_request status_request(std::size_t node) const override {
-    return post(node, "/v3/maintenance/status", "{}");
+    return http_over_tcp(nodes_[node].client_address, {"POST", "/v3/maintenance/status", "{}"});
   }
 
   std::optional<role_report> decode_status(std::size_t node,
@@ -140,8 +138,7 @@ class etcd final : public system_under_test {
   }
 
   tcp_request counters_request(std::size_t node) const override {
-    const auto& address = nodes_[node].client_address;
-    return {address, serialize_http(http_request{"GET", "/metrics", ""}, to_string(address))};
+    return http_over_tcp(nodes_[node].client_address, {"GET", "/metrics", ""});
   }
   counter_names counters() const override {
     return {{"etcd_network_peer_sent_bytes_total"},
@@ -150,11 +147,6 @@ class etcd final : public system_under_test {
   }
 
  private:
-  tcp_request post(std::size_t node, const std::string& path, const std::string& body) const {
-    const auto& address = nodes_[node].client_address;
-    return {address, serialize_http(http_request{"POST", path, body}, to_string(address))};
-  }
-
   std::string program_;
   bool track_writes_;
   std::vector<node_layout> nodes_;

@@ -1,5 +1,7 @@
 #include "apps/lab/compare/real/baselines/resp.hpp"
 
+#include <fmt/format.h>
+
 #include <charconv>
 #include <optional>
 #include <utility>
@@ -60,12 +62,8 @@ std::optional<resp_reply> parse_reply(std::string_view& input) {
 }  // namespace
 
 std::string resp_command(const std::vector<std::string_view>& args) {
-  auto text = "*" + std::to_string(args.size()) + "\r\n";
-  for (const auto word : args) {
-    text += "$" + std::to_string(word.size()) + "\r\n";
-    text += word;
-    text += "\r\n";
-  }
+  auto text = fmt::format("*{}\r\n", args.size());
+  for (const auto word : args) text += fmt::format("${}\r\n{}\r\n", word.size(), word);
   return text;
 }
 

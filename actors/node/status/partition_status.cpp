@@ -118,19 +118,18 @@ std::string replica_unready_reason(const std::string& name, service_status::Read
   const std::string reason = status.getReason();
   const bool has_leader = status.getLeader().size() > 0;
   switch (status.getRole()) {
-    using enum message::Role;
-    case ACTIVE:
-    case PASSIVE: return {};  // These roles need no leader.
-    case REMOVED:
-    case REJECTING: return name + ": " + reason;
-    case CANDIDATE:  // A candidate is not ready even if a leader is known.
+    case message::Role::ACTIVE:
+    case message::Role::PASSIVE: return {};  // These roles need no leader.
+    case message::Role::REMOVED:
+    case message::Role::REJECTING: return name + ": " + reason;
+    case message::Role::CANDIDATE:  // A candidate is not ready even if a leader is known.
       if (has_leader) break;
       [[fallthrough]];
-    case LEADER:
-    case FOLLOWER:
-    case WITNESS:
-    case REPLICA:
-    case PROXY:
+    case message::Role::LEADER:
+    case message::Role::FOLLOWER:
+    case message::Role::WITNESS:
+    case message::Role::REPLICA:
+    case message::Role::PROXY:
       return has_leader ? "" : name + ": " + (reason.empty() ? "no leader is known" : reason);
     default: break;
   }

@@ -209,7 +209,7 @@ typed_handler forwarding_handler(follower_actor* self) {
 
 /// Serves or forwards a batch of client requests. A replica that was removed from the group rejects
 /// all local requests, because a removed replica no longer learns of leader changes.
-void handle_submit(follower_actor* self, const frame& f, const sender& from) {
+void serve_or_forward(follower_actor* self, const frame& f, const sender& from) {
   if (from.node == self->node().id && self->is_removed())
     return follower_reads::reject(self, f, from, message::Reason::NO_LEADER, self->removed_text());
   const bool has_records = !self->store().recovery.witness;
@@ -292,7 +292,7 @@ caf::behavior follower(follower_actor* self) {
       on<message::TimeoutNow>(std::bind_front(handle_timeout_now, self)),
       on<message::SnapshotChunk>(std::bind_front(handle_snapshot_chunk, self)),
       on<message::Admitted>(std::bind_front(handle_admitted, self)),
-      on_frame<message::SubmitBatch>(std::bind_front(handle_submit, self)),
+      on_frame<message::SubmitBatch>(std::bind_front(serve_or_forward, self)),
       on<message::ReadIndexReply>(std::bind_front(handle_read_index_reply, self)),
       forwarding_handler<message::OpenSession>(self),
       forwarding_handler<message::ConfChangeRequest>(self),

@@ -4,9 +4,9 @@
 #
 # The script starts three kv nodes on loopback, stops the third node, and loads records until the
 # other nodes have compacted the entries that the third node lacks. The script then starts the third
-# node (the receiver) and polls its /healthz every 50 ms until the receiver has all records. Finally
-# the script restarts the receiver, to measure the memory that the same records take without a
-# transfer. The script stops the processes that it started, and removes its directory under TMPDIR.
+# node (the receiver) and polls its /healthz every 50 ms until the receiver has all records. The
+# reference for the receiver's memory is the second node, which has received the same records without
+# a snapshot. The script stops the processes that it started, and removes its directory under TMPDIR.
 #
 # Usage: tests/bench/kv/multi_writer_catch_up.sh build/bin [MIB=1024] [PATTERN=leader-leader] [RECORD=1024]
 # MIB is the size of all keys and values. PATTERN is leader-leader or leaderless. RECORD is the size
@@ -79,12 +79,7 @@ peak=$(memory_kib 3 VmHWM)
 grep "installed a snapshot" "$work/n3.log" || fail "n3 caught up from the log, not by a snapshot"
 [ "$(redis-cli -p 7503 DBSIZE)" = "$records" ] || fail "DBSIZE at n3 is not $records"
 
-stop 3
-start 3
-wait_until has_all_records 3
-wait_until is_ready 3
-sleep 2 # The allocator returns the memory that the start has freed.
-reference=$(memory_kib 3 VmRSS)
+reference=$(memory_kib 2 VmRSS)
 
 awk -v pattern="$pattern" -v started="$started" -v ended="$ended" -v records="$records" -v raw=$((records * record_bytes / 1024)) \
     -v empty="$empty" -v peak="$peak" -v reference="$reference" '
@@ -93,7 +88,7 @@ awk -v pattern="$pattern" -v started="$started" -v ended="$ended" -v records="$r
     printf "%s: caught up with %d records in %.1f s\n", pattern, records, ended - started
     printf "keys and values:       %7.1f MiB\n", raw / 1024
     printf "RSS of an empty node:  %7.1f MiB\n", empty / 1024
-    printf "RSS after a restart:   %7.1f MiB\n", reference / 1024
-    printf "peak RSS of receiver:  %7.1f MiB = %.2f x RSS after a restart = %.2f x keys and values\n", peak / 1024, peak / reference, peak / raw
+    printf "RSS of a peer:         %7.1f MiB\n", reference / 1024
+    printf "peak RSS of receiver:  %7.1f MiB = %.2f x RSS of a peer = %.2f x keys and values\n", peak / 1024, peak / reference, peak / raw
     printf "/healthz: %d of %d polls failed, the slowest took %.0f ms\n", failed, NR, slowest * 1000
   }' "$work/polls"

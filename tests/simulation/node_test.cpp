@@ -199,7 +199,7 @@ TEST(NodeMembers, AreKnownToEveryNodeSortedByName) {
   sim.add_node("client", toy::scripted_program({}), false);
   sim.node("a").start();
   std::vector<std::string> names;
-  for (const auto& member : sim.node("a").context()->nodes) names.push_back(member.name);
+  for (const auto& member : sim.node("a").context()->nodes()) names.push_back(member.name);
   EXPECT_EQ(names, (std::vector<std::string>{"a", "b", "c"}));
 }
 

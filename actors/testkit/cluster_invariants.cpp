@@ -20,7 +20,7 @@ constexpr duration check_interval_max = std::chrono::milliseconds{50};
 std::optional<std::string> cluster_invariants::check_replica(const std::string& node,
                                                              std::uint64_t start_count,
                                                              const inspectable& replica,
-                                                             duration time) {
+                                                             duration time, bool paused) {
   const auto view = replica.view();
   auto& group = group_of(view.service);
   auto& previous = replica_at(group, node);
@@ -39,6 +39,8 @@ std::optional<std::string> cluster_invariants::check_replica(const std::string& 
     previous.voters.assign(voters.begin(), voters.end());
   if (view.role == "leader")
     if (auto violation = check_leader(group, node, view)) return violation;
+  // A test client can cause checks on a paused node.
+  if (paused) previous.checked_at = time;
   if (auto violation = check_stale_leader(group, previous, view, time)) return violation;
   return view.commit_index > previous.commit
              ? check_entries(group, previous, replica, view.commit_index)

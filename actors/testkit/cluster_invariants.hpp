@@ -49,10 +49,12 @@ class cluster_invariants {
 
   /// @internal Checks `replica` after an event. `node` is the name of the replica's node,
   ///   `start_count` is the number of starts of that node, and `time` is the virtual time since the
-  ///   start of the run.
+  ///   start of the run. `paused` is true if the node is paused. A paused leader cannot step down,
+  ///   so the time of a pause does not count toward `stale_leader_max`.
   /// @returns a description of the violation, or nullopt if all invariants hold.
   std::optional<std::string> check_replica(const std::string& node, std::uint64_t start_count,
-                                           const inspectable& replica, duration time);
+                                           const inspectable& replica, duration time,
+                                           bool paused = false);
 
   /// Returns the leader of the highest epoch so far in the group `service`, or nullopt before the
   /// first election.

@@ -140,7 +140,8 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
       [this](sim::node& host, const inspectable& replica) -> std::optional<std::string> {
         if (violates_zero_priority(host.name(), replica))
           return host.name() + " has priority 0 and is " + std::string{replica.view().role};
-        return invariants_.check_replica(host.name(), host.start_count(), replica, sim_.now());
+        return invariants_.check_replica(host.name(), host.start_count(), replica, sim_.now(),
+                                         host.paused());
       });
   sim_.set_disk_loss_guard([this](const std::string& name) { return may_lose_disk(name); });
   // While no node leads, faults target the most recent leader.

@@ -105,6 +105,20 @@ TEST(ClusterInvariants, DetectADeposedLeaderThatDoesNotStepDown) {
               HasSubstr("leads epoch 1 while b leads epoch 2"));
 }
 
+TEST(ClusterInvariants, GiveAPausedLeaderTheFullGracePeriodAfterThePause) {
+  cluster_invariants checks{600ms};
+  fake_replica former, newer;
+  former.current.role = newer.current.role = "leader";
+  newer.current.epoch = {2};
+  ASSERT_EQ(checks.check_replica("a", 1, former, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("b", 1, newer, 0ms), std::nullopt);
+  for (auto at = 50ms; at <= 5000ms; at += 50ms)
+    ASSERT_EQ(checks.check_replica("a", 1, former, at, true), std::nullopt) << at.count();
+  for (auto at = 5050ms; at <= 5600ms; at += 50ms)
+    ASSERT_EQ(checks.check_replica("a", 1, former, at), std::nullopt) << at.count();
+  EXPECT_THAT(checks.check_replica("a", 1, former, 5650ms).value_or(""), HasSubstr("stale leader"));
+}
+
 // Replica a has committed one entry and replica b three entries. Then b restarts without the
 // entries, so no replica holds entries 2 and 3.
 TEST(ClusterInvariants, AfterQuorumLossForgetOnlyEntriesThatNoReplicaHolds) {

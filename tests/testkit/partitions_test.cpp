@@ -3,6 +3,7 @@
 #include <understudy/testing.hpp>
 
 #include "apps/counter/counter_service.hpp"
+#include "runtime/service/partition.hpp"
 
 #include <map>
 
@@ -107,6 +108,32 @@ TEST(Partitions, NodeCrashAffectsOnlyThePartitionsThatTheNodeLed) {
     EXPECT_EQ(cluster.latest_leadership(partition)->epoch, epoch) << partition;
   load.stop();
   cluster.run_liveness_phase();
+}
+
+// The client's requests make the simulator check the paused node's replicas, which cannot learn of
+// their successors.
+TEST(Partitions, PausedLeaderWithALocalClientIsNotReportedAsStale) {
+  simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions}, counter_service()};
+  ASSERT_TRUE(cluster.wait_for_leader());
+  cluster.advance(1s);
+  // One of the three nodes leads two of the four partitions. The client reads from one of the two.
+  std::map<std::string, std::vector<std::uint32_t>> led;
+  for (std::uint32_t i = 0; i < partitions; ++i) led[cluster.leader(i)].push_back(i);
+  const auto& [paused, led_partitions] =
+      *std::ranges::find_if(led, [](const auto& each) { return each.second.size() > 1; });
+  std::uint64_t counter = 0;
+  while (partition_of(name_of(counter), partitions) != led_partitions[0]) ++counter;
+  cluster.node(paused).pause();
+  // Only the first read of a client reaches the paused replica, so each read has its own client.
+  for (unsigned i = 0; i < 100; ++i) {
+    (void)cluster.client_at(paused, i).call<Get, Total>(
+        [&](Get::Builder get) { get.setName(name_of(counter)); });
+    cluster.advance(50ms);
+  }
+  EXPECT_NE(cluster.latest_leadership(led_partitions[1])->node, paused);
+  cluster.node(paused).resume();
+  cluster.advance(1s);
+  EXPECT_EQ(read(cluster, paused, name_of(counter)), 0);
 }
 
 // Under random faults, every acknowledged increment is counted exactly once in every partition.

@@ -4,6 +4,7 @@
 
 #include <caf/actor_system_config.hpp>
 #include <caf/atom.hpp>
+#include <caf/detail/test_actor_clock.hpp>
 #include <caf/io/middleman.hpp>
 #include <caf/mailbox_element.hpp>
 #include <caf/scheduled_actor.hpp>
@@ -31,9 +32,31 @@ std::unique_ptr<caf::actor_system_config> loop_config() {
   return config;
 }
 
+/// CAF's deterministic scheduler with a replaceable clock. CAF 0.17 asks the scheduler for the
+/// clock whenever an actor reads the time, sets a timer or cancels a timer.
+class stepped_scheduler final : public caf::scheduler::test_coordinator {
+ public:
+  using test_coordinator::test_coordinator;
+
+  /// Replaces the clock. Null selects the scheduler's own clock, which never advances.
+  void select_clock(caf::detail::test_actor_clock* selected) { selected_ = selected; }
+  caf::detail::test_actor_clock& clock() noexcept override {
+    return selected_ != nullptr ? *selected_ : test_coordinator::clock();
+  }
+
+ private:
+  caf::detail::test_actor_clock* selected_ = nullptr;
+};
+
+stepped_scheduler& scheduler_of(stepped_system& system) {
+  return static_cast<stepped_scheduler&>(system.actors().scheduler());
+}
+
 std::unique_ptr<caf::actor_system_config> stepped_config() {
   auto config = std::make_unique<caf::actor_system_config>();
   config->set("scheduler.policy", caf::atom("testing"));
+  config->module_factories.emplace_back(
+      [](caf::actor_system& system) { return new stepped_scheduler(system); });
   config->set("logger.verbosity", caf::atom("quiet"));
   return config;
 }
@@ -80,6 +103,44 @@ void stepped_system::deliver_now(const caf::actor& to, frame msg) {
 
 void stepped_system::deliver_now(const caf::actor& to, task msg) {
   handle_now(actors_->dummy_execution_unit(), to, std::move(msg));
+}
+
+class stepped_timers::process_clock final : public caf::detail::test_actor_clock {
+ public:
+  /// Empties the schedule before destroying the timers, because destroying a timer can terminate an
+  /// actor, which then calls this clock.
+  void cancel_all() override {
+    actor_lookup_.clear();
+    schedule_map dropped;
+    dropped.swap(schedule_);
+  }
+};
+
+stepped_timers::scope::scope(stepped_system& system, stepped_timers& timers, time_point now)
+    : system_(system) {
+  timers.clock_->current_time = now;
+  scheduler_of(system_).select_clock(timers.clock_.get());
+}
+
+stepped_timers::scope::~scope() {
+  scheduler_of(system_).select_clock(nullptr);
+}
+
+stepped_timers::stepped_timers() : clock_(std::make_unique<process_clock>()) {}
+
+stepped_timers::~stepped_timers() = default;
+
+std::optional<stepped_timers::time_point> stepped_timers::next_deadline() const {
+  if (clock_->schedule().empty()) return std::nullopt;
+  return clock_->schedule().begin()->first;
+}
+
+void stepped_timers::fire_due() {
+  clock_->trigger_expired_timeouts();
+}
+
+void stepped_timers::clear() {
+  clock_->cancel_all();
 }
 
 }  // namespace understudy

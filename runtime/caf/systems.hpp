@@ -9,7 +9,9 @@
 #include <caf/actor_system.hpp>
 #include <caf/fwd.hpp>
 
+#include <chrono>
 #include <memory>
+#include <optional>
 
 namespace understudy {
 
@@ -37,8 +39,8 @@ class loop_system {
   std::unique_ptr<caf::actor_system> actors_;
 };
 
-/// A deterministic actor system that runs actors only when the caller requests a step. CAF's clock
-/// does not advance, so CAF timeouts never fire.
+/// A deterministic actor system that runs actors only when the caller requests a step. CAF's timers
+/// fire only if the actors run within a `stepped_timers::scope`.
 class stepped_system {
  public:
   stepped_system();
@@ -64,6 +66,40 @@ class stepped_system {
   std::unique_ptr<caf::actor_system_config> config_;
   std::unique_ptr<caf::actor_system> actors_;
   caf::scheduler::test_coordinator* scheduler_;
+};
+
+/// CAF's clock and CAF's pending timers (delayed messages, request timeouts and behavior timeouts)
+/// for one of the simulated processes that share a stepped_system.
+class stepped_timers {
+ public:
+  using time_point = std::chrono::steady_clock::time_point;
+
+  /// Makes `timers` the clock of `system` for the lifetime of the scope. The clock reads `now`.
+  /// Scopes must not nest.
+  class scope {
+   public:
+    scope(stepped_system& system, stepped_timers& timers, time_point now);
+    ~scope();
+    scope(const scope&) = delete;
+    scope& operator=(const scope&) = delete;
+
+   private:
+    stepped_system& system_;
+  };
+
+  stepped_timers();
+  ~stepped_timers();
+
+  /// Returns the deadline of the earliest timer, or nullopt if no timer is pending.
+  std::optional<time_point> next_deadline() const;
+  /// Sends the messages of the timers that are due, in deadline order. Call within a scope.
+  void fire_due();
+  /// Drops all timers. An actor that only a timer kept alive terminates. Call within a scope.
+  void clear();
+
+ private:
+  class process_clock;
+  std::unique_ptr<process_clock> clock_;
 };
 
 }  // namespace understudy

@@ -3,6 +3,7 @@
 /// the next crash or stop. The process's simulated clock, disk, network and other I/O interfaces
 /// share this object, and do nothing once `alive` is false.
 
+#include "runtime/caf/systems.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/simulation/ports/sim_clock.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -11,6 +12,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,6 +32,10 @@ class incarnation {
   bool alive = true;
   time_point died_at{};
   clock_state* clock = nullptr;
+  /// The timers that the actors of this incarnation have set on CAF's clock.
+  stepped_timers caf_timers;
+  /// The virtual time of the earliest `caf_timer` event that is scheduled for `caf_timers`.
+  std::optional<duration> caf_wakeup;
 
   std::shared_ptr<disk_access> disk;
   std::shared_ptr<executor_port> executor;

@@ -254,6 +254,8 @@ void node::terminate(exit_kind kind) {
   });
   process->root = {};
   process->extra_actors.clear();
+  if (process->caf_timers.next_deadline())
+    world_.run_iteration(*process, [&] { process->caf_timers.clear(); });
   process->executor.reset();
   process->context.reset();
   if (kind == exit_kind::power_loss) disk_->lose_unsynced();

@@ -21,6 +21,9 @@ namespace {
 /// An iteration that runs this many actor jobs is treated as a livelock.
 constexpr std::size_t iteration_jobs_max = 1'000'000;
 
+/// A later CAF timer takes several wakeups, so that the virtual time of a wakeup cannot overflow.
+constexpr duration caf_wakeup_delay_max = std::chrono::hours{24};
+
 }  // namespace
 
 world::world(simulation_options options)
@@ -145,7 +148,8 @@ void world::dispatch(event e) {
 
 void world::dispatch_to_node(node& target, event& e) {
   auto* process = target.current_incarnation();
-  auto bound_to_incarnation = e.kind == event_kind::timer || e.kind == event_kind::disk_job;
+  auto bound_to_incarnation = e.kind == event_kind::timer || e.kind == event_kind::caf_timer ||
+                              e.kind == event_kind::disk_job;
   if (bound_to_incarnation && (process == nullptr || process->start_count != e.start_count)) return;
   if (target.paused()) return target.defer(std::move(e));
   switch (e.kind) {
@@ -153,6 +157,7 @@ void world::dispatch_to_node(node& target, event& e) {
     case event_kind::damaged_frame:
       return network_.on_arrival(e.from, e.to, std::move(e.payload), true);
     case event_kind::timer: return fire_timer(target, e);
+    case event_kind::caf_timer: return fire_caf_timers(target, *process);
     case event_kind::disk_job:
       return target.run_iteration([&] { process->executor->finish_job(e.from); });
     case event_kind::call: return;
@@ -168,6 +173,30 @@ void world::fire_timer(node& target, event& e) {
   }
   target.run_iteration(
       [&] { deliver(*target.current_incarnation(), e.receiver, std::move(e.work)); });
+}
+
+/// Schedules an event for the earliest CAF timer of `process`, unless an event is already scheduled
+/// for that time or earlier. A process without CAF timers causes no events.
+void world::schedule_caf_wakeup(incarnation& process) {
+  const auto deadline = process.caf_timers.next_deadline();
+  if (!deadline || !process.alive) return;
+  const auto local_now = process.clock->now();
+  const auto local_delay =
+      std::clamp<time_point>(*deadline, local_now, local_now + caf_wakeup_delay_max) - local_now;
+  const auto wakeup = now_ + process.clock->virtual_delay(local_delay);
+  if (process.caf_wakeup && *process.caf_wakeup <= wakeup) return;
+  process.caf_wakeup = wakeup;
+  queue_.push(wakeup, {.kind = event_kind::caf_timer,
+                       .to = process.node_index,
+                       .start_count = process.start_count});
+}
+
+/// Fires the CAF timers that are due. The iteration then schedules the next wakeup.
+void world::fire_caf_timers(node& target, incarnation& process) {
+  // Ignore an event that an earlier wakeup has superseded.
+  if (!process.caf_wakeup || *process.caf_wakeup > now_) return;
+  process.caf_wakeup.reset();
+  target.run_iteration([&] { process.caf_timers.fire_due(); });
 }
 
 void world::hash_event(const event& e) {
@@ -224,12 +253,14 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
   }
   in_iteration_ = true;
   const coverage_scope coverage_guard{coverage_};
+  const stepped_timers::scope clock_guard{system_, process.caf_timers, process.clock->now()};
   const auto actors_before = static_cast<std::int64_t>(system().registry().running());
   // Otherwise CAF calls into the logger for every message.
   caf::logger::set_current_actor_system(nullptr);
   f();
   const auto jobs = run_actors(process);
   process.live_actors += static_cast<std::int64_t>(system().registry().running()) - actors_before;
+  schedule_caf_wakeup(process);
   in_iteration_ = false;
   if (jobs >= iteration_jobs_max)
     fail("the actors of " + process.name + " never become idle (livelock)");

@@ -5,8 +5,8 @@
 /// The event loop pops the next event, advances the virtual time, dispatches the event, runs the
 /// actors until all actors are idle, and then runs the checks. The simulated clock, disk and
 /// network of a node reach this class through an `incarnation` object, which represents one process
-/// of the node. They do nothing after that process has ended. CAF's own clock never advances, so
-/// CAF's timeouts are not used.
+/// of the node. They do nothing after that process has ended. While the actors of a node run,
+/// CAF's own clock reads that node's clock.
 
 #include "runtime/caf/systems.hpp"
 #include "runtime/coverage.hpp"
@@ -114,6 +114,8 @@ class world {
   void dispatch(event e);
   void dispatch_to_node(node& target, event& e);
   void fire_timer(node& target, event& e);
+  void schedule_caf_wakeup(incarnation& process);
+  void fire_caf_timers(node& target, incarnation& process);
   void hash_event(const event& e);
   void run_checks();
 

@@ -11,6 +11,8 @@ const percent = (part, all) => all ? 100 * part / all : 0;
 const short = value => value >= 100 ? value.toFixed(0) : value >= 10 ? value.toFixed(1) : value.toFixed(2);
 const count = value => Math.round(value).toLocaleString('en');
 const plural = (count, one, many) => `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
+// Returns the median latency of all answered requests. Only the latency table splits by phase.
+const medianOf = f => f.latency[0][0];
 
 // -- overview
 
@@ -19,7 +21,7 @@ const plural = (count, one, many) => `${count.toLocaleString('en')} ${count === 
 function verdict() {
   const all = seen.rows.filter(row => row.stateful);
   if (all.length < 2) return '';
-  const answered = row => percent(row.all.answered, row.all.requests), median = row => row.all.latency[1][0] || row.all.latency[0][0];
+  const answered = row => percent(row.all.answered, row.all.requests), median = row => medianOf(row.all);
   const best = (rows, value) => rows.reduce((most, row) => value(row) > value(most) ? row : most);
   const harm = ({all: f}) => [f.lost && `${plural(f.lost, 'acknowledged write was', 'acknowledged writes were')} lost`,
     f.stale && `${percent(f.stale, f.reads) < 0.01 ? 'some' : short(percent(f.stale, f.reads)) + ' % of'} reads were stale`].filter(Boolean).join(', and ');
@@ -39,7 +41,7 @@ const glances = [
   ['unanswered requests', '%', f => 100 - percent(f.answered, f.requests), 'harm'],
   ['acknowledged writes lost', '', f => f.lost, 'harm', true],
   ['stale reads', '%', f => percent(f.stale, f.reads), 'harm', true],
-  ['median latency', 'ms', f => f.latency[1][0] || f.latency[0][0], 'price'],
+  ['median latency', 'ms', medianOf, 'price'],
 ];
 
 function glanceTable() {
@@ -72,7 +74,7 @@ const gains = [
     {name: 'duplicated', unit: 'writes', value: f => f.duplicated, show: v => v, shade: 'harm', records: true},
     {name: 'conflicts', unit: 'writes', value: f => f.conflicts, show: v => v, shade: 'harm', records: true}]],
   ['Cost', [
-    {name: 'latency', unit: 'ms, p50', label: 'p50, ms', value: f => f.latency[0][0], shade: 'price'},
+    {name: 'latency', unit: 'ms, p50', label: 'p50, ms', value: medianOf, shade: 'price'},
     {name: '', unit: 'p99', label: 'p99, ms', value: f => f.latency[0][1], shade: 'price'},
     {name: 'sent per write', unit: 'bytes', value: (f, row) => row.cost.sent, show: count, shade: 'price'},
     {name: 'disk syncs', unit: 'per write', value: (f, row) => row.cost.syncs, shade: 'price', measured: true},
@@ -139,10 +141,13 @@ function latencyTable() {
 
 const answerKinds = [['done', 'answered'], ['slow', `after more than ${seen.latencyTarget} ms`], ['rejected', 'rejected (not executed)'],
                      ['unknown', 'unknown (possibly executed)']];
-const roles = ['leader', 'follower', 'candidate', 'hung', 'down'];
+// Each role has a colour of the same name in page.css. 'other' covers the states in which a replica
+// does not serve requests, such as recovering and catching up.
+const roles = ['leader', 'follower', 'candidate', 'replica', 'active', 'passive', 'hung', 'down', 'other'];
 // Maps further role names to the roles in the legend. A killed process that has not exited yet
 // accepts connections but never replies, so the timeline shows the process as hung.
-const sameRole = {replica: 'follower', ready: 'follower', active: 'follower', killed: 'hung'};
+const sameRole = {ready: 'active', killed: 'hung'};
+const roleOf = name => sameRole[name] || (roles.includes(name) ? name : 'other');
 const box = (x, y, width, height, fill) =>
   `<rect x="${x.toFixed(1)}" y="${y.toFixed(1)}" width="${Math.max(0.6, width).toFixed(1)}" height="${height.toFixed(1)}" fill="${fill}"/>`;
 const block = (name, fill) => `<span><i style="background:${fill}"></i>${name}</span>`;
@@ -167,8 +172,7 @@ function layout(run, plan, width) {
 function drawNodes(run, at) {
   const lanes = run.names.map((name, i) => `<text x="0" y="${at.top + i * (at.lane + 2) + 10}">node ${escaped(name)}</text>`);
   const spans = run.nodes.map(([node, what, from, to]) => {
-    const [said, cut] = what.split(', '), role = sameRole[said] || said, y = at.top + node * (at.lane + 2);
-    const fill = roles.includes(role) ? `var(--${role})` : ['bootstrap', 'recovering', 'ending'].includes(role) ? 'var(--other)' : 'var(--follower)';
+    const [said, cut] = what.split(', '), fill = `var(--${roleOf(said)})`, y = at.top + node * (at.lane + 2);
     return box(at.x(from), y, at.x(to) - at.x(from), at.lane, fill) + (cut ? box(at.x(from), y, at.x(to) - at.x(from), at.lane, 'url(#cut)') : '');
   });
   return lanes.join('') + spans.join('');

@@ -35,6 +35,11 @@ class Gateway : public testing::Test {
   }
 
   understudy::call_outcome execute(const std::vector<std::string>& command) {
+    return start(command).get();
+  }
+  void request_stop() { caf::anon_send_exit(gateway_, caf::exit_reason::user_shutdown); }
+
+  std::future<understudy::call_outcome> start(const std::vector<std::string>& command) {
     auto body = std::make_shared<capnp::MallocMessageBuilder>();
     auto into = body->initRoot<Command>().initArguments(static_cast<unsigned>(command.size()));
     for (unsigned i = 0; i < command.size(); ++i) into.set(i, as_data(command[i]));
@@ -45,7 +50,7 @@ class Gateway : public testing::Test {
                          capnp::typeId<Command>(), body, [promise](understudy::call_outcome o) {
                            promise->set_value(std::move(o));
                          }}}});
-    return outcome.get();
+    return outcome;
   }
 
   std::shared_ptr<replica_script> script_ = std::make_shared<replica_script>();
@@ -86,6 +91,12 @@ TEST_F(Gateway, SplitsKeysCommandIntoManyRequests) {
                                       understudy::record_reader_options()};
   EXPECT_EQ(reply.getRoot<Reply>().getArray().size(), count);
   EXPECT_GE(script_->batches().size() - before, count / understudy::scan_budget::default_steps);
+}
+
+TEST_F(Gateway, CompletesSubmittedRequestsDuringAGracefulShutdown) {
+  auto submitted = start({"SET", "k", "v"});
+  request_stop();
+  EXPECT_EQ(submitted.get().kind, understudy::outcome_kind::done);
 }
 
 TEST_F(Gateway, ReportsTheReasonWhenAScanRequestIsRejected) {

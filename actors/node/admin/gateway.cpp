@@ -13,6 +13,7 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t gateway_pending_max = 10'000;
+constexpr duration gateway_drain_timeout = std::chrono::seconds{1};
 
 class gateway final : public node_actor {
  public:
@@ -20,15 +21,22 @@ class gateway final : public node_actor {
           partitioning partitions)
       : node_actor(config, std::move(node)),
         options_(std::move(settings)),
-        partitions_(std::move(partitions)) {}
+        partitions_(std::move(partitions)) {
+    set_stop_handler([this] {
+      after(gateway_drain_timeout, [this] { quit(); });
+      quit_if_drained();
+    });
+  }
 
   const char* name() const override { return "gateway"; }
 
   caf::behavior make_behavior() override {
     register_as(gateway_key(options_.service));
-    client_ = partitioned_client::make(
-        shared_node(), handle(), key(), options_, partitions_.count,
-        [this](request_sequence sequence, const outcome& o) { on_outcome(sequence, o); });
+    client_ = partitioned_client::make(shared_node(), handle(), key(), options_, partitions_.count,
+                                       [this](request_sequence sequence, const outcome& o) {
+                                         on_outcome(sequence, o);
+                                         quit_if_drained();
+                                       });
     return serve(dispatch_table{client_->handlers()},
                  {[this](const execute_batch& batch) { execute(batch); }});
   }
@@ -59,7 +67,23 @@ class gateway final : public node_actor {
     return a == b && a.idempotency_key == 0 && a.if_match == 0;
   }
 
+  /// Ends a graceful shutdown once all requests have their outcome. The tasks that the callbacks
+  /// have posted run first.
+  void quit_if_drained() {
+    if (is_stopping() && handlers_.empty()) defer([this] { quit(); });
+  }
+
   void execute(const execute_batch& batch) {
+    if (is_stopping()) {
+      for (const auto& request : batch.requests)
+        request.callback({outcome_kind::rejected,
+                          message::Reason::STOPPING,
+                          "the node is shutting down",
+                          {},
+                          {},
+                          {}});
+      return;
+    }
     std::vector<const execute_request*> group;
     for (const auto& request : batch.requests) {
       if (start_pagination(request)) continue;

@@ -6,7 +6,8 @@
 /// execute_batch to the gateway. The gateway submits the requests through a partitioned_client,
 /// which finds the responsible partitions. A request's callback runs in the gateway's context. If
 /// the gateway exits first, the callback is destroyed without being called, and the outcome is
-/// unknown.
+/// unknown. On a graceful shutdown, the gateway rejects new requests, and waits up to one second
+/// for the outcomes of the submitted requests.
 
 #include <understudy/client.hpp>
 #include <understudy/service.hpp>

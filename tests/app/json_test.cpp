@@ -54,6 +54,8 @@ TEST(Json, RejectsIntegersThatCannotBeRepresentedExactly) {
   const std::string wanted = "signed: must be an integer (beyond 2^53 in double quotes), is ";
   EXPECT_EQ(parsed{R"({"signed":1.5})"}.error(), wanted + "1.5");
   EXPECT_EQ(parsed{R"({"signed":1e300})"}.error(), wanted + "1e300");
+  EXPECT_FALSE(parsed{R"({"signed":9007199254740993})"}.outcome) << "would be rounded to 2^53";
+  EXPECT_TRUE(parsed{R"({"signed":9007199254740991})"}.outcome);
   EXPECT_EQ(parsed{R"({"signed":"12x"})"}.error(), wanted + "\"12x\"");
   EXPECT_EQ(parsed{R"({"unsigned":-1})"}.error(),
             "unsigned: must be an integer of at least 0 (beyond 2^53 in double quotes), is -1");

@@ -90,6 +90,13 @@ TEST_F(RequestParsing, ReadsChunks) {
   EXPECT_EQ(got.body, "abc0123456789");
 }
 
+// See CVE-2025-22871.
+TEST_F(RequestParsing, RejectsChunkLinesWithoutCarriageReturn) {
+  const std::string head = "POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
+  EXPECT_EQ(rejection_status(head + "3;x\nabc\r\n0\r\n\r\n"), 400);
+  EXPECT_EQ(rejection_status(head + "3\r\nabc\n0\r\n\r\n"), 400);
+}
+
 TEST_F(RequestParsing, AcceptsChunkedBodiesUpToTheSizeLimit) {
   std::string small = "POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
   for (std::size_t i = 0; i < http_body_max / 16; ++i) small += "10\r\n0123456789abcdef\r\n";

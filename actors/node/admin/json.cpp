@@ -19,7 +19,8 @@ namespace {
 using capnp::JsonCodec;
 using capnp::JsonValue;
 
-constexpr double exact_integer_max = 9007199254740992.0;  // 2^53
+/// 2^53. From this magnitude on, a JSON number may have been rounded from a different integer.
+constexpr double exact_integer_limit = 9007199254740992.0;
 
 // JsonValue stores numbers only as doubles. To keep all 64 bits, the encoder stores the digits as
 // the function name of a `call` value (an extension of JSON), and write_json() prints that name
@@ -46,7 +47,7 @@ class integer_handler final : public JsonCodec::Handler<Integer> {
     KJ_REQUIRE(input.isNumber(), "must be an integer");
     auto number = input.getNumber();
     KJ_REQUIRE(std::trunc(number) == number, "must be an integer", number);
-    KJ_REQUIRE(std::abs(number) <= exact_integer_max, "write integers beyond 2^53 as strings",
+    KJ_REQUIRE(std::abs(number) < exact_integer_limit, "write integers beyond 2^53 as strings",
                number);
     KJ_REQUIRE(number >= 0 || std::numeric_limits<Integer>::is_signed, "must not be negative",
                number);

@@ -65,12 +65,16 @@ bool request_filter::step(std::string_view& rest) {
     if (request_.missing == 0) next = next == part::body ? part::end : part::chunk_end;
     return request_.missing == 0;
   }
-  // A line ends with LF. The CR before the LF is optional (RFC 9112, 2.2).
+  // A line ends with LF. In the headers, the CR before the LF is optional (RFC 9112, 2.2).
   auto line = rest.substr(0, rest.find('\n'));
   if (request_.lines_size + line.size() > head_max)
     reject(431, "the request line and the headers exceed 16 KiB");
   const auto size = line.size() + 1;
-  if (line.ends_with('\r')) line.remove_suffix(1);
+  const bool frames_chunk = next == part::chunk_size || next == part::chunk_end;
+  if (line.ends_with('\r'))
+    line.remove_suffix(1);
+  else if (frames_chunk && size <= rest.size())  // A proxy may disagree about such a line's end.
+    reject(400, "a line of a chunked body does not end with CRLF");
   // Do not wait for the end of the line, because a TLS client sends no line and waits.
   if (next == part::request_line && !line.empty() && is_control_character(line.front()))
     reject(400, "the request line is not valid HTTP/1.1");

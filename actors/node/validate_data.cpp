@@ -42,6 +42,10 @@ status validate_data_directory(const cluster_config& config, disk& data) {
     auto valid = validate_service_data(service, data);
     if (valid && service.replication == replication_pattern::leaderless)
       valid = claim_placement(config, service, data);
+    if (!valid && valid.error().code == errc::corrupted)
+      return failure{errc::corrupted,
+                     data.real_path("") + ": " + valid.error().text +
+                         "; copy this file from another node, or empty only this data directory"};
     if (!valid) return failure{valid.error().code, config.file + ": " + valid.error().text};
   }
   return done{};

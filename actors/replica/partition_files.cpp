@@ -3,6 +3,7 @@
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/manifest.hpp"
 
+#include <algorithm>
 #include <optional>
 
 namespace understudy {
@@ -48,6 +49,12 @@ result<std::uint32_t> stored_partition_count(disk& storage, const std::string& d
   auto stored = read_count(storage, directory);
   if (!stored) return stored.error();
   if (*stored) return **stored;
+  auto partitions = storage.list(partitions_directory(directory));
+  if (!partitions) return partitions.error();
+  if (std::ranges::any_of(*partitions,
+                          [](const auto& name) { return !name.starts_with("MANIFEST"); }))
+    return failure{errc::corrupted, manifest_path(partitions_directory(directory)) +
+                                        ": is missing, although the directory holds partitions"};
   auto has_manifest = exists(storage, manifest_path(directory));
   if (!has_manifest) return has_manifest.error();
   auto log = storage.list(directory + "/log");

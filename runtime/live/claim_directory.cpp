@@ -43,7 +43,7 @@ status claim_directory(live_disk& storage, const std::string& cluster, const std
   auto names = storage.list("");
   if (!names) return names.error();
   if (!std::all_of(names->begin(), names->end(), is_ignorable_file))
-    return wrong_owner_error(storage, "holds other files", requester);
+    return wrong_owner_error(storage, "holds other files but no MANIFEST", requester);
   return write_manifest(storage, manifest_path(""), [&](message::Manifest::Builder content) {
     auto owner = content.initOwner();
     owner.setCluster(cluster);

@@ -53,6 +53,14 @@ TEST_F(PartitionFiles, PersistPartitionCount) {
   EXPECT_EQ(partition_count_error(8), "");
 }
 
+// Otherwise a node with `partitions = 1` would serve an empty store beside the existing data.
+TEST_F(PartitionFiles, ReportMissingManifestBesidePartitions) {
+  ASSERT_TRUE(disk_->make_directory("kv/partitions/0/log"));
+  for (const auto count : {1u, 2u})
+    EXPECT_EQ(partition_count_error(count),
+              "kv/partitions/MANIFEST: is missing, although the directory holds partitions");
+}
+
 TEST_F(PartitionFiles, RejectPartitioningOfSinglePartitionData) {
   ASSERT_TRUE(disk_->make_directory("kv"));
   write("kv/MANIFEST", "x");

@@ -116,7 +116,7 @@ class replica final : public node_actor {
 
   void on_opened() {
     start_inspection(core_->inspection());
-    if (core_->local_store().is_copied() && is_initialized())
+    if (core_->local_store().log().is_copied() && is_initialized())
       distrust_disk("the log files are copies");
   }
 

@@ -120,11 +120,11 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
     open_->fetcher.on_durable();
     notify();
   };
-  (*opened)->attach(self_.handle(),
-                    {on_durable, [this](const failure& reason) { self_.fail(reason.text); }});
   open_ = std::make_unique<components>(*this, std::move(*opened));
+  open_->data->attach(self_.handle(),
+                      {on_durable, [this](const failure& reason) { self_.fail(reason.text); }},
+                      &open_->feed);
   for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
-  open_->data->report_to(open_->feed);
   enter(replica_phase::catching_up);
   events_.on_opened();
   tick();

@@ -39,7 +39,7 @@ using plan_ptr = std::shared_ptr<node_plan>;
 /// Returns a start function that calls `spawn` with the actor system and with copies of `args`.
 template <class Spawn, class... Args>
 auto start_with(Spawn spawn, Args... args) {
-  return [=](caf::actor_system& system) { return spawn(system, args...); };
+  return [spawn, args...](caf::actor_system& system) { return spawn(system, args...); };
 }
 
 child_spec address_child(const node_ptr& node, const plan_ptr& plan,

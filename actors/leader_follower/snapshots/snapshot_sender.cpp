@@ -50,7 +50,10 @@ snapshot_upload::source file_source(leader_actor* self, const snapshot_info& inf
       [self, info, files = manager.files(), bytes_max = self->group().limits.snapshot_chunk_bytes](
           std::uint64_t offset, snapshot_upload::chunk_callback callback) {
         self->run_job(
-            lane::bulk, [=] { return read_file_chunk(*files, info, offset, bytes_max); },
+            lane::bulk,
+            [files, info, offset, bytes_max] {
+              return read_file_chunk(*files, info, offset, bytes_max);
+            },
             std::move(callback));
       };
 }

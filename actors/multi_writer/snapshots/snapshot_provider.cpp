@@ -24,6 +24,10 @@ void snapshot_provider::handle_request(message::SnapshotRequest::Reader request,
       applied->covers(current.stream->receiver_vector()))
     return;
 
+  self_.node().ports.log->write(severity::event,
+                                self_.node().name + " sends " + self_.node().name_of(from) +
+                                    " a snapshot of " + group_.name() +
+                                    ": the missing entries were already compacted");
   const snapshot_id id{{}, {}, self_.node().ports.random->next()};
   current.stream = std::make_shared<snapshot_stream>(store_, group_.limits, id, *applied);
   compactor_.pin(current.stream->first_needed());

@@ -15,13 +15,14 @@ constexpr epoch only_epoch{1};
 }  // namespace
 
 entry_log::entry_log(std::unique_ptr<change_log> changes, log_directory directory,
-                     const crdt::version_vector& applied)
+                     const crdt::version_vector& applied, bool is_copied)
     : changes_(std::move(changes)),
       directory_(std::move(directory)),
       applied_(applied),
       durable_vector_(applied),
       durable_index_(changes_->last_index()),
-      appended_bytes_(directory_.bytes_not_covered_by({}) + directory_.abandoned_bytes()) {
+      appended_bytes_(directory_.bytes_not_covered_by({}) + directory_.abandoned_bytes()),
+      is_copied_(is_copied) {
   directory_.skip_to(applied);
 }
 

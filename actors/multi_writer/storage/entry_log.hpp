@@ -30,7 +30,7 @@ class entry_log {
   /// Adopts a log whose records have been replayed. `directory` indexes all records of `changes`.
   /// `applied` is the replica's vector of applied entries, which must outlive this object.
   entry_log(std::unique_ptr<change_log> changes, log_directory directory,
-            const crdt::version_vector& applied);
+            const crdt::version_vector& applied, bool is_copied);
 
   /// Starts disk I/O. The callbacks run in the actor `owner`.
   void attach(caf::actor owner, callbacks handlers);
@@ -40,6 +40,8 @@ class entry_log {
   const log_directory& directory() const { return directory_; }
   log_index last_index() const { return changes_->last_index(); }
   log_index next_index() const { return last_index().next(); }
+  /// Returns true if the log's files are copies, which may be older than the original files.
+  bool is_copied() const { return is_copied_; }
   bool is_full() const { return changes_->is_full(); }
   /// Returns the applied entries that would survive a crash.
   const crdt::version_vector& durable_vector() const { return durable_vector_; }
@@ -86,6 +88,7 @@ class entry_log {
   std::map<log_index, crdt::version_vector> pending_installs_;
   std::uint64_t install_count_ = 0;
   std::uint64_t appended_bytes_;
+  bool is_copied_;
   bool uninitializing_ = false;
 };
 

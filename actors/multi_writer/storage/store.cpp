@@ -48,7 +48,6 @@ status store::recover(const ports& node_ports, const group& replica_group) {
   if (!changes) return changes.error();
   const auto copied = is_log_copied(*node_ports.disk, replica_group.directory);
   if (!copied) return copied.error();
-  is_copied_ = *copied;
   snapshot_files_ = acquire_directory(node_ports.disk, replica_group.snapshot_directory());
   auto journal =
       loss_journal::open(node_ports, replica_group.losses_directory(), limits_.loss_journal_bytes);
@@ -62,7 +61,7 @@ status store::recover(const ports& node_ports, const group& replica_group) {
   auto directory =
       log_replayer{records_, requests_, resolved_vector_, unresolved_keys_}.recover(**changes);
   if (!directory) return directory.error();
-  log_.emplace(std::move(*changes), std::move(*directory), records_.applied());
+  log_.emplace(std::move(*changes), std::move(*directory), records_.applied(), *copied);
   reset_after_merge();
   return done{};
 }
@@ -77,18 +76,15 @@ void store::reset_after_merge() {
   changed_at_.fill(baseline_index_);
 }
 
-void store::attach(caf::actor owner, entry_log::callbacks handlers) {
+void store::attach(caf::actor owner, entry_log::callbacks handlers, change_feed* feed) {
   on_failure_ = handlers.on_failure;
   losses_->attach(owner, [](const loss_journal&) {});
   log_->attach(std::move(owner), std::move(handlers));
+  feed_ = feed;
+  if (feed_ != nullptr) feed_->resume();
 }
 
 // -- Change feed
-
-void store::report_to(change_feed& feed) {
-  feed_ = &feed;
-  feed.resume();
-}
 
 /// Reports the values that a read returns after `applied`, which may be those of a concurrent write
 /// that wins. A clear spares concurrent writes, and is therefore reported as a reset.

@@ -33,11 +33,9 @@ class store {
   /// the local node. Errors: corrupted (after two attempts), newer_format, and disk errors.
   static result<std::unique_ptr<store>> open(const ports& node_ports, const std::string& node,
                                              const group& replica_group);
-  /// Starts disk I/O. The callbacks run in the actor `owner`.
-  void attach(caf::actor owner, entry_log::callbacks handlers);
-
-  /// Starts to report the applied changes to `feed`, which must outlive the store's last change.
-  void report_to(change_feed& feed);
+  /// Starts disk I/O. The callbacks run in the actor `owner`. If `feed` is not null, the store
+  /// reports the applied changes to `feed`, which must outlive the last change.
+  void attach(caf::actor owner, entry_log::callbacks handlers, change_feed* feed = nullptr);
 
   const crdt::record_store& records() const { return records_; }
   const entry_log& log() const { return *log_; }
@@ -45,8 +43,6 @@ class store {
   loss_journal& losses() { return *losses_; }
   executed_requests& requests() { return requests_; }
   crdt::hybrid_clock& clock() { return clock_; }
-  /// Returns true if the log's files are copies, which may be older than the original files.
-  bool is_copied() const { return is_copied_; }
   /// Returns true if `bytes` fit on the disk in addition to the pending batch.
   bool has_room(std::size_t bytes) const {
     return log_->changes().has_room(bytes + (batch_ ? batch_->size() : 0));
@@ -130,7 +126,6 @@ class store {
   executed_requests requests_;
   std::optional<entry_log> log_;
   std::unique_ptr<loss_journal> losses_;
-  bool is_copied_ = false;
   std::set<std::string> unresolved_keys_;
   crdt::version_vector resolved_vector_;
   batch_decoder decoder_;

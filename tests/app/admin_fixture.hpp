@@ -211,7 +211,8 @@ struct AdminApi : testing::Test {
     created->cluster = "demo";
     created->name = "a";
     created->id = understudy::node_id_of("a");
-    created->nodes = {{understudy::node_id_of("a"), "a"}, {understudy::node_id_of("b"), "b"}};
+    created->views->publish(
+        {.nodes = {{understudy::node_id_of("a"), "a"}, {understudy::node_id_of("b"), "b"}}});
     created->timing.request_timeout = std::chrono::milliseconds{200};
     created->ports.clock = std::make_shared<understudy::live_clock>(system);
     created->ports.random = std::make_shared<understudy::live_random>();

@@ -21,6 +21,13 @@ std::uint64_t nonzero_hash(std::string_view name, std::uint64_t seed) {
   return hash == 0 ? 1 : hash;
 }
 
+/// Returns the registered frame types. The list is never freed, because other threads may still log
+/// a dropped frame while the process exits.
+std::vector<capnp::Schema>& frame_types() {
+  static auto& types = *new std::vector<capnp::Schema>;
+  return types;
+}
+
 // Limits the segment count of a received message. frame_builder creates few segments. A reader
 // allocates a table of all segments, which for a malicious message could take four times the memory
 // of the message itself.
@@ -68,7 +75,18 @@ std::string to_string(frame_error error) {
 }
 
 std::string to_string(const frame& f) {
-  return f.empty() ? "frame()" : "frame(" + std::to_string(f.type()) + ")";
+  return f.empty() ? "frame()" : "frame(" + frame_type_name(f.type()) + ")";
+}
+
+bool register_frame_type(capnp::Schema body) {
+  frame_types().push_back(body);
+  return true;
+}
+
+std::string frame_type_name(std::uint64_t type) {
+  for (const auto& each : frame_types())
+    if (each.getProto().getId() == type) return each.getShortDisplayName().cStr();
+  return kj::str("@0x", kj::hex(type)).cStr();
 }
 
 capnp::ReaderOptions reader_options(std::size_t words, const frame_limits& limits) {

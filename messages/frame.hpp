@@ -13,6 +13,7 @@
 #include "messages/ids.hpp"
 
 #include <capnp/message.h>
+#include <capnp/schema.h>
 #include <capnp/serialize.h>
 
 #include <algorithm>
@@ -164,6 +165,20 @@ class frame {
 /// Describes a frame for CAF's logs and error messages.
 std::string to_string(const frame& f);
 
+/// Returns the schema name of the frame type `type`, such as "Heartbeat". Returns the id in the
+/// notation of schema files, such as "@0xff4c2d", if this program never builds or reads that type.
+std::string frame_type_name(std::uint64_t type);
+
+/// Makes frame_type_name() know the type `body`. Must be called before main() starts.
+/// @internal
+bool register_frame_type(capnp::Schema body);
+
+/// Registers `Body` during static initialization, if any function of the program refers to this
+/// variable. Sending and receiving a frame therefore cost nothing extra.
+/// @internal
+template <class Body>
+inline const bool frame_type_registration = register_frame_type(capnp::Schema::from<Body>());
+
 /// Reassembles a frame whose payload arrives in fragments, copying each fragment once. The kernel
 /// commits the buffer's pages only when they are written, so a peer that announces a large frame
 /// does not consume memory until the bytes arrive.
@@ -195,6 +210,7 @@ class frame_builder final : private capnp::MessageBuilder {
   /// Initializes the body and returns its builder. `head.type` must be the type id of Body.
   template <class Body>
   typename Body::Builder body() {
+    (void)&frame_type_registration<Body>;
     return root_.getBody().initAs<Body>();
   }
 
@@ -242,6 +258,8 @@ class opened_frame {
   /// be read as Body.
   template <class Body>
   typename Body::Reader body() {
+    // An untyped view of the body, such as capnp::AnyStruct, has no schema.
+    if constexpr (capnp::kind<Body>() == capnp::Kind::STRUCT) (void)&frame_type_registration<Body>;
     return root().getBody().template getAs<Body>();
   }
 

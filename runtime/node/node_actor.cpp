@@ -99,7 +99,7 @@ void report_dropped(const node_context& node, const frame& f, std::string_view r
   auto level = reason == "no_actor" ? severity::debug : severity::warning;
   node.ports.log->write(level, "frame_dropped",
                         {{"reason", std::string{reason}},
-                         {"type", f.type()},
+                         {"type", frame_type_name(f.type())},
                          {"from", node.name_of(f.head().from.node)},
                          {"count", count}});
 }

@@ -135,7 +135,17 @@ TEST_F(NodeActor, DropsCountsAndLogsUnknownFrameType) {
   const auto lines = world.log().matching("frame_dropped");
   ASSERT_EQ(lines.size(), 1u);
   EXPECT_EQ(lines[0].fields.at("from"), "b");
+  EXPECT_EQ(lines[0].fields.at("type"), "OpenSession");
   EXPECT_FALSE(exit_reason);
+}
+
+TEST_F(NodeActor, LogsTheIdOfAFrameTypeThatTheProgramLacks) {
+  frame_builder builder{{0xabcdef0123456789, {node_id_of("c"), {}}, node_key, {}}};
+  world.node()->registry->deliver(builder.finish());
+  world.run();
+  const auto lines = world.log().matching("frame_dropped");
+  ASSERT_EQ(lines.size(), 1u);
+  EXPECT_EQ(lines[0].fields.at("type"), "@0xabcdef0123456789");
 }
 
 TEST_F(NodeActor, DropsAndCountsMalformedFrame) {

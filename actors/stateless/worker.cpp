@@ -65,7 +65,8 @@ caf::behavior stateless_worker::make_behavior() {
   start_periodic_tasks(
       *this, service_, service_.name(), [this](const service::periodic_task& periodic) {
         no_records records{node().cluster_time_ms()};
-        return std::optional{understudy::execute(periodic, records, *node().ports.busy_heartbeat)};
+        return std::optional{
+            understudy::execute(service_, periodic, records, *node().ports.busy_heartbeat)};
       });
   return serve(
       dispatch_table{

@@ -52,7 +52,8 @@ std::string call_help_text(const app& application) {
   std::string text = "Requests of this program:\n";
   for (const auto& service : callable_services(application))
     for (const auto& request : service.requests())
-      text += "  " + service.name() + " " + request.request.getShortDisplayName().cStr() + "\n";
+      if (!request.is_internal)
+        text += "  " + service.name() + " " + request.request.getShortDisplayName().cStr() + "\n";
   return text;
 }
 

@@ -14,6 +14,67 @@ namespace understudy {
 
 namespace {
 
+/// A record_view decorator that detects writes to the records of other partitions. The guard does
+/// not throw, because a handler could catch the exception and keep its other changes.
+class partition_guard final : public record_view {
+ public:
+  partition_guard(const service& target, record_view& base)
+      : target_(target), base_(base), partition_(base.partition()) {}
+
+  /// Returns the view for the handler. A sole partition owns every key and needs no checks.
+  record_view& view() { return partition_.is_sole() ? base_ : *this; }
+  /// Returns the first stored key that was written and belongs to another partition.
+  const std::optional<std::string>& foreign_key() const { return foreign_key_; }
+
+  void put(std::string_view key, std::string value) override {
+    if (is_first_foreign(key)) foreign_key_ = key;
+    base_.put(key, std::move(value));
+  }
+  void overwrite(std::string_view key, std::string value) override {
+    if (is_first_foreign(key)) foreign_key_ = key;
+    base_.overwrite(key, std::move(value));
+  }
+  /// Permits erasing a misplaced record that this partition does store, for example after a change
+  /// of service::partition_by(). Otherwise a task that scans and erases would fail forever.
+  void erase(std::string_view key) override {
+    if (is_first_foreign(key) && !base_.get(key)) foreign_key_ = key;
+    base_.erase(key);
+  }
+
+  record_bytes get(std::string_view key) override { return base_.get(key); }
+  std::vector<record_bytes> siblings(std::string_view key) override { return base_.siblings(key); }
+  void clear() override { base_.clear(); }
+  std::uint64_t size() override { return base_.size(); }
+  bool empty() override { return base_.empty(); }
+  std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) override {
+    return base_.scan(cursor, budget, f);
+  }
+  std::int64_t now_ms() const override { return base_.now_ms(); }
+  void read_only() override { base_.read_only(); }
+  std::uint64_t revision(std::string_view key) override { return base_.revision(key); }
+  partition_id partition() const override { return partition_; }
+
+ private:
+  bool is_first_foreign(std::string_view key) const {
+    return !foreign_key_ && target_.owning_partition(key, partition_.count) != partition_.index;
+  }
+
+  const service& target_;
+  record_view& base_;
+  partition_id partition_;
+  std::optional<std::string> foreign_key_;
+};
+
+/// Returns the rejection of the handler `label`, which wrote outside its partition. The first of
+/// `declared.keys`, if any, is the key that selected the partition.
+rejection foreign_write_rejection(const service& target, const partition_guard& guard,
+                                  std::string label, const key_set& declared) {
+  if (!declared.keys.empty()) label += " for the key " + quote_key(declared.keys.front());
+  return {message::Reason::FAILED,
+          label + " cannot write outside its partition: " +
+              foreign_key_message(target, *guard.foreign_key(), guard.partition())};
+}
+
 void import_records(record_view& records, capnp::AnyPointer::Reader body,
                     capnp::MessageBuilder& reply) {
   const auto request = body.getAs<message::ImportRecords>();
@@ -56,6 +117,16 @@ std::string too_large_message(std::size_t bytes, std::size_t bytes_max) {
          " bytes; at most " + std::to_string(bytes_max) + " fit into a message";
 }
 
+std::string foreign_key_message(const service& target, std::string_view stored_key,
+                                const partition_id& partition) {
+  const auto [kind_name, key] = target.kinds().parse_key(stored_key);
+  std::string text = "the key " + quote_key(key);
+  if (!kind_name.empty()) text += " of the kind " + quote_key(kind_name);
+  return text + " belongs to partition " +
+         std::to_string(target.owning_partition(stored_key, partition.count)) +
+         ", not to partition " + std::to_string(partition.index);
+}
+
 execution_result execute(const service& target, message::Request::Reader request,
                          record_view& records, busy_heartbeat& heartbeat, std::size_t reply_max) {
   const auto* type = find_request_type(target, request.getType());
@@ -66,7 +137,12 @@ execution_result execute(const service& target, message::Request::Reader request
   try {
     const handler_scope scope{heartbeat, type->label};
     small_message_builder reply;
-    type->run(records, request.getBody(), reply);
+    partition_guard guard{target, records};
+    type->run(guard.view(), request.getBody(), reply);
+    if (guard.foreign_key()) {
+      const auto declared = type->keys_of ? type->keys_of(request.getBody()) : key_set{};
+      return {{}, foreign_write_rejection(target, guard, type->label, declared)};
+    }
     auto bytes = to_bytes(reply);
     if (bytes.size() <= reply_max) return {std::move(bytes)};
     return {{}, rejection{message::Reason::FAILED, too_large_message(bytes.size(), reply_max)}};
@@ -75,11 +151,14 @@ execution_result execute(const service& target, message::Request::Reader request
   }
 }
 
-periodic_task_result execute(const service::periodic_task& periodic, record_view& records,
-                             busy_heartbeat& heartbeat) {
+periodic_task_result execute(const service& target, const service::periodic_task& periodic,
+                             record_view& records, busy_heartbeat& heartbeat) {
   try {
     const handler_scope scope{heartbeat, periodic.label};
-    return {periodic.run(records)};
+    partition_guard guard{target, records};
+    const bool has_more = periodic.run(guard.view());
+    if (!guard.foreign_key()) return {has_more};
+    return {false, foreign_write_rejection(target, guard, periodic.label, {})};
   } catch (...) {
     return {false, rejection_from_exception()};
   }

@@ -5,6 +5,9 @@
 /// The view collects the changes to the records. The caller keeps the changes on success, and must
 /// discard the changes after a rejection.
 ///
+/// A write to a record of another partition is a rejection too, because no read would ever find
+/// that record.
+///
 /// If a handler throws, the request is rejected. One exception type, `state_failure`, propagates to
 /// the caller instead. That type means that the record store is unreadable and the replica must be
 /// reopened.
@@ -32,9 +35,9 @@ struct execution_result {
   std::optional<rejection> error = {};
 };
 
-/// Runs the handler of `request`. Rejects the request if the type is unknown, the handler throws,
-/// or the reply exceeds `reply_max` bytes. `heartbeat` keeps the node's heartbeats going while the
-/// handler blocks the event loop.
+/// Runs the handler of `request`. Rejects the request if the type is unknown, the handler throws or
+/// writes outside the partition of `records`, or the reply exceeds `reply_max` bytes. `heartbeat`
+/// keeps the node's heartbeats going while the handler blocks the event loop.
 execution_result execute(const service& target, message::Request::Reader request,
                          record_view& records, busy_heartbeat& heartbeat, std::size_t reply_max);
 
@@ -42,9 +45,15 @@ struct periodic_task_result {
   bool has_more = false;  ///< True if the task has more work and should run again soon.
   std::optional<rejection> error = {};
 };
-/// Runs the periodic task once. An exception from the task is returned as a rejection.
-periodic_task_result execute(const service::periodic_task& periodic, record_view& records,
-                             busy_heartbeat& heartbeat);
+/// Runs a periodic task of `target` once. An exception from the task, or a write outside the
+/// partition of `records`, is returned as a rejection.
+periodic_task_result execute(const service& target, const service::periodic_task& periodic,
+                             record_view& records, busy_heartbeat& heartbeat);
+
+/// Returns a text such as `the key "bob" belongs to partition 3, not to partition 1`, for a record
+/// that `partition` does not own.
+std::string foreign_key_message(const service& target, std::string_view stored_key,
+                                const partition_id& partition);
 
 /// Converts the current exception into a rejection. Must be called from a catch block. Rethrows
 /// state_failure.

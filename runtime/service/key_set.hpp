@@ -33,6 +33,11 @@ struct key_set {
   void merge(key_set other);
 };
 
+/// Formats a key for text output, escaping spaces, backslashes and non-printable bytes as `\xNN`.
+std::string escape_key(std::string_view key);
+/// Formats a key for an error message: escaped, quoted, and shortened if the key is long.
+std::string quote_key(std::string_view key);
+
 /// Returns the substring of a record key that is hashed to select the partition. A null function
 /// selects the whole key.
 using partition_key_function = std::string_view (*)(std::string_view key);

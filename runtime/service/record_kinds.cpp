@@ -1,5 +1,7 @@
 #include "runtime/service/record_kinds.hpp"
 
+#include "runtime/service/key_set.hpp"
+
 #include <algorithm>
 #include <stdexcept>
 
@@ -51,6 +53,21 @@ std::string record_kinds::validate() const {
     plain = &each;
   }
   return {};
+}
+
+record_kinds::parsed_key record_kinds::parse_key(std::string_view stored_key) const {
+  const auto is_named = [](const kind& each) { return !each.name.empty(); };
+  // In a service without named kinds, such as kv, a key may start with any byte.
+  if (!stored_key.starts_with(name_delimiter) || std::ranges::none_of(kinds_, is_named))
+    return {{}, stored_key};
+  const auto name_end = stored_key.find(name_delimiter, 1);
+  if (name_end == std::string_view::npos) return {{}, stored_key};
+  return {stored_key.substr(1, name_end - 1), stored_key.substr(name_end + 1)};
+}
+
+std::string record_kinds::display_key(std::string_view stored_key) const {
+  const auto [kind_name, key] = parse_key(stored_key);
+  return kind_name.empty() ? escape_key(key) : escape_key(kind_name) + "[" + escape_key(key) + "]";
 }
 
 std::string kind_view::full_key(std::string_view key) const {

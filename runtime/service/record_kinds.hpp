@@ -56,6 +56,17 @@ class record_kinds {
   /// string if no keys can collide.
   std::string validate() const;
 
+  /// The two parts of a stored key.
+  struct parsed_key {
+    std::string_view kind_name;  ///< Empty if the record type has no namespace.
+    std::string_view key;        ///< The key that handlers use.
+  };
+  /// Splits `stored_key` into its parts, which point into `stored_key`.
+  parsed_key parse_key(std::string_view stored_key) const;
+  /// Formats `stored_key` for people: `x2`, or `auction[x2]` for a record of the kind "auction".
+  /// See escape_key().
+  std::string display_key(std::string_view stored_key) const;
+
  private:
   kind& find_or_add(capnp::StructSchema type);
   const kind* find(std::uint64_t type) const;

@@ -56,6 +56,12 @@ request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader reque
   return route_of(handler->keys_of(request), partitions, partition_key_);
 }
 
+std::uint32_t service::owning_partition(std::string_view stored_key,
+                                        std::uint32_t partitions) const {
+  const auto key = kinds_->parse_key(stored_key).key;
+  return partition_of(partition_key_ != nullptr ? partition_key_(key) : key, partitions);
+}
+
 partitioning make_partitioning(const service& target, std::uint32_t partitions) {
   partitioning result;
   result.count = std::max(partitions, 1u);

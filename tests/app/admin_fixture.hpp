@@ -189,6 +189,8 @@ inline understudy::service things() {
   s.on<Everything, Everything>(
       [](Everything::Reader request) { return request.getText(); },
       [](understudy::record<Everything>&, Everything::Reader, Everything::Builder) {});
+  s.on<Everything::Inner, Everything>([](Everything::Inner::Reader, Everything::Builder) {
+   }).internal();
   return s;
 }
 

@@ -18,6 +18,13 @@ TEST_F(AdminApi, ExecutesARequestGivenAsJson) {
   EXPECT_THAT(response.body, HasSubstr("\"signed\":-1"));
 }
 
+TEST_F(AdminApi, TreatsAnInternalRequestAsUnknown) {
+  ASSERT_NE(things().find("Inner"), nullptr);
+  const auto response = post("things/Inner", "{}");
+  EXPECT_EQ(response.status, 404);
+  EXPECT_EQ(response.body, R"({"error":"service things has no request Inner"})");
+}
+
 TEST_F(AdminApi, PassesOnTheRequestedAcknowledgementMode) {
   const auto send = [&](const std::string& mode) {
     return AdminApi::send_request({"POST",

@@ -67,10 +67,11 @@ struct mirror {
 /// A simulated cluster of the counter service, with one mirror per node.
 class observed_cluster {
  public:
-  explicit observed_cluster(const cluster_options& options)
-      : cluster(options, app_factory{[mirrors = mirrors_] {
+  explicit observed_cluster(const cluster_options& options,
+                            partition_key_function partition_key = nullptr)
+      : cluster(options, app_factory{[mirrors = mirrors_, partition_key] {
                   return app{.name = "counter",
-                             .services = {counter_service()},
+                             .services = {counter_service().partition_by(partition_key)},
                              .on_commit = [mirrors](const commit_event& event) {
                                (*mirrors)[event.node.name].apply(event);
                              }};
@@ -328,6 +329,28 @@ TEST_P(ReplicaInterface, AnImportOfAnUnsuitableFileChangesNothing) {
   EXPECT_EQ(run.run(import_partition, "a", {"counter", 1, "backup"}).error().code, errc::not_found);
   EXPECT_EQ(run.mirror_at("a").resets, 1);
   EXPECT_EQ(run.mirror_at("a").values.size(), 6u);
+}
+
+TEST_P(ReplicaInterface, AnImportOfAKeyOfAnotherPartitionChangesNothing) {
+  ASSERT_EQ(partition_of("a", 2), 0u);
+  ASSERT_EQ(partition_of("user:1000", 2), 1u);
+  const cluster_options options{.seed = test_seed(), .partitions = 2, .replication = GetParam()};
+  observed_cluster source{options, [](std::string_view) { return std::string_view{"a"}; }};
+  source.add("a", "user:1000");
+  source.cluster.advance(1s);
+  ASSERT_TRUE(source.run(export_partition, "a"));
+  const auto bytes = read_whole_file(source.disk_at("a"), "backup", 1u << 20);
+  ASSERT_TRUE(bytes);
+
+  observed_cluster target{options};
+  target.add("a", "a");
+  ASSERT_TRUE(replace_file(target.disk_at("a"), "backup", *bytes));
+  const auto imported = target.run(import_partition, "a");
+  ASSERT_FALSE(imported);
+  EXPECT_EQ(
+      imported.error().text,
+      "cannot import backup: the key \"user:1000\" belongs to partition 1, not to partition 0");
+  EXPECT_EQ(target.add("a", "a"), 2);
 }
 
 TEST_P(ReplicaInterface, AFailedExportReportsTheCauseAndLeavesNoFile) {

@@ -30,7 +30,9 @@ class map_view final : public record_view {
     return 0;
   }
   std::int64_t now_ms() const override { return 1234; }
+  partition_id partition() const override { return shown_partition; }
 
+  partition_id shown_partition;
   std::map<std::string, std::string, std::less<>> records;
   int gets = 0;
   int puts = 0;

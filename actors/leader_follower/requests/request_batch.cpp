@@ -252,7 +252,7 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
                                                       log_index next_index,
                                                       const batch_limits& limits) {
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = understudy::execute(periodic, view, *node_.ports.busy_heartbeat);
+  auto outcome = understudy::execute(group_.service, periodic, view, *node_.ports.busy_heartbeat);
   if (outcome.error) return outcome;
   if (view.bytes() > limits.request_bytes)
     return {false, rejection{message::Reason::FAILED,

@@ -297,7 +297,7 @@ bool request_executor::run_periodic_task(const service::periodic_task& task) {
   const auto agreed_ms = mutant(bug::expired_by_one_clock) ? now_ms_ : node_.majority_time_ms();
   if (!agreed_ms) return false;
   tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
-  auto ran = understudy::execute(task, view, *node_.ports.busy_heartbeat);
+  auto ran = understudy::execute(group_.service, task, view, *node_.ports.busy_heartbeat);
   const auto bytes_max = group_.limits.request_bytes();
   if (!ran.error && view.bytes() > bytes_max)
     ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};

@@ -255,7 +255,7 @@ void admin_api::handle_call(http_request request, const http_reply& reply) const
       handle_members_change(name, request, reply);
     });
   const auto* type = target_service->find(type_name);
-  if (type == nullptr)
+  if (type == nullptr || type->is_internal)
     return reject(404, "service " + name + " has no request " + std::string{type_name});
   if (const auto error = validate_query(request, {"acknowledge", "reads", "after"}); !error.empty())
     return reject(400, error);

@@ -28,7 +28,7 @@ struct snapshot_command {
 
 /// One partition of one service. The position in the list is the position of the supervised child.
 struct managed_partition {
-  std::string service;
+  std::shared_ptr<const service> definition;
   partition_id id;
   bool runs_on_all_nodes = false;  ///< True for the coordinator of a leaderless partition.
 };
@@ -53,7 +53,8 @@ class partition_manager final : public supervisor {
  private:
   bool is_wanted(std::size_t index) const override {
     const auto& partition = partitions_[index];
-    const auto replicas = node().view()->replicas_of(partition.service, partition.id.index);
+    const auto replicas =
+        node().view()->replicas_of(partition.definition->name(), partition.id.index);
     return partition.runs_on_all_nodes || std::ranges::count(replicas, node().id) > 0;
   }
 
@@ -64,13 +65,13 @@ class partition_manager final : public supervisor {
 
   void adopt(const cluster_view& next) {
     const auto misplaced = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
-      const auto found = next.placements.find(each.service);
+      const auto found = next.placements.find(each.definition->name());
       return found != next.placements.end() && found->second.replicas.size() != each.id.count;
     });
     if (misplaced != partitions_.end())
       return node().ports.log->write(severity::error, "view_rejected",
                                      {{"version", next.version},
-                                      {"service", misplaced->service},
+                                      {"service", misplaced->definition->name()},
                                       {"reason", "the placement has another partition count"}});
     const auto previous = node().view();
     if (!node().views->publish(next)) return;
@@ -93,7 +94,7 @@ class partition_manager final : public supervisor {
   void run(const snapshot_command& command) {
     const auto& location = command.location;
     const auto found = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
-      return each.service == location.service && each.id.index == location.partition;
+      return each.definition->name() == location.service && each.id.index == location.partition;
     });
     if (found == partitions_.end())
       return command.completion->finish(
@@ -103,7 +104,7 @@ class partition_manager final : public supervisor {
       return post(child_actor(static_cast<std::size_t>(found - partitions_.begin())),
                   export_snapshot{location.path, command.completion});
     std::erase_if(imports_, [](const auto& each) { return !caf::actor_cast<caf::actor>(each); });
-    imports_.push_back(spawn_snapshot_import(system(), shared_node(), found->service, found->id,
+    imports_.push_back(spawn_snapshot_import(system(), shared_node(), found->definition, found->id,
                                              location.path, command.completion)
                            .address());
   }
@@ -131,8 +132,8 @@ caf::actor spawn_partition_manager(caf::actor_system& system, const node_ptr& no
     const auto settings = settings_of(*shared->config, definition.name());
     for (std::uint32_t i = 0; i < settings.partitions; ++i) {
       const partition_id id{i, settings.partitions};
-      partitions.push_back(
-          {definition.name(), id, settings.replication == replication_pattern::leaderless});
+      partitions.push_back({std::shared_ptr<const service>{shared, &definition}, id,
+                            settings.replication == replication_pattern::leaderless});
       spec.children.push_back({.name = "replica " + group_name(definition.name(), id),
                                .start =
                                    [node, shared, &definition, id](caf::actor_system& actors) {

@@ -3,6 +3,7 @@
 #include "actors/client/service_client.hpp"
 #include "actors/replica/snapshots/snapshot_export.hpp"
 #include "messages/text.hpp"
+#include "runtime/service/execute.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include <caf/actor_system.hpp>
@@ -48,20 +49,30 @@ struct exported_file {
     return !outcome;
   }
 
+  /// Calls read_block(), and sets `foreign_key` if `partition` of `owner` does not own a record.
+  bool verify_block(const service& owner, const partition_id& partition) {
+    const bool has_more = read_block();
+    for (const auto& each : records)
+      if (!foreign_key && owner.owning_partition(each.key, partition.count) != partition.index)
+        foreign_key = each.key;
+    return has_more;
+  }
+
   std::shared_ptr<disk> storage;
   snapshot_reader reader;
   std::string label;  ///< See export_label(). Empty if the file is not an export.
   std::deque<record> records;
   std::optional<result<snapshot_info>> outcome;
+  std::optional<std::string> foreign_key;  ///< The first stored key of another partition.
 };
 
 class snapshot_import final : public node_actor {
  public:
-  snapshot_import(caf::actor_config& config, node_ptr context, std::string service,
-                  partition_id partition, std::string path,
-                  std::shared_ptr<snapshot_completion> completion)
+  snapshot_import(caf::actor_config& config, node_ptr context,
+                  std::shared_ptr<const service> definition, partition_id partition,
+                  std::string path, std::shared_ptr<snapshot_completion> completion)
       : node_actor(config, std::move(context)),
-        service_(std::move(service)),
+        service_(std::move(definition)),
         partition_(partition),
         path_(std::move(path)),
         completion_(std::move(completion)) {}
@@ -78,23 +89,30 @@ class snapshot_import final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(actor_key_of("import/" + std::to_string(node().ports.random->next())));
     client_ = service_client::make(shared_node(), handle(), key(),
-                                   {.service = service_,
-                                    .target = replica_key(service_, partition_),
+                                   {.service = service_->name(),
+                                    .target = replica_key(service_->name(), partition_),
                                     .acknowledge = acknowledgement::quorum},
                                    [this](auto, const outcome& result) { on_outcome(result); });
     file_ = std::make_shared<exported_file>(node().ports.disk, path_);
-    node().ports.executor->run_steps([file = file_] { return file->read_block(); }, handle(),
-                                     task{[this] { on_verified(); }});
+    node().ports.executor->run_steps(
+        [file = file_, owner = service_, partition = partition_] {
+          return file->verify_block(*owner, partition);
+        },
+        handle(), task{[this] { on_verified(); }});
     return serve(dispatch_table{client_->handlers()});
   }
 
  private:
   void on_verified() {
     if (!*file_->outcome) return finish(file_->outcome->error());
-    if (const auto expected = export_label(service_, partition_); file_->label != expected)
+    if (const auto expected = export_label(service_->name(), partition_); file_->label != expected)
       return finish(failure{errc::invalid_input,
                             path_ + " is not an export of " + expected +
                                 (file_->label.empty() ? "" : ", but of " + file_->label)});
+    if (const auto& key = file_->foreign_key)
+      return finish(failure{
+          errc::invalid_input,
+          "cannot import " + path_ + ": " + foreign_key_message(*service_, *key, partition_)});
     file_ = std::make_shared<exported_file>(node().ports.disk, path_);
     submit(/*clear=*/true, 0, 0);
   }
@@ -147,7 +165,7 @@ class snapshot_import final : public node_actor {
     quit();
   }
 
-  std::string service_;
+  std::shared_ptr<const service> service_;
   partition_id partition_;
   std::string path_;
   std::shared_ptr<snapshot_completion> completion_;
@@ -158,10 +176,10 @@ class snapshot_import final : public node_actor {
 }  // namespace
 
 caf::actor spawn_snapshot_import(caf::actor_system& system, const node_ptr& node,
-                                 std::string service, const partition_id& partition,
-                                 std::string path,
+                                 std::shared_ptr<const service> definition,
+                                 const partition_id& partition, std::string path,
                                  std::shared_ptr<snapshot_completion> completion) {
-  return system.spawn<snapshot_import>(node, std::move(service), partition, std::move(path),
+  return system.spawn<snapshot_import>(node, std::move(definition), partition, std::move(path),
                                        std::move(completion));
 }
 

@@ -3,10 +3,11 @@
 /// (snapshot_export.hpp). The snapshot may come from another cluster and another replication
 /// pattern.
 ///
-/// The actor first verifies the whole file, and changes nothing if the file is damaged or belongs
-/// to another partition. The actor then erases all records and writes the file's records, as a
-/// client of the partition with the acknowledgement level `quorum`. The import is therefore
-/// replicated like any other write, and the commit hook reports a reset, followed by the records.
+/// The actor first verifies the whole file, and changes nothing if the file is damaged, belongs to
+/// another partition, or holds a key of another partition. The actor then erases all records and
+/// writes the file's records, as a client of the partition with the acknowledgement level `quorum`.
+/// The import is therefore replicated like any other write, and the commit hook reports a reset,
+/// followed by the records.
 ///
 /// An import is not atomic. Clients should not use the partition meanwhile, and an interrupted
 /// import must be repeated. The actor keeps one block of the file in memory. With
@@ -18,6 +19,7 @@
 /// and disk errors.
 
 #include <understudy/actor.hpp>
+#include <understudy/service.hpp>
 
 #include "actors/replica/replica_interface.hpp"
 
@@ -29,7 +31,8 @@ namespace understudy {
 /// Spawns an import of the file at `path`, relative to the node's data directory. The actor reports
 /// to `completion` and exits.
 caf::actor spawn_snapshot_import(caf::actor_system& system, const node_ptr& node,
-                                 std::string service, const partition_id& partition,
-                                 std::string path, std::shared_ptr<snapshot_completion> completion);
+                                 std::shared_ptr<const service> definition,
+                                 const partition_id& partition, std::string path,
+                                 std::shared_ptr<snapshot_completion> completion);
 
 }  // namespace understudy

@@ -186,7 +186,8 @@ class service {
   }
 
   /// Declares which records a request of type `Request` accesses, so that the request can be routed
-  /// to a partition. The handler must not access any other record.
+  /// to a partition. The handler must not access any other record. If the handler writes a record
+  /// of another partition, the request is rejected and changes nothing.
   /// @param keys_of a function `keys_of(Request::Reader)` that returns a key_set.
   /// @throws std::logic_error unless the most recently registered handler is for `Request`.
   template <class Request, class KeysOf>
@@ -228,13 +229,21 @@ class service {
     requests_.back().idempotent = true;
     return *this;
   }
+  /// Marks the most recently registered request type as internal: only the program's own actors can
+  /// send the request. The HTTP API and the `call` command neither list nor accept the request.
+  /// @throws std::logic_error if no handler has been registered.
+  service& internal() {
+    if (requests_.empty()) throw std::logic_error{"internal() must follow on()"};
+    requests_.back().is_internal = true;
+    return *this;
+  }
   /// Registers a periodic task that runs every `interval` on one replica of each partition: the
   /// leader, or the first reachable replica in the multi-writer patterns. In these patterns, the
   /// task sees only the time that the clocks of a majority of the nodes have reached.
   ///
-  /// If the task throws, or changes more data than one request may change, all changes of that run
-  /// are discarded. Requests wait while the task runs, so a task should process one chunk at a time
-  /// (see records::scan()).
+  /// If the task throws, writes a record of another partition, or changes more data than one
+  /// request may change, all changes of that run are discarded. Requests wait while the task runs,
+  /// so a task should process one chunk at a time (see records::scan()).
   /// @param interval the time between two runs.
   /// @param handler a function `handler(records<T>&)` that returns void or bool. The result true
   ///   means that more work is pending. The task then runs again within 2 ms, after the requests
@@ -276,6 +285,8 @@ class service {
     std::function<void(record_view&, capnp::AnyPointer::Reader, capnp::MessageBuilder& reply)> run;
     /// True if service::idempotent() was called for this request type.
     bool idempotent = false;
+    /// True if service::internal() was called for this request type.
+    bool is_internal = false;
     /// Returns the keys that a request will access. Null if the request type does not declare its
     /// keys.
     std::function<key_set(capnp::AnyPointer::Reader)> keys_of = {};
@@ -308,7 +319,8 @@ class service {
   /// handler for that type.
   const request_type* find(std::uint64_t type) const;
   /// Returns the request type with the unqualified schema name `name`, such as "Add", or null if
-  /// the service has no handler for that type. JSON calls identify requests by this name.
+  /// the service has no handler for that type. JSON calls identify requests by this name. The
+  /// result may be an internal request type, which JSON calls must refuse.
   const request_type* find(std::string_view name) const;
   /// Returns all request types in the order of registration.
   const std::vector<request_type>& requests() const { return requests_; }
@@ -321,6 +333,9 @@ class service {
   /// the type is unknown, the type does not declare its keys, or the keys span partitions.
   request_route route(std::uint64_t type, capnp::AnyPointer::Reader request,
                       std::uint32_t partitions) const;
+  /// @internal Returns the index of the partition that owns the record at `stored_key`, if the
+  ///   service has `partitions` partitions. `stored_key` includes the prefix of a named kind.
+  std::uint32_t owning_partition(std::string_view stored_key, std::uint32_t partitions) const;
   /// Returns all periodic tasks in the order of registration.
   const std::vector<periodic_task>& periodic_tasks() const { return periodic_tasks_; }
   /// @internal Returns the record types of the service with their namespaces and merge functions.

@@ -125,7 +125,9 @@ void count_conflict(const node_context& node, const group& replica_group,
                      replica_group.labels({{"kind", kind}}))
       .add();
   node.ports.log->write(severity::debug, "conflict",
-                        {{"service", replica_group.name()}, {"kind", kind}, {"key", detected.key}});
+                        {{"service", replica_group.name()},
+                         {"kind", kind},
+                         {"key", replica_group.service.kinds().display_key(detected.key)}});
 }
 
 std::vector<typed_handler> unsupported_command_handlers(node_actor& self,

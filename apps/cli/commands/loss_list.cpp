@@ -38,9 +38,14 @@ status load_journal(loss_list& list, const service& definition, live_disk& disk,
   if (read->has_copied_file)
     for (auto& [key, entry] : found)
       if (is_lost(entry.state)) entry.state = loss_state::UNCERTAIN;
-  for (auto& [key, entry] : found) list.losses.push_back(std::move(entry));
+  for (auto& [key, entry] : found) {
+    for (const auto& stored_key : entry.record.keys)
+      entry.display_keys.push_back(definition.kinds().display_key(stored_key));
+    list.losses.push_back(std::move(entry));
+  }
   auto conflicts = read_conflict_list(disk, directory);
   if (!conflicts) return conflicts.error();
+  for (auto& each : (*conflicts).records) each.key = definition.kinds().display_key(each.key);
   if (!conflicts->empty())
     list.write_conflicts.push_back({definition.name(), std::move(*conflicts)});
   return done{};
@@ -48,23 +53,13 @@ status load_journal(loss_list& list, const service& definition, live_disk& disk,
 
 }  // namespace
 
-std::string escape_bytes(std::string_view bytes) {
-  std::string text;
-  for (const char c : bytes) {
-    if (c > ' ' && c <= '~' && c != '\\')
-      text += c;
-    else
-      text += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-  }
-  return text;
-}
-
-std::string format_keys(const loss& lost) {
+std::string format_keys(const listed_loss& entry) {
   constexpr std::size_t keys_max = 4;
+  const auto& keys = entry.display_keys;
   std::string text;
-  for (std::size_t i = 0; i < std::min(lost.keys.size(), keys_max); ++i)
-    text += (i == 0 ? "" : " ") + escape_bytes(lost.keys[i]);
-  if (lost.keys.size() > keys_max) text += fmt::format(" and {} more", lost.keys.size() - keys_max);
+  for (std::size_t i = 0; i < std::min(keys.size(), keys_max); ++i)
+    text.append(i == 0 ? "" : " ").append(keys[i]);
+  if (keys.size() > keys_max) text += fmt::format(" and {} more", keys.size() - keys_max);
   return text;
 }
 

@@ -21,6 +21,8 @@ struct listed_loss {
   /// The type of the lost request. Null if the program lacks the request type or the loss journal
   /// did not store the request.
   const service::request_type* type = nullptr;
+  /// The keys of `record`, formatted by record_kinds::display_key().
+  std::vector<std::string> display_keys = {};
 
   /// Returns true if the lost request was executed by a node other than the one that journaled this
   /// entry. The executing node's loss journal also has the entry, unless that node lost its disk.
@@ -34,7 +36,7 @@ struct loss_list {
   std::uint64_t unreadable_bytes = 0;  ///< The size of corrupt or truncated journal data.
   struct service_conflicts {
     std::string service;
-    conflict_list list;
+    conflict_list list;  ///< The keys are formatted by record_kinds::display_key().
   };
   /// The conflicts between concurrent writes, with one element per loss journal that lists any.
   std::vector<service_conflicts> write_conflicts;
@@ -45,10 +47,8 @@ struct loss_list {
 /// unsupported file format, or a disk error.
 status load_losses(loss_list& list, const app& application, const std::string& data);
 
-/// Formats a key for text output, escaping spaces, backslashes and non-printable bytes as \xNN.
-std::string escape_bytes(std::string_view bytes);
 /// Formats the first four keys that the lost write modified, for text output.
-std::string format_keys(const loss& lost);
+std::string format_keys(const listed_loss& entry);
 
 /// Returns the lost request as JSON, for display or replay. Returns an empty string if the program
 /// cannot decode the request.

@@ -30,10 +30,15 @@ std::string json_of(const listed_loss& entry) {
   fill(encoded, entry.record);
   encoded.disownBody();
   const auto body = request_json(entry);
+  std::string keys;
+  for (const auto& key : entry.display_keys)
+    keys.append(keys.empty() ? "" : ",").append(to_json(key));
   return fmt::format(
-      "{{\"state\":{},\"copy\":{},\"request\":{{\"type\":{},\"body\":{}}},\"loss\":{}}}",
+      "{{\"state\":{},\"copy\":{},\"request\":{{\"type\":{},\"body\":{}}},\"keys\":[{}],\"loss\":{}"
+      "}}",
       to_json(to_string(entry.state)), entry.is_copy(), to_json(request_name(entry)),
-      body.empty() ? "null" : body, to_json(capnp::DynamicStruct::Reader{encoded.asReader()}));
+      body.empty() ? "null" : body, keys,
+      to_json(capnp::DynamicStruct::Reader{encoded.asReader()}));
 }
 
 void print_json(const loss_list& list) {
@@ -45,8 +50,8 @@ void print_json(const loss_list& list) {
   for (const auto& [service, conflicts] : list.write_conflicts)
     for (const auto& each : conflicts.records)
       fmt::print("{}{{\"service\":{},\"key\":{},\"conflicts\":{},\"unresolved\":{}}}",
-                 std::exchange(first, false) ? "\n" : ",\n", to_json(service),
-                 to_json(escape_bytes(each.key)), each.conflicts, each.unresolved);
+                 std::exchange(first, false) ? "\n" : ",\n", to_json(service), to_json(each.key),
+                 each.conflicts, each.unresolved);
   fmt::print("],\"dropped\":{},\"unreadable_bytes\":{}}}\n", list.dropped, list.unreadable_bytes);
 }
 
@@ -62,8 +67,8 @@ void print_conflicts(const loss_list::service_conflicts& entry) {
   std::string records;
   for (std::size_t i = 0; i < std::min(entry.list.records.size(), records_max); ++i) {
     const auto& each = entry.list.records[i];
-    records += fmt::format("{}{} {} times{}", i == 0 ? "" : ", ", escape_bytes(each.key),
-                           each.conflicts, each.unresolved ? " (unresolved)" : "");
+    records += fmt::format("{}{} {} times{}", i == 0 ? "" : ", ", each.key, each.conflicts,
+                           each.unresolved ? " (unresolved)" : "");
   }
   if (!records.empty()) fmt::print("write conflicts since this node started: {}\n", records);
 }
@@ -78,7 +83,7 @@ void print_table(const loss_list& list) {
                format_time(lost.lost_at_ms), group_name(lost.service, lost.partition),
                to_string(lost.kind), to_string(entry.state), lost.key.epoch.value,
                lost.key.index.value, lost.origin_node, lost.node, entry.is_copy() ? " (copy)" : "",
-               request_name(entry), format_keys(lost), lost.reason);
+               request_name(entry), format_keys(entry), lost.reason);
     if (is_lost(entry.state))
       ++(lost.kind == loss_kind::ACKNOWLEDGED ? acknowledged : unacknowledged);
     if (entry.state == loss_state::UNCERTAIN && lost.kind == loss_kind::ACKNOWLEDGED) ++uncertain;

@@ -141,6 +141,9 @@ replay_outcome submit(const listed_loss& entry, std::uint64_t if_match,
                       const cluster_config& config) {
   const auto body = request_json(entry);
   if (body.empty()) return {loss_state::REPLAY_REJECTED, "this program has no such request"};
+  if (entry.type->is_internal)
+    return {loss_state::REPLAY_REJECTED,
+            "the request is internal: only the program's own actors can send it"};
   const std::string type = entry.type->request.getShortDisplayName().cStr();
   http_request request{"POST", "/api/v1/services/" + entry.record.service + "/" + type, body};
   // If the replay records are lost or rolled back, the idempotency key still lets the group detect
@@ -180,7 +183,7 @@ status replay(const listed_loss& entry, replay_journal& journal, replay_state& p
   if (outcome.changed) {
     ++progress.changed;
     print_result(entry, "skipped",
-                 "records may have been modified since: keys " + format_keys(entry.record));
+                 "records may have been modified since: keys " + format_keys(entry));
     return done{};
   }
   const bool replayed = outcome.state == loss_state::REPLAYED;
@@ -204,7 +207,7 @@ status replay_directory(const std::string& data, replay_state& progress) {
     progress.listed_names.insert(name_of(entry));
     if (is_uncertain(entry, progress.options)) {
       ++progress.uncertain;
-      print_result(entry, "skipped", "uncertain: keys " + format_keys(entry.record));
+      print_result(entry, "skipped", "uncertain: keys " + format_keys(entry));
     }
     if (!should_replay(entry, progress.options) || !journals.contains(entry.directory)) continue;
     if (auto result = replay(entry, journals[entry.directory], progress); !result) return result;

@@ -39,7 +39,7 @@ std::string display_name(capnp::StructSchema schema) {
   return schema.getShortDisplayName().cStr();
 }
 
-constexpr double number_max = 9007199254740992.0;  // 2^53
+constexpr double number_max = 9007199254740991.0;  // 2^53 - 1
 
 /// Returns the inclusive range of JSON numbers that an integer type accepts, or nullopt if `type`
 /// is not an integer type.

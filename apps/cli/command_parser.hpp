@@ -5,7 +5,8 @@
 ///
 /// The class has no source file, because every file that includes CLI11 is slow to compile.
 
-#include "actors/node/admin/admin_api.hpp"
+#include <understudy/version.hpp>
+
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/config/command_line.hpp"
 
@@ -21,7 +22,8 @@ class command_parser {
   /// Creates the parser of the program `name`. `examples` are complete lines for `--help`.
   command_parser(const std::string& name, const std::string& description,
                  const std::string& examples)
-      : parser_(name + ": " + description + " (understudy " + std::string{version()} + ")", name),
+      : parser_(name + ": " + description + " (understudy " + std::string{version_string} + ")",
+                name),
         // CLI11's environment support is not used here. CLI11 applies the variable after parsing,
         // for the subcommands that were not selected, which would overwrite --config.
         config_file_(default_config_file(name)) {
@@ -30,7 +32,7 @@ class command_parser {
                    name +
                    " COMMAND --help' shows the options of a command.\n"
                    "Exit codes: 0 success, 1 runtime failure, 2 invalid usage or configuration.");
-    parser_.set_version_flag("--version", std::string{version()});
+    parser_.set_version_flag("--version", std::string{version_string});
     parser_.require_subcommand(1);
   }
 

@@ -176,7 +176,9 @@ TEST(LeaderlessSessions, ATokenForWritesThatNoReplicaHasIsRejected) {
   simulated_cluster other{leaderless_options(3, 1), counter_service};
   simulated_cluster cluster{leaderless_options(3, 2), counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
+  ASSERT_TRUE(wait_until_serving(other));
   const auto token = finish(other, begin_add(other, "a", "x")).session_token();
+  ASSERT_NE(token, "");
   for (const auto mode : {local_reads.mode, quorum_reads.mode})
     EXPECT_EQ(
         outcome_of(cluster, begin_get(cluster, "c", "x", {.mode = mode, .min_vector = token})),

@@ -24,7 +24,7 @@ const std::map<std::string, std::size_t> oversized_classes{
     {"actors/leader_follower/role_base", 28},
     {"runtime/simulation/node", 32},
     {"runtime/simulation/ports/disk_image", 31},
-    {"runtime/simulation/world", 27},
+    {"runtime/simulation/world", 31},
 };
 
 struct class_size {

@@ -7,7 +7,7 @@
 
 #include <understudy/version.hpp>
 
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/common.hpp"
 #include "runtime/config/command_line.hpp"
 
 #include <CLI/CLI.hpp>

@@ -4,8 +4,8 @@
 
 #include <understudy/app.hpp>
 
+#include "apps/cli/commands/common.hpp"
 #include "runtime/net/http/message.hpp"
-#include "runtime/ports/log_sink.hpp"
 
 #include <cstdint>
 #include <cstdio>
@@ -15,20 +15,6 @@
 
 namespace understudy {
 
-constexpr int exit_ok = 0;
-constexpr int exit_failed = 1;
-constexpr int exit_usage = 2;
-
-/// Prints `text` to stderr and returns `code`.
-inline int report_failure(const std::string& text, int code = exit_failed) {
-  std::fprintf(stderr, "%s\n", text.c_str());
-  return code;
-}
-/// Prints an error in the command line or configuration file to stderr and returns exit_usage.
-inline int usage_error(const std::string& text) {
-  return report_failure(text, exit_usage);
-}
-
 /// Prints the body of a node's HTTP response, to stdout for status 200 and to stderr otherwise.
 /// Returns the exit code that corresponds to the status.
 inline int print_response(const http_response& response) {
@@ -36,18 +22,6 @@ inline int print_response(const http_response& response) {
   if (response.status == 200) return exit_ok;
   return response.status == 400 || response.status == 404 ? exit_usage : exit_failed;
 }
-
-struct logging_options {
-  bool json = false;
-  severity level = severity::info;
-};
-
-struct run_options {
-  std::string node;  ///< The node to run. Empty selects all configured nodes.
-  logging_options log;
-  /// If not -1, the process writes one byte to this descriptor once all nodes are up.
-  int ready_fd = -1;
-};
 
 struct call_options {
   std::string node;     ///< The node to contact. Empty selects the first reachable node.

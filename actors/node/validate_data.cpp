@@ -43,9 +43,9 @@ status validate_data_directory(const cluster_config& config, disk& data) {
     if (valid && service.replication == replication_pattern::leaderless)
       valid = claim_placement(config, service, data);
     if (!valid && valid.error().code == errc::corrupted)
-      return failure{errc::corrupted,
-                     data.real_path("") + ": " + valid.error().text +
-                         "; copy this file from another node, or empty only this data directory"};
+      return failure{errc::corrupted, data.real_path("") + ": " + valid.error().text +
+                                          "; copy this file from another node or, if the other "
+                                          "nodes have the data, empty only this data directory"};
     if (!valid) return failure{valid.error().code, config.file + ": " + valid.error().text};
   }
   return done{};

@@ -16,6 +16,15 @@ struct NodeStatus {
   backends @6 :List(Backend);  # The health-checked backends, if the program has any.
   clusterId @7 :Text $Json.name("cluster_id");
   # Distinguishes clusters with the same name. Absent until the node has learned the id.
+  certificate @8 :Certificate;  # Absent if the node does not use TLS.
+
+  struct Certificate {
+    expires @0 :Text;
+    # The time at which the node's certificate or its issuer expires, in the format of RFC 3339.
+    secondsLeft @1 :Int64 $Json.name("seconds_left");  # Negative after the expiry.
+    warning @2 :Text;
+    # Empty, unless the certificate expires soon or the node has rejected new certificate files.
+  }
 
   struct Peer {
     name @0 :Text;

@@ -121,8 +121,8 @@ config read_file(const toml_reader& from, const std::string& file) {
   from.allow_only({"cluster", "vip", "server", "hook", "node"});
   config parsed;
   parsed.cluster.file = file;
-  understudy::read_cluster_table(from, {"name", "profile", "insecure"}, {"local", "lan", "wan"},
-                                 parsed.cluster);
+  understudy::read_cluster_table(from, {"name", "profile", "insecure", "users", "anonymous"},
+                                 {"local", "lan", "wan"}, parsed.cluster);
   read_vip(from, parsed);
   read_servers(from, parsed);
   read_hooks(from, parsed.hooks);

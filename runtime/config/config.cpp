@@ -299,7 +299,7 @@ cluster_config read_file(const toml_reader& from, const std::string& file,
   from.allow_only(known);
   cluster_config config;
   config.file = file;
-  read_cluster_table(from, {"name", "profile", "insecure", "existing"},
+  read_cluster_table(from, {"name", "profile", "insecure", "existing", "users", "anonymous"},
                      {"fast", "local", "lan", "wan"}, config);
   if (auto overrides = from.table("timing")) read_timing(*overrides, config.timing);
   if (auto link = from.table("link")) {
@@ -333,11 +333,15 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   out.timing = *timing::profile(out.profile);
   out.insecure = from->boolean_or("insecure", false);
   out.existing = from->boolean_or("existing", false);
+  out.users = from->string_or("users", "");
+  if (from->has("users") && out.users.empty()) from->fail("users", "must be a file, is empty");
+  if (from->has("anonymous"))
+    out.anonymous = from->choice_or("anonymous", {"none", "read", "write", "operate"}, "none");
 }
 
 node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,
                             const std::vector<std::string>& other_keys) {
-  std::vector<std::string> known{"name", "address", "admin", "data"};
+  std::vector<std::string> known{"name", "address", "admin", "data", "tls", "certificate_name"};
   known.insert(known.end(), other_keys.begin(), other_keys.end());
   known.insert(known.end(), endpoint_keys.begin(), endpoint_keys.end());
   from.allow_only(known);
@@ -349,6 +353,9 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
   node.data = from.string("data");
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
   node.interface = from.string_or("interface", "");
+  node.tls = from.string_or("tls", "");
+  if (from.has("tls") && node.tls.empty()) from.fail("tls", "must be a directory, is empty");
+  node.certificate_name = from.string_or("certificate_name", "");
   for (const auto& key : endpoint_keys)
     if (from.has(key)) node.frontends[key] = read_endpoint(from.location(key), from.string(key));
   return node;

@@ -42,10 +42,29 @@ void node_validator::add(const toml_reader& from, const node_config& node) {
   if (is_wildcard(node.address))
     from.fail("address", "peers cannot connect to " + node.address.host +
                              "; name one address of this machine");
+  add_certificate(from, node);
   add_listener(from, node, "address", node.address);
   if (node.admin.port != 0) add_listener(from, node, "admin", node.admin);
   for (const auto& [key, address] : node.frontends) add_listener(from, node, key, address);
   add_data_directory(from, node);
+}
+
+void node_validator::add_certificate(const toml_reader& from, const node_config& node) {
+  const bool uses_tls = !node.tls.empty();
+  if (!first_) first_ = node;
+  if (uses_tls == first_->tls.empty())
+    from.fail("tls", std::string{uses_tls ? "is set, but node " : "missing, but node "} +
+                         first_->name + (uses_tls ? " does not use TLS" : " uses TLS") +
+                         "; set tls in every [[node]] or in none");
+  if (!from.has("certificate_name")) return;
+  if (!uses_tls) from.fail("certificate_name", "requires tls; set that or remove this key");
+  const auto& name = node.certificate_name;
+  if (name.empty() || name.front() == '.' ||
+      name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.") != std::string::npos)
+    from.fail("certificate_name", "\"" + name + "\" is not a DNS name in lower case");
+  if (const auto [it, added] = certificate_names_.emplace(name, node.name); !added)
+    from.fail("certificate_name",
+              "\"" + name + "\" identifies node " + it->second + "; each node needs its own name");
 }
 
 // Two nodes may listen on the wildcard address with the same port, because the nodes may be on
@@ -63,10 +82,11 @@ void node_validator::add_listener(const toml_reader& from, const node_config& no
   }
   const bool is_public =
       std::find(public_keys_.begin(), public_keys_.end(), key) != public_keys_.end();
-  if (!address.is_loopback() && !insecure_ && !is_public)
-    from.fail(key, to_string(address) +
-                       " is not a loopback address: that needs TLS, which is not available yet, or "
-                       "insecure = true in [cluster] on a network that you trust");
+  if (!address.is_loopback() && node.tls.empty() && !insecure_ && !is_public)
+    from.fail(key,
+              to_string(address) +
+                  " is not a loopback address: set tls in each [[node]] (see docs/security.md), or "
+                  "insecure = true in [cluster] on a network that you trust");
   listeners_.push_back({node.name, key, address});
 }
 

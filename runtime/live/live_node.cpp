@@ -8,6 +8,7 @@
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_broker.hpp"
+#include "runtime/net/tls/certificate_store.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/io/middleman.hpp>
@@ -101,6 +102,13 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const cluster_config& cluster,
                                                   const node_config& self_config,
                                                   live_node_options options) {
+  std::shared_ptr<certificate_store> certificates;
+  if (!self_config.tls.empty()) {
+    auto opened =
+        certificate_store::open(self_config.tls, node_certificate_name(cluster, self_config));
+    if (!opened) return opened.error();
+    certificates = *opened;
+  }
   auto disk = live_disk::open_directory(self_config.data);
   if (!disk) return disk.error();
   if (auto claimed = claim_directory(**disk, cluster.name, self_config.name); !claimed)
@@ -128,6 +136,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();
+  context->certificates = certificates;
 
   if (options.local) {
     context->ports.network = live->local_ = options.local;

@@ -29,6 +29,9 @@
 
 namespace understudy {
 
+class certificate_store;
+class user_directory;
+
 /// The interfaces through which a node accesses time, randomness and I/O. A live node uses the
 /// operating system. The simulator substitutes deterministic implementations that inject faults.
 struct ports {
@@ -81,6 +84,11 @@ struct node_context {
   /// sockets, so a request needs no thread switch. Null in a simulation, where CAF's scheduler runs
   /// the actors.
   actor_loop* loop = nullptr;
+  /// The node's current TLS certificates. Null if the node does not use TLS, and in a simulation.
+  std::shared_ptr<const certificate_store> certificates;
+  /// The users that may log in, and the rights of anonymous clients. Null if the node does not
+  /// restrict its clients.
+  std::shared_ptr<const user_directory> users;
 
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }

@@ -37,8 +37,8 @@ TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
   EXPECT_EQ(after_node("rediss = \"127.0.0.1:6101\"\n"),
             "demo.toml:8: node.rediss: unknown key; did you mean redis?");
   EXPECT_EQ(after_node("zone = \"x\"\n"),
-            "demo.toml:8: node.zone: unknown key; known are name, address, admin, data, "
-            "priority or redis");
+            "demo.toml:8: node.zone: unknown key; known are name, address, admin, data, tls, "
+            "certificate_name, priority or redis");
 }
 
 TEST(ConfigError, RejectsInvalidWitnesses) {
@@ -118,7 +118,8 @@ TEST(ConfigError, RejectsInvalidPartitionCounts) {
 
 TEST(ConfigError, ReportsTheFirstUnknownKeyOfATable) {
   EXPECT_EQ(parse_error_of("[cluster]\nzz = 1\naa = 2\n"),
-            "demo.toml:2: cluster.zz: unknown key; known are name, profile, insecure or existing");
+            "demo.toml:2: cluster.zz: unknown key; known are name, profile, insecure, existing, "
+            "users or anonymous");
 }
 
 TEST(ConfigError, ReportsWrongTypes) {
@@ -303,15 +304,28 @@ TEST(ConfigError, RejectsSharedDataDirectory) {
       "demo.toml:11: node.data: \"data/./a/\" is node a's directory; each node needs its own");
 }
 
+TEST(ConfigError, RequiresTlsOnAllNodesOrNone) {
+  const std::string second = "[[node]]\nname = 'b'\naddress = '10.0.0.2:7102'\ndata = 'b'\n";
+  EXPECT_EQ(
+      after_node("tls = 'a'\n" + second),
+      "demo.toml:9: node.tls: missing, but node a uses TLS; set tls in every [[node]] or in none");
+  EXPECT_EQ(after_node("certificate_name = 'x'\n"),
+            "demo.toml:8: node.certificate_name: requires tls; set that or remove this key");
+  const std::string named = "tls = 'certs'\ncertificate_name = 'x'\n";
+  EXPECT_EQ(
+      after_node(named + second + named),
+      "demo.toml:15: node.certificate_name: \"x\" identifies node a; each node needs its own name");
+}
+
 TEST(ConfigError, RejectsNonLoopbackAddressesUnlessInsecure) {
   EXPECT_EQ(after_cluster("[[node]]\nname = \"a\"\naddress = \"10.0.0.1:7101\"\ndata = \"a\"\n"),
-            "demo.toml:6: node.address: 10.0.0.1:7101 is not a loopback address: that needs TLS, "
-            "which is "
-            "not available yet, or insecure = true in [cluster] on a network that you trust");
+            "demo.toml:6: node.address: 10.0.0.1:7101 is not a loopback address: set tls in each "
+            "[[node]] (see docs/security.md), or insecure = true in [cluster] on a network that "
+            "you trust");
   EXPECT_EQ(
       after_node("redis = \"0.0.0.0:6379\"\n"),
-      "demo.toml:8: node.redis: 0.0.0.0:6379 is not a loopback address: that needs TLS, which is "
-      "not available yet, or insecure = true in [cluster] on a network that you trust");
+      "demo.toml:8: node.redis: 0.0.0.0:6379 is not a loopback address: set tls in each [[node]] "
+      "(see docs/security.md), or insecure = true in [cluster] on a network that you trust");
 }
 
 TEST(ConfigError, RejectsWildcardOrMalformedNodeAddress) {

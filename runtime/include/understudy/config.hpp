@@ -59,6 +59,11 @@ struct node_config {
   std::string interface;
   /// The endpoints of the application's frontends, by configuration key, such as "redis".
   std::map<std::string, endpoint> frontends;
+  /// The directory with the node's ca.crt, tls.crt and tls.key, or empty if the node does not use
+  /// TLS. A relative path starts at the working directory.
+  std::string tls = {};
+  /// The DNS name that the node's certificate must contain. Empty means NODE.node.CLUSTER.
+  std::string certificate_name = {};
 };
 
 /// How clients reach a service after a node fails (the key `failover`).
@@ -150,6 +155,12 @@ struct cluster_config {
   /// The timing profile: "fast", "local", "lan" or "wan".
   std::string profile = "local";
   bool insecure = false;  ///< If true, nodes may listen on non-loopback addresses without TLS.
+  /// The path of the users file, or empty if clients do not log in. A relative path starts at the
+  /// working directory.
+  std::string users = {};
+  /// The role of clients that have not logged in: "none", "read", "write" or "operate". Empty if
+  /// the key is not set.
+  std::string anonymous = {};
   /// Declares that the cluster already has data. Nodes that find no data then do not bootstrap an
   /// empty cluster.
   bool existing = false;
@@ -167,6 +178,8 @@ struct cluster_config {
   /// The nodes of the cluster, in file order.
   std::vector<node_config> nodes;
 
+  /// Returns true if the nodes use TLS. Either all nodes have the key `tls`, or no node has.
+  bool uses_tls() const { return !nodes.empty() && !nodes.front().tls.empty(); }
   /// Returns the node named `node`, or null if there is no such node.
   const node_config* find_node(std::string_view node) const;
   /// Returns the service named `service`, or null if there is no such service.
@@ -183,7 +196,7 @@ struct config_schema {
   std::vector<std::string> services;
   /// The additional keys of `[[node]]` that hold the endpoints of the application's frontends.
   std::vector<std::string> frontend_keys;
-  /// The subset of `frontend_keys` that may be non-loopback addresses without `insecure = true`.
+  /// The subset of `frontend_keys` that may be non-loopback addresses without TLS.
   std::vector<std::string> public_frontend_keys{};
   /// The names of the program's singletons. Each singleton may have a `[singleton.NAME]` table.
   std::vector<std::string> singletons{};

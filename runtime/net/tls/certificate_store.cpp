@@ -1,0 +1,50 @@
+#include "runtime/net/tls/certificate_store.hpp"
+
+namespace understudy {
+
+result<std::shared_ptr<certificate_store>> certificate_store::open(std::string directory,
+                                                                   std::string name) {
+  std::shared_ptr<certificate_store> store{
+      new certificate_store{std::move(directory), std::move(name)}};
+  if (const auto loaded = store->reload(); !loaded) return loaded.error();
+  return store;
+}
+
+tls_credentials_ptr certificate_store::current() const {
+  std::lock_guard lock{mutex_};
+  return current_;
+}
+
+result<bool> certificate_store::reload() {
+  auto outcome = load_if_changed();
+  std::lock_guard lock{mutex_};
+  reload_error_ = outcome ? "" : outcome.error().text;
+  return outcome;
+}
+
+result<bool> certificate_store::load_if_changed() {
+  auto files = read_tls_files(directory_);
+  if (!files) return files.error();
+  if (*files == loaded_) return false;
+  auto credentials = tls_credentials::for_node(*files, name_);
+  if (!credentials) return credentials.error();
+  loaded_ = std::move(*files);
+  std::lock_guard lock{mutex_};
+  current_ = std::move(*credentials);
+  return true;
+}
+
+std::string certificate_store::expiry_warning(std::int64_t now) const {
+  const auto [not_before, not_after] = current()->validity();
+  if (3 * (not_after - now) > not_after - not_before) return {};
+  return directory_ + "/tls.crt or its issuer " + (now < not_after ? "expires" : "expired") +
+         " at " + utc_text(not_after) + "; renew the certificate, because new connections fail " +
+         "after that time";
+}
+
+std::string certificate_store::reload_error() const {
+  std::lock_guard lock{mutex_};
+  return reload_error_;
+}
+
+}  // namespace understudy

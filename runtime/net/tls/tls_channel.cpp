@@ -1,0 +1,201 @@
+#include "runtime/net/tls/tls_channel.hpp"
+
+#include "runtime/ensure.hpp"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+/// The size of a full TLS record. A memory BIO never shrinks, so bytes pass through the BIOs in
+/// pieces of this size.
+constexpr std::size_t tls_record_bytes = 16u << 10;
+constexpr std::size_t tls_handshake_bytes_max = 64u << 10;
+
+/// Explains the OpenSSL error `reason`. Returns null if there is no specific advice.
+const char* advice_for(int reason) {
+  switch (reason) {
+    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
+      return "the peer sent no certificate; only nodes may connect to this port";
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
+      return "the peer requires a certificate; check that the port is meant for clients";
+    case SSL_R_UNSUPPORTED_PROTOCOL:
+    case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
+      return "the peer does not support TLS 1.3; enable TLS 1.3 on the peer";
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+      return "the peer does not trust the authority of this side's certificate; add the authority "
+             "to the peer's ca.crt";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+      return "the peer considers this side's certificate expired; renew the certificate, or "
+             "correct the peer's clock";
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+      return "the peer rejected this side's certificate; check the certificate's names and the "
+             "peer's clock, and see the peer's log";
+    default: return nullptr;
+  }
+}
+
+}  // namespace
+
+tls_channel::tls_channel(tls_credentials_ptr credentials, client_certificate demand)
+    : credentials_(std::move(credentials)), demand_(demand), connection_(nullptr, SSL_free) {}
+
+tls_channel::tls_channel(tls_credentials_ptr credentials, std::string server_name,
+                         std::string& outgoing)
+    : credentials_(std::move(credentials)),
+      server_name_(std::move(server_name)),
+      connection_(nullptr, SSL_free) {
+  ensure(!server_name_.empty(), "a TLS client verifies the server's name");
+  create_connection();
+  auto* ssl = connection_.get();
+  SSL_set_connect_state(ssl);
+  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), server_name_.c_str()) != 1 &&
+      X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), server_name_.data(), server_name_.size()) !=
+          1) {
+    fail("the server's name is neither a DNS name nor an IP address; check the address");
+    return;
+  }
+  std::string none;
+  advance(none);
+  take_output(outgoing);
+}
+
+void tls_channel::create_connection() {
+  connection_.reset(SSL_new(credentials_->context()));
+  auto* ssl = connection_.get();
+  ensure(ssl != nullptr, "OpenSSL allocates a connection");
+  SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+  SSL_set_app_data(ssl, this);
+  SSL_set_verify(
+      ssl,
+      SSL_VERIFY_PEER |
+          (demand_ == client_certificate::required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
+      on_certificate_checked);
+  SSL_set_accept_state(ssl);
+}
+
+int tls_channel::on_certificate_checked(int is_valid, X509_STORE_CTX* context) {
+  if (is_valid != 0) return is_valid;
+  const auto* ssl =
+      static_cast<SSL*>(X509_STORE_CTX_get_ex_data(context, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  auto& self = *static_cast<tls_channel*>(SSL_get_app_data(ssl));
+  self.fail("the peer's certificate " +
+            (self.server_name_.empty() ? "" : "for " + self.server_name_ + " ") +
+            describe_verify_error(context));
+  return 0;
+}
+
+tls_state tls_channel::receive(std::string_view bytes, std::string& plaintext,
+                               std::string& outgoing) {
+  if (handshake_bytes_ == 0 && !bytes.empty() && state_ == tls_state::handshaking) {
+    peer_sent_cleartext_ = bytes.front() != SSL3_RT_HANDSHAKE && bytes.front() != SSL3_RT_ALERT;
+    if (peer_sent_cleartext_)
+      fail("the peer sent cleartext, but this side uses TLS; enable TLS on the peer");
+    else if (!connection_)
+      create_connection();
+  }
+  while (!bytes.empty() && (state_ == tls_state::handshaking || state_ == tls_state::open)) {
+    const auto piece = bytes.substr(0, tls_record_bytes);
+    bytes.remove_prefix(piece.size());
+    if (state_ == tls_state::handshaking) handshake_bytes_ += piece.size();
+    BIO_write(SSL_get_rbio(connection_.get()), piece.data(), static_cast<int>(piece.size()));
+    advance(plaintext);
+    take_output(outgoing);
+    if (state_ == tls_state::handshaking && handshake_bytes_ > tls_handshake_bytes_max)
+      fail("the peer's TLS handshake exceeds 64 KiB; shorten the peer's certificate chain");
+  }
+  return state_;
+}
+
+/// Lets OpenSSL consume all received bytes.
+void tls_channel::advance(std::string& plaintext) {
+  auto* ssl = connection_.get();
+  ERR_clear_error();
+  if (state_ == tls_state::handshaking) {
+    if (const int outcome = SSL_do_handshake(ssl); outcome != 1) return on_interrupted(outcome);
+    state_ = tls_state::open;
+    if (const auto* certificate = SSL_get0_peer_certificate(ssl))
+      peer_names_ = alternative_names(certificate);
+  }
+  std::array<char, tls_record_bytes> record;
+  // Each call returns one whole record, and OpenSSL does not read ahead.
+  while (BIO_ctrl_pending(SSL_get_rbio(ssl)) > 0) {
+    const int size = SSL_read(ssl, record.data(), static_cast<int>(record.size()));
+    if (size <= 0) return on_interrupted(size);
+    plaintext.append(record.data(), static_cast<std::size_t>(size));
+  }
+}
+
+void tls_channel::on_interrupted(int outcome) {
+  const int cause = SSL_get_error(connection_.get(), outcome);
+  if (cause == SSL_ERROR_WANT_READ) return;
+  if (cause == SSL_ERROR_ZERO_RETURN && state_ == tls_state::open) {
+    state_ = tls_state::closed;
+    return;
+  }
+  const auto* advice = advice_for(ERR_GET_REASON(ERR_peek_last_error()));
+  const auto reason = take_openssl_error();
+  fail(advice != nullptr ? advice
+                         : "TLS failed (" + reason + "); check the peer's TLS settings and log");
+}
+
+/// Keeps the first reason, which is the most specific reason.
+void tls_channel::fail(std::string reason) {
+  if (std::exchange(state_, tls_state::failed) != tls_state::failed) error_ = std::move(reason);
+}
+
+void tls_channel::seal(std::string_view plaintext, std::string& outgoing) {
+  while (!plaintext.empty() && (state_ == tls_state::open || state_ == tls_state::closed)) {
+    const auto piece = plaintext.substr(0, tls_record_bytes);
+    plaintext.remove_prefix(piece.size());
+    ERR_clear_error();
+    if (SSL_write(connection_.get(), piece.data(), static_cast<int>(piece.size())) <= 0)
+      fail("cannot encrypt (" + take_openssl_error() + "); connect again");
+    take_output(outgoing);
+  }
+}
+
+void tls_channel::close(std::string& outgoing) {
+  if (state_ != tls_state::open && state_ != tls_state::closed) return;
+  if ((SSL_get_shutdown(connection_.get()) & SSL_SENT_SHUTDOWN) != 0) return;
+  ERR_clear_error();
+  SSL_shutdown(connection_.get());
+  take_output(outgoing);
+}
+
+void tls_channel::take_output(std::string& outgoing) {
+  auto* output = SSL_get_wbio(connection_.get());
+  const auto size = BIO_ctrl_pending(output);
+  if (size == 0) return;
+  outgoing.resize(outgoing.size() + size);
+  BIO_read(output, outgoing.data() + outgoing.size() - size, static_cast<int>(size));
+}
+
+bool tls_channel::peer_has_name(std::string_view name) const {
+  return std::ranges::find(peer_names_, name) != peer_names_.end();
+}
+
+std::optional<std::string> tls_channel::peer_user(std::string_view cluster) const {
+  const auto suffix = user_certificate_name(cluster, "");
+  for (const auto& name : peer_names_)
+    if (name.size() > suffix.size() && name.ends_with(suffix) && name.front() != '*')
+      return name.substr(0, name.size() - suffix.size());
+  return std::nullopt;
+}
+
+exported_key tls_channel::export_key(std::string_view purpose) const {
+  const auto label = "EXPERIMENTAL understudy " + std::string{purpose};
+  exported_key key{};
+  const int outcome = SSL_export_keying_material(connection_.get(), key.data(), key.size(),
+                                                 label.data(), label.size(), nullptr, 0, 0);
+  ensure(outcome == 1, "keys are exported only after a successful handshake");
+  return key;
+}
+
+}  // namespace understudy

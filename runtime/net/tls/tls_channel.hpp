@@ -1,0 +1,98 @@
+#pragma once
+/// One TLS 1.3 connection without a socket, over OpenSSL's memory BIOs. The owner passes received
+/// bytes in and sends the bytes that come out, so every server keeps its own event loop.
+///
+/// Each function appends the bytes for the socket to `outgoing`. The owner must send these bytes
+/// in the order of the calls, also after a failure, because they then hold the alert for the peer.
+/// The channel decrypts every complete record at once, so no plaintext waits inside OpenSSL.
+///
+/// In TLS 1.3, a client finishes its handshake before the server has judged the client's
+/// certificate. A client's channel can therefore be open, and fail with the next received bytes.
+///
+/// Bounds: a handshake may receive 64 KiB. A server allocates OpenSSL's state only when the first
+/// bytes arrive. The owner limits the duration and the number of handshakes. Not thread-safe.
+
+#include "runtime/net/tls/tls_credentials.hpp"
+
+#include <array>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+struct ssl_st;
+
+namespace understudy {
+
+/// States whether a server demands a certificate from its clients. A certificate that a client
+/// does send must be valid in both cases.
+enum class client_certificate { optional, required };
+
+enum class tls_state {
+  handshaking,
+  open,
+  closed,  ///< The peer has sent close_notify. This side can still send.
+  failed,  ///< See tls_channel::error(). The owner sends `outgoing` and closes the socket.
+};
+
+/// A secret that both ends of one TLS connection derive.
+using exported_key = std::array<unsigned char, 32>;
+
+class tls_channel {
+ public:
+  /// Creates the server side of a connection.
+  tls_channel(tls_credentials_ptr credentials, client_certificate demand);
+  /// Creates the client side, and appends the first handshake message to `outgoing`. The server's
+  /// certificate must contain `server_name`, which is a DNS name or an IP address.
+  tls_channel(tls_credentials_ptr credentials, std::string server_name, std::string& outgoing);
+  tls_channel(const tls_channel&) = delete;
+  tls_channel& operator=(const tls_channel&) = delete;
+
+  /// Processes bytes from the socket, and appends the decrypted data to `plaintext`. Ignores the
+  /// bytes if the channel is closed or has failed. Returns the new state.
+  tls_state receive(std::string_view bytes, std::string& plaintext, std::string& outgoing);
+  /// Encrypts `plaintext`. Appends nothing unless the state is `open` or `closed`.
+  void seal(std::string_view plaintext, std::string& outgoing);
+  /// Appends close_notify, if the handshake has succeeded. The channel can still receive.
+  void close(std::string& outgoing);
+
+  tls_state state() const { return state_; }
+  /// Returns one line with the cause of the failure and the next step. The line calls the other
+  /// side "the peer" and contains no received data except names from a verified certificate.
+  const std::string& error() const { return error_; }
+  /// Returns true if the channel has failed because the peer does not speak TLS. A server may then
+  /// reply in cleartext.
+  bool peer_sent_cleartext() const { return peer_sent_cleartext_; }
+
+  /// Returns the DNS names and IP addresses of the peer's verified certificate. The list is empty
+  /// before the handshake has succeeded, and for a client without a certificate.
+  const std::vector<std::string>& peer_names() const { return peer_names_; }
+  /// Returns true if peer_names() contains exactly `name`.
+  bool peer_has_name(std::string_view name) const;
+  /// Returns USER if the peer's certificate contains the name "USER.user.CLUSTER", else nullopt.
+  std::optional<std::string> peer_user(std::string_view cluster) const;
+
+  /// Derives a key for `purpose` from the connection's secret (RFC 8446, section 7.5). Every
+  /// handshake gives new keys. Requires that the handshake has succeeded.
+  exported_key export_key(std::string_view purpose) const;
+
+ private:
+  void create_connection();
+  void advance(std::string& plaintext);
+  void on_interrupted(int outcome);
+  void fail(std::string reason);
+  void take_output(std::string& outgoing);
+  static int on_certificate_checked(int is_valid, x509_store_ctx_st* context);
+
+  tls_credentials_ptr credentials_;
+  client_certificate demand_ = client_certificate::required;
+  std::string server_name_;  ///< Empty on the server side.
+  openssl_ptr<ssl_st> connection_;
+  tls_state state_ = tls_state::handshaking;
+  std::size_t handshake_bytes_ = 0;
+  bool peer_sent_cleartext_ = false;
+  std::string error_;
+  std::vector<std::string> peer_names_;
+};
+
+}  // namespace understudy

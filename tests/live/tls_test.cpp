@@ -1,0 +1,211 @@
+// Tests the TLS channel as two objects in memory, the certificate store and the handshake budget.
+#include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/net/tls/handshake_budget.hpp"
+#include "runtime/net/tls/tls_channel.hpp"
+#include "tests/support/test_authority.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <ctime>
+#include <filesystem>
+#include <fstream>
+
+namespace understudy::test {
+namespace {
+
+using testing::AllOf;
+using testing::HasSubstr;
+using testing::Not;
+namespace fs = std::filesystem;
+
+/// A client and a server whose handshake has run as far as possible.
+struct channel_pair {
+  channel_pair(tls_credentials_ptr client_side, tls_credentials_ptr server_side,
+               const std::string& name, client_certificate demand = client_certificate::required)
+      : client(std::move(client_side), name, to_server), server(std::move(server_side), demand) {
+    exchange();
+  }
+  void exchange() {
+    while (!to_server.empty() || !to_client.empty()) {
+      server.receive(std::exchange(to_server, {}), at_server, to_client);
+      client.receive(std::exchange(to_client, {}), at_client, to_server);
+    }
+  }
+
+  std::string to_server, to_client, at_server, at_client;
+  tls_channel client;
+  tls_channel server;
+};
+
+struct Tls : testing::Test {
+  std::string open_error(const std::string& directory, const std::string& name = "b.node.test") {
+    const auto opened = certificate_store::open(directory, name);
+    return opened ? "" : opened.error().text;
+  }
+
+  const std::int64_t now = std::time(nullptr);
+  test_authority authority;
+  tls_credentials_ptr a = credentials_in(authority.issue_node("a"));
+  std::string b_directory = authority.issue_node("b");
+  tls_credentials_ptr b = credentials_in(b_directory);
+};
+
+TEST_F(Tls, NodesAuthenticateEachOtherAndShareKeys) {
+  channel_pair pair{a, b, "b.node.test"};
+  ASSERT_EQ(pair.server.state(), tls_state::open) << pair.server.error();
+  EXPECT_TRUE(pair.server.peer_has_name("a.node.test"));
+  EXPECT_FALSE(pair.server.peer_user("test"));
+  EXPECT_EQ(pair.client.export_key("x"), pair.server.export_key("x"));
+  EXPECT_NE(pair.client.export_key("x"), pair.client.export_key("y"));
+  EXPECT_NE(pair.client.export_key("x"), channel_pair(a, b, "b.node.test").client.export_key("x"));
+}
+
+TEST_F(Tls, DeliversEveryCompleteRecordHoweverTheBytesAreSplit) {
+  channel_pair pair{a, b, "b.node.test"};
+  for (const std::size_t size : {1u, 16383u, 16384u, 16385u, 100'000u})
+    for (const std::size_t step : {1u, 1000u, 1'000'000u}) {
+      const std::string sent(size, 'm');
+      std::string wire, received;
+      pair.client.seal(sent, wire);
+      EXPECT_THAT(wire, Not(HasSubstr("mmmmmmmm")));
+      for (std::size_t at = 0; at < wire.size(); at += step)
+        pair.server.receive(std::string_view{wire}.substr(at, step), received, pair.to_client);
+      EXPECT_TRUE(received == sent) << size << " in steps of " << step;
+    }
+}
+
+TEST_F(Tls, RepliesAfterThePeerHasClosedItsDirection) {
+  channel_pair pair{a, b, "b.node.test"};
+  pair.client.seal("request", pair.to_server);
+  pair.client.close(pair.to_server);
+  pair.exchange();
+  EXPECT_EQ(pair.server.state(), tls_state::closed);
+  pair.server.seal("reply", pair.to_client);
+  pair.exchange();
+  EXPECT_EQ(pair.at_server + pair.at_client, "requestreply");
+}
+
+TEST_F(Tls, ClientPortsAcceptUsersWithAndWithoutACertificate) {
+  const auto user = credentials_in(authority.issue_user("alice"));
+  channel_pair named{user, b, "127.0.0.1", client_certificate::optional};
+  EXPECT_EQ(named.server.peer_user("test"), "alice");
+  EXPECT_FALSE(named.server.peer_user("other"));
+  channel_pair anonymous{authority.anonymous_credentials(), b, "localhost",
+                         client_certificate::optional};
+  EXPECT_EQ(anonymous.server.state(), tls_state::open);
+  EXPECT_TRUE(anonymous.server.peer_names().empty());
+  EXPECT_THAT(channel_pair(user, b, "127.0.0.2").client.error(), HasSubstr("valid only for"));
+}
+
+TEST_F(Tls, BothSidesExplainAFailedHandshake) {
+  const auto expect = [](const channel_pair& pair, const char* client, const char* server) {
+    EXPECT_THAT(pair.client.error(), HasSubstr(client));
+    EXPECT_THAT(pair.server.error(), HasSubstr(server));
+    EXPECT_TRUE(pair.server.peer_names().empty());
+  };
+  expect({a, b, "c.node.test"}, "for c.node.test is valid only for [b.node.test,", "names");
+  expect({authority.anonymous_credentials(), b, "b.node.test"}, "requires a certificate",
+         "sent no certificate");
+  expect({credentials_in(test_authority{}.issue_node("a")), b, "b.node.test"}, "unknown authority",
+         "does not trust the authority");
+  expect({credentials_in(authority.issue_node("a", {0, 86'400})), b, "b.node.test"},
+         "renew the certificate",
+         "expired at 1970-01-02T00:00:00Z, and this machine's clock shows");
+  expect({a, credentials_in(authority.issue_user("alice")), "alice.user.test"},
+         "not valid for this use", "rejected this side's certificate");
+  const auto wildcard = authority.issue("w", {{}, {"*.node.test"}, valid_for_days(1)});
+  expect({a, credentials_in(wildcard), "b.node.test"}, "valid only for [*.node.test]", "names");
+}
+
+TEST_F(Tls, RejectsCleartextAndChangedBytes) {
+  std::string plaintext, reply;
+  tls_channel server{b, client_certificate::optional};
+  EXPECT_EQ(server.receive("PING\r\n", plaintext, reply), tls_state::failed);
+  EXPECT_TRUE(server.peer_sent_cleartext());
+  channel_pair pair{a, b, "b.node.test"};
+  pair.client.seal("value", pair.to_server);
+  pair.to_server.back() ^= 1;
+  pair.exchange();
+  EXPECT_EQ(pair.server.state(), tls_state::failed);
+  EXPECT_EQ(pair.at_server, "");
+}
+
+TEST_F(Tls, TheStoreNamesTheFileThatIsWrong) {
+  EXPECT_EQ(open_error(b_directory), "");
+  EXPECT_THAT(open_error("/missing"), AllOf(HasSubstr("/missing/ca.crt"), HasSubstr("certs")));
+  EXPECT_THAT(open_error(b_directory, "c.node.test"),
+              HasSubstr("b/tls.crt: the certificate for c.node.test is valid only for [b.node"));
+  EXPECT_THAT(open_error(authority.issue("w", {{}, {"*.node.test"}, valid_for_days(1)})),
+              HasSubstr("valid only for"));
+  EXPECT_THAT(open_error(authority.issue_user("u"), "u.user.test"), HasSubstr("serverAuth"));
+  EXPECT_THAT(open_error(authority.issue_node("b", {0, 1})), HasSubstr("expired at 1970"));
+  // moby/moby#25112: the error for a wrong clock names both times.
+  EXPECT_THAT(open_error(authority.issue_node("b", {now + 86'400, now + 900'000})),
+              HasSubstr("is not valid before " + utc_text(now + 86'400) +
+                        ", and this machine's clock shows " + utc_text(now).substr(0, 2)));
+  const auto replace = [&](const char* name, const std::string& text) {
+    std::ofstream{authority.issue_node("b") + name} << text;
+    return open_error(b_directory);
+  };
+  const auto text_of = [](const std::string& path) { return (*read_pem_file(path)).text; };
+  EXPECT_THAT(replace("/tls.key", text_of(authority.directory() + "/a/tls.key")),
+              HasSubstr("b/tls.key is not the key of"));
+  EXPECT_THAT(replace("/tls.key", "secret"),
+              AllOf(HasSubstr("no usable key"), Not(HasSubstr("secret"))));
+  EXPECT_THAT(replace("/tls.crt", ""), HasSubstr("b/tls.crt contains no certificate"));
+  EXPECT_THAT(replace("/ca.crt", text_of(test_authority{}.ca_file())),
+              HasSubstr("unknown authority"));
+  const auto trusted = text_of(authority.ca_file());
+  EXPECT_THAT(replace("/ca.crt", trusted + trusted.substr(0, 200)), HasSubstr("ca.crt is damaged"));
+}
+
+// minio/minio#14357: Kubernetes replaces a secret by swapping a directory link.
+TEST_F(Tls, TheLastGoodPairServesAfterADirectoryLinkIsSwapped) {
+  const auto link = authority.directory() + "/current";
+  const auto swap_to = [&](const std::string& target) {
+    fs::create_directory_symlink(target, link + ".new");
+    fs::rename(link + ".new", link);
+  };
+  swap_to(b_directory);
+  const auto store = value_or_throw(certificate_store::open(link, "b.node.test"));
+  EXPECT_FALSE(value_or_throw(store->reload()));
+  swap_to(authority.issue("second", {{}, {"b.node.test", "second"}, valid_for_days(1)}));
+  EXPECT_TRUE(value_or_throw(store->reload()));
+  const auto third = authority.issue("third", {{}, {"b.node.test"}, valid_for_days(1)});
+  fs::copy_file(b_directory + "/tls.key", third + "/tls.key", fs::copy_options::overwrite_existing);
+  swap_to(third);
+  EXPECT_FALSE(store->reload());
+  EXPECT_THAT(store->reload_error(), HasSubstr("is not the key of"));
+  EXPECT_TRUE(channel_pair(a, store->current(), "b.node.test").client.peer_has_name("second"));
+}
+
+TEST_F(Tls, WarnsWhenAThirdOfTheLifetimeRemains) {
+  const auto store = value_or_throw(
+      certificate_store::open(authority.issue_node("b", {now - 1000, now + 8000}), "b.node.test"));
+  EXPECT_EQ(store->expiry_warning(now + 4999), "");
+  EXPECT_THAT(store->expiry_warning(now + 5000), HasSubstr("expires at " + utc_text(now + 8000)));
+  EXPECT_THAT(store->expiry_warning(now + 8001), HasSubstr("expired at"));
+}
+
+TEST_F(Tls, KeysArePrivateAndAnAuthorityIsNeverOverwritten) {
+  for (const auto& key : {b_directory + "/tls.key", authority.directory() + "/ca.key"})
+    EXPECT_EQ(fs::status(key).permissions(), fs::perms::owner_read | fs::perms::owner_write);
+  EXPECT_FALSE(create_authority(authority.directory(), valid_for_days(1)));
+}
+
+TEST(HandshakeBudget, GivesHandshakesAQuarterOfTheTime) {
+  using namespace std::chrono_literals;
+  handshake_budget budget;
+  const handshake_budget::time_point start{1h};
+  int steps = 0;
+  for (auto time = start; time < start + 4s; time += 1ms, ++steps) {
+    time += budget.delay(time);
+    budget.charge(time, time + 1ms);
+  }
+  EXPECT_NEAR(steps, 1000, 10);
+  EXPECT_EQ(budget.delay(start + 5s), 0ms);
+}
+
+}  // namespace
+}  // namespace understudy::test

@@ -14,7 +14,7 @@ RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libc
   libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev redis-tools
 PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev dnsutils redis-server \
-  curl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-14-dev clang-tidy clang-format doxygen
+  curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-14-dev clang-tidy clang-format doxygen
 
 SOURCES = git ls-files '*.cpp' '*.hpp'
 

@@ -8,7 +8,7 @@
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_broker.hpp"
-#include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/net/tls/certificate_monitor.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/io/middleman.hpp>
@@ -39,13 +39,14 @@ live_node::~live_node() {
 void live_node::stop() {
   if (local_ && node_) local_->leave(node_->id);
   local_.reset();
-  if (heartbeat_) heartbeat_->stop();
+  certificate_monitor_.reset();
   if (links_) {
     caf::anon_send_exit(links_, caf::exit_reason::user_shutdown);
     caf::scoped_actor self{system_.actors()};
     self->wait_for(links_);
     links_ = nullptr;
   }
+  if (heartbeat_) heartbeat_->stop();  // After the link broker, which calls the heartbeat.
   dialers_.clear();
   // Release the executor and the disk explicitly, because a pending timer may keep the node's
   // context alive for a while.
@@ -83,6 +84,7 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
     (*by_node)[to] = dialers_.back().get();
   };
   for (const auto& other : cluster.nodes) {
+    setup->certificate_names[other.name] = node_certificate_name(cluster, other);
     if (other.name == self_config.name) continue;
     setup->set_address(node_id_of(other.name), other.address);
     setup->peer_addresses[node_id_of(other.name)] = other.address;
@@ -149,6 +151,8 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
     context->ports.busy_heartbeat = live->heartbeat_ = std::make_shared<live_busy_heartbeat>();
     if (auto started = live->start_links(cluster, self_config); !started) return started.error();
   }
+  if (certificates)
+    live->certificate_monitor_ = std::make_unique<certificate_monitor>(context, certificates);
   return live;
 }
 

@@ -18,6 +18,7 @@
 
 namespace understudy {
 
+class certificate_monitor;
 class dialer;
 class live_disk;
 class live_executor;
@@ -61,14 +62,15 @@ class live_node {
   std::shared_ptr<live_executor> executor_;
   std::shared_ptr<live_disk> disk_;
   std::shared_ptr<live_busy_heartbeat> heartbeat_;
+  std::unique_ptr<certificate_monitor> certificate_monitor_;
   caf::actor links_;
   std::vector<std::unique_ptr<dialer>> dialers_;
 };
 
 /// Creates a node: locks the data directory, binds the node's address and starts the link broker
 /// (the actor that owns the TCP connections to other nodes), but no other actor. Fails with a
-/// one-line message for the operator if the address is in use, or if the data directory is in use,
-/// is not writable or belongs to another node.
+/// one-line message for the operator if the certificate files are invalid, if the address is in
+/// use, or if the data directory is in use, is not writable or belongs to another node.
 result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const cluster_config& cluster,
                                                   const node_config& self_config,

@@ -76,6 +76,11 @@ result<owned_socket> bind_datagrams(const endpoint& address, const std::string& 
   return bind_to(address, label, /*stream=*/false);
 }
 
+bool send_without_waiting(int descriptor, std::string_view bytes) {
+  return bytes.empty() || ::send(descriptor, bytes.data(), bytes.size(),
+                                 MSG_DONTWAIT | MSG_NOSIGNAL) == static_cast<ssize_t>(bytes.size());
+}
+
 std::uint16_t bound_port(const owned_socket& s) {
   sockaddr_storage socket_address{};
   socklen_t size = sizeof socket_address;

@@ -59,6 +59,10 @@ result<owned_socket> listen_on(const endpoint& address, const std::string& label
 /// Opens a blocking UDP socket that is bound to `address`. Otherwise behaves like listen_on().
 result<owned_socket> bind_datagrams(const endpoint& address, const std::string& label);
 
+/// Sends a few bytes on a connected socket whose buffer is known to have room. Returns false if the
+/// socket did not accept all bytes.
+bool send_without_waiting(int descriptor, std::string_view bytes);
+
 /// Returns the socket's local port, or 0 if the socket is not bound.
 std::uint16_t bound_port(const owned_socket& s);
 

@@ -86,3 +86,9 @@ fuzz_target(crdt
                     runtime/crdt/records.cpp runtime/crdt/version_vector.cpp
                     runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
             LIBRARIES -lxxhash)
+fuzz_target(tls
+            SOURCES tests/fuzz/tls_fuzz.cpp LINK us_live
+            PRODUCT runtime/net/tls/tls_channel.cpp runtime/net/tls/tls_credentials.cpp runtime/net/tls/pem.cpp
+                    runtime/net/tls/certificate_authority.cpp runtime/net/datagrams/datagram_keyring.cpp
+                    runtime/net/socket.cpp runtime/live/posix_error.cpp runtime/config/endpoint.cpp
+            LIBRARIES -lssl -lcrypto -lfmt)

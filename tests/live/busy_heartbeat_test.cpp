@@ -1,7 +1,9 @@
 // Tests busy heartbeats, which a node sends while a long handler blocks its event loop. The nodes
 // use real sockets, and each node has its own event loop.
 #include "actors/node/health/heartbeat_monitor.hpp"
+#include "runtime/net/datagrams/datagram_transport.hpp"
 #include "tests/live/live_cluster.hpp"
+#include "tests/support/test_authority.hpp"
 
 #include <gtest/gtest.h>
 
@@ -18,7 +20,11 @@ class worker final : public node_actor {
   caf::behavior make_behavior() override { return serve(dispatch_table{}); }
 };
 
-struct BusyHeartbeat : testing::Test {
+struct BusyHeartbeat : testing::TestWithParam<bool> {
+  BusyHeartbeat() {
+    if (GetParam())
+      for (auto& node : cluster.nodes) node.tls = authority.issue_node(node.name);
+  }
   struct node_with_loop : test::running_node {
     std::unique_ptr<live_system> system;
     caf::actor monitor;
@@ -38,12 +44,13 @@ struct BusyHeartbeat : testing::Test {
   }
   static time_point now() { return std::chrono::steady_clock::now(); }
 
+  test::test_authority authority{"demo"};
   test::temporary_directory home;
   cluster_config cluster = test::make_cluster({"a", "b"}, home.path());
 };
 
 // Each node is busy once, so the test covers both the dialing and the accepting side of the link.
-TEST_F(BusyHeartbeat, NotifiesPeersThatANodeIsBusy) {
+TEST_P(BusyHeartbeat, NotifiesPeersThatANodeIsBusy) {
   auto a = start("a");
   auto b = start("b");
   ASSERT_TRUE(a.log->wait_for("b is reachable (seen from a)"));
@@ -66,6 +73,40 @@ TEST_F(BusyHeartbeat, NotifiesPeersThatANodeIsBusy) {
   stop_node(a);
   stop_node(b);
 }
+
+// The event loop of a stops for good, and an attacker keeps claiming that a is only busy. The
+// attacker knows the incarnation of a from an earlier datagram.
+TEST_P(BusyHeartbeat, ThatAreForgedCannotHideAFailure) {
+  cluster.timing.stall_timeout = 1s;
+  auto a = start("a");
+  auto b = start("b");
+  ASSERT_TRUE(b.log->wait_for("a is reachable (seen from b)"));
+  const auto forged = make_frame<message::BusyHeartbeat>(
+      {0, {a.node()->id, {}}, {}, {}}, [&](message::BusyHeartbeat::Builder body) {
+        body.setIncarnation(a.node()->incarnation);
+        body.setBusyMillis(100);
+      });
+  datagram_transport attacker;
+  ASSERT_TRUE(attacker.bind({"127.0.0.1", 0}));
+  const auto target = *resolve_address(cluster.nodes[1].address, "test");
+  attacker.start({.on_frame = [](auto&&...) {},
+                  .on_timer =
+                      [&] {
+                        (void)attacker.send(0, {}, target, forged);
+                        return 5ms;
+                      }});
+  std::promise<void> over;
+  caf::anon_send(a.worker_actor, task{[done = over.get_future().share()] { done.wait(); }});
+  EXPECT_TRUE(b.log->wait_for("a sent no heartbeat", 15s));
+  EXPECT_EQ(b.node()->metrics->text().find("{reason=\"unauthenticated\"}") != std::string::npos,
+            GetParam());
+  over.set_value();
+  attacker.stop();
+  stop_node(a);
+  stop_node(b);
+}
+
+INSTANTIATE_TEST_SUITE_P(WithAndWithoutTls, BusyHeartbeat, testing::Bool());
 
 }  // namespace
 }  // namespace understudy

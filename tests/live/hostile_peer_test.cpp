@@ -4,6 +4,7 @@
 #include "runtime/metrics.hpp"
 #include "runtime/net/links/link_hello.hpp"
 #include "runtime/net/links/link_network.hpp"
+#include "runtime/net/unauthenticated_connections.hpp"
 #include "tests/live/live_cluster.hpp"
 #include "tests/live/raw_peer.hpp"
 
@@ -195,15 +196,24 @@ TEST_F(HostilePeer, ThatSendsNothingIsDisconnectedAfterTheTimeout) {
   raw_peer{port()}.await_close();
 }
 
-TEST_F(HostilePeer, CannotOpenUnlimitedUnauthenticatedConnections) {
+TEST_F(HostilePeer, CannotKeepANodeOutWithSilentConnections) {
   start_b();
-  std::vector<std::unique_ptr<raw_peer>> foreign_nodes;
-  for (int i = 0; i < 100; ++i) foreign_nodes.push_back(std::make_unique<raw_peer>(port()));
-  // The last connections exceed the limit and are closed immediately. The remaining connections are
-  // closed at the handshake timeout, after which a node of the cluster can connect.
-  foreign_nodes.back()->await_close();
-  for (auto& each : foreign_nodes) each->await_close();
+  std::deque<raw_peer> silent;
+  while (silent.size() < unauthenticated_connections::count_max + 50) silent.emplace_back(port());
   connect_as_a();
+}
+
+TEST(UnauthenticatedConnections, EvictTheOldestConnectionOfTheHostWithTheMost) {
+  constexpr auto count_max = static_cast<std::int64_t>(unauthenticated_connections::count_max);
+  unauthenticated_connections table;
+  EXPECT_FALSE(table.add(0, "node"));
+  for (std::int64_t id = 1; id < count_max; ++id) EXPECT_FALSE(table.add(id, "attacker"));
+  EXPECT_EQ(table.add(1000, "attacker"), 1);
+  EXPECT_EQ(table.add(1001, "another node"), 2);
+  EXPECT_EQ(table.next_to_serve([](auto id) { return id != 1001; }), 0);
+  EXPECT_EQ(table.next_to_serve([](auto id) { return id == 7 || id == 9; }), 9);
+  table.remove(0);
+  EXPECT_FALSE(table.add(1002, "attacker"));
 }
 
 TEST_F(HostilePeer, CannotDeliverFramesWithAForgedSender) {

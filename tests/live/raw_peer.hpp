@@ -12,8 +12,9 @@ namespace understudy::test {
 
 class raw_peer {
  public:
-  /// Connects to 127.0.0.1:port. Retries until the connection succeeds.
-  explicit raw_peer(std::uint16_t port);
+  /// Connects to 127.0.0.1:port from the loopback address `from`. Retries until the connection
+  /// succeeds.
+  explicit raw_peer(std::uint16_t port, const char* from = nullptr);
   /// Listens on `port` and accepts one connection. Throws if no connection arrives within 30 s.
   static raw_peer accept_on(std::uint16_t port);
   ~raw_peer();
@@ -24,6 +25,8 @@ class raw_peer {
   void send(const frame& f);
   /// Returns the next frame, or nullopt if the stream ends or is malformed.
   std::optional<frame> receive();
+  /// Returns the next bytes, or an empty string if the stream has ended.
+  std::string receive_bytes();
   /// Reads and discards data until the node closes the connection.
   void await_close();
   bool closed();

@@ -1,4 +1,6 @@
-// Tests the TLS channel as two objects in memory, the certificate store and the handshake budget.
+// Tests the TLS channel as two objects in memory, the certificate store, the signatures of
+// datagrams and the handshake budget.
+#include "runtime/net/datagrams/datagram_keyring.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/net/tls/handshake_budget.hpp"
 #include "runtime/net/tls/tls_channel.hpp"
@@ -10,6 +12,7 @@
 #include <ctime>
 #include <filesystem>
 #include <fstream>
+#include <set>
 
 namespace understudy::test {
 namespace {
@@ -129,6 +132,69 @@ TEST_F(Tls, RejectsCleartextAndChangedBytes) {
   pair.exchange();
   EXPECT_EQ(pair.server.state(), tls_state::failed);
   EXPECT_EQ(pair.at_server, "");
+}
+
+// randombit/botan#5818: a session ticket bypassed the demand for a client certificate.
+TEST_F(Tls, TheServerIssuesNoSessionTicket) {
+  std::string to_server, to_client, plaintext;
+  tls_channel client{a, "b.node.test", to_server};
+  tls_channel server{b, client_certificate::required};
+  server.receive(std::exchange(to_server, {}), plaintext, to_client);
+  client.receive(std::exchange(to_client, {}), plaintext, to_server);
+  ASSERT_EQ(server.receive(to_server, plaintext, to_client), tls_state::open);
+  EXPECT_EQ(to_client, "");
+}
+
+// The link broker relies on a key update that needs no reply.
+TEST_F(Tls, ALongConnectionChangesItsKey) {
+  channel_pair pair{a, b, "b.node.test"};
+  std::set<std::size_t> sizes;
+  for (int i = 0; i < 300'000; ++i) {
+    pair.client.seal("x", pair.to_server);
+    sizes.insert(pair.to_server.size());
+    pair.server.receive(std::exchange(pair.to_server, {}), pair.at_server, pair.to_client);
+  }
+  EXPECT_EQ(sizes.size(), 2u) << "one record follows a KeyUpdate message";
+  EXPECT_EQ(pair.at_server.size(), 300'000u);
+  EXPECT_EQ(pair.to_client, "");
+}
+
+TEST_F(Tls, ASignedDatagramIsAcceptedOnceAndOnlyByItsReceiver) {
+  using verdict = datagram_keyring::verdict;
+  datagram_keyring at_a{node_id{1}}, at_b{node_id{2}};
+  const auto connect = [&] {
+    const channel_pair pair{a, b, "b.node.test"};
+    at_a.add_session(node_id{2}, export_datagram_keys(pair.client, "a", "b"));
+    at_b.add_session(node_id{1}, export_datagram_keys(pair.server, "b", "a"));
+  };
+  const auto sign = [&] {
+    std::vector<char> datagram(8, 'x');
+    at_a.sign(node_id{2}, datagram);
+    return datagram;
+  };
+  const auto check = [&](const std::vector<char>& datagram) {
+    return at_b.verify(std::as_bytes(std::span{datagram})).verdict;
+  };
+  const auto before_keys = sign();
+  connect();
+  EXPECT_EQ(check(before_keys), verdict::unauthenticated);
+  std::vector<std::vector<char>> sent(100);
+  std::ranges::generate(sent, sign);
+  for (std::size_t i = 0; i < sent[0].size(); ++i) {
+    auto changed = sent[0];
+    changed[i] ^= 1;
+    EXPECT_EQ(check(changed), verdict::unauthenticated) << "byte " << i;
+  }
+  EXPECT_EQ(at_a.verify(std::as_bytes(std::span{sent[0]})).verdict, verdict::unauthenticated);
+  for (const std::size_t i : {1u, 0u, 99u, 36u}) {
+    EXPECT_EQ(check(sent[i]), verdict::authentic) << i;
+    EXPECT_EQ(check(sent[i]), verdict::replayed) << i;
+  }
+  EXPECT_EQ(check(sent[35]), verdict::replayed) << "the counter lies below the window";
+  connect();
+  EXPECT_EQ(check(sent[98]), verdict::authentic);
+  connect();
+  EXPECT_EQ(check(sent[97]), verdict::unauthenticated);
 }
 
 TEST_F(Tls, TheStoreNamesTheFileThatIsWrong) {

@@ -3,6 +3,7 @@
 #include "actors/node/admin/admin_api.hpp"
 #include "actors/node/admin/json.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "runtime/net/tls/certificate_store.hpp"
 
 #include <capnp/message.h>
 
@@ -30,6 +31,17 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, co
     auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_contact);
     out.setLastContactMillis(age.count());
   }
+}
+
+void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_context& node) {
+  const auto now = node.ports.clock->wall_ms() / 1000;
+  const auto expires_at = node.certificates->current()->validity().not_after;
+  out.setExpires(utc_text(expires_at));
+  out.setSecondsLeft(expires_at - now);
+  auto warning = node.certificates->expiry_warning(now);
+  if (const auto error = node.certificates->reload_error(); !error.empty())
+    warning += (warning.empty() ? "" : "; ") + ("the previous files stay in use: " + error);
+  out.setWarning(warning);
 }
 
 void fill_services(message::NodeStatus::Builder out, const node_view& view,
@@ -95,6 +107,7 @@ std::string node_status_json(const node_context& node, const node_view& view,
     nodes[i].setClockOffsetMillis(node.clock_offset_ms(peers[i].id));
   }
   fill_services(status, view, services, node.name, per_partition);
+  if (node.certificates) fill_certificate(status.initCertificate(), node);
   if (extension) extension(node, status);
   return to_json(status.asReader());
 }

@@ -191,6 +191,12 @@ void print_clock_offsets(cluster_status::Reader cluster) {
     }
 }
 
+void print_certificate_warnings(cluster_status::Reader cluster) {
+  for (auto node : cluster.getNodes())
+    if (const auto warning = node.getStatus().getCertificate().getWarning(); warning.size() > 0)
+      fmt::print("the certificate of {}: {}\n", node.getNode().cStr(), warning.cStr());
+}
+
 /// Prints for each node whether the node holds the virtual IPs, and the reason.
 void print_addresses(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
@@ -227,6 +233,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   print_full_disks(cluster);
   print_foreign_nodes(cluster);
   print_clock_offsets(cluster);
+  print_certificate_warnings(cluster);
   print_addresses(cluster);
   print_losses(cluster);
   print_backends(cluster);

@@ -2,6 +2,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/net/datagrams/key_exchange.hpp"
 #include "runtime/net/links/link_hello.hpp"
 
 #include <cstring>
@@ -32,8 +33,10 @@ bool is_same_socket_address(const sockaddr_storage& x, const sockaddr_storage& y
 }  // namespace
 
 result<std::shared_ptr<datagram_network>> datagram_network::open(
-    const std::vector<datagram_path>& paths) {
+    const std::vector<datagram_path>& paths, std::shared_ptr<key_exchange> keys) {
   std::shared_ptr<datagram_network> created{new datagram_network};
+  if (keys) created->transport_.authenticate_with(keys->keyring());
+  created->keys_ = std::move(keys);
   for (const auto& each : paths)
     if (auto added = created->add(each); !added) return added.error();
   return created;
@@ -55,7 +58,11 @@ void datagram_network::start(const node_ptr& node, refused_callback on_refused) 
   transport_.start(
       {.on_frame = [this](std::size_t socket, const resolved_address& from,
                           const frame& f) { deliver(paths_[socket], from, f); },
-       .on_malformed = [this] { count_dropped("malformed"); },
+       .on_dropped =
+           [this](std::size_t socket, const resolved_address& from, std::string_view reason) {
+             count_dropped(reason);
+             if (keys_) keys_->on_datagram(sender_of(paths_[socket], from), false);
+           },
        .on_refused =
            [this, notify = std::move(on_refused)](std::size_t socket, const resolved_address& to) {
              const auto refusing = sender_of(paths_[socket], to);
@@ -74,7 +81,7 @@ errc datagram_network::send(node_id to, const frame& f) {
     const auto it = paths_[i].peers.find(to);
     if (it == paths_[i].peers.end()) continue;
     send_hello(i, to, it->second);
-    const auto sent = transport_.send(i, it->second.resolved, f);
+    const auto sent = transport_.send(i, to, it->second.resolved, f);
     if (sent != errc::unreachable) outcome = sent;
   }
   return outcome;
@@ -88,15 +95,8 @@ void datagram_network::send_hello(std::size_t path_index, node_id to, target& de
     if (destination.hello_sent_at && now - *destination.hello_sent_at < hello_interval) return;
     destination.hello_sent_at = now;
   }
-  (void)transport_.send(path_index, destination.resolved,
+  (void)transport_.send(path_index, to, destination.resolved,
                         make_hello(*node_, paths_[path_index].local, node_->name_of(to)));
-}
-
-void datagram_network::count_dropped(std::string_view reason) const {
-  node_->metrics
-      ->make_counter("understudy_datagrams_dropped_total", "Datagrams that were not delivered",
-                     {{"reason", std::string{reason}}})
-      .add();
 }
 
 void datagram_network::deliver(path& from, const resolved_address& source, const frame& f) {
@@ -107,6 +107,7 @@ void datagram_network::deliver(path& from, const resolved_address& source, const
     return count_dropped("unknown_sender");
   }
   if (f.head().from.node != sender) return count_dropped("wrong_sender");
+  if (keys_) keys_->on_datagram(sender, true);
   auto& origin = from.peers.at(sender);
   if (is_hello) return on_hello(f, sender, origin);
   if (origin.is_foreign) return count_dropped("foreign_node");

@@ -12,6 +12,8 @@
 /// with the sender's cluster name and id precedes the frames to each peer. Frames from a peer whose
 /// Hello has another cluster name or id are dropped.
 ///
+/// With a key_exchange, a datagram must also carry a valid signature of the claimed sender.
+///
 /// ICMP "port unreachable" errors are reported to a callback, because they show that the peer's
 /// machine is up but the peer's process is not running.
 
@@ -31,6 +33,8 @@
 
 namespace understudy {
 
+class key_exchange;
+
 /// One physical network between the nodes, with the UDP address of each node on that network. A
 /// node that has no address on this network is reached through another datagram_path.
 struct datagram_path {
@@ -43,8 +47,10 @@ class datagram_network final : public network {
   using refused_callback = std::function<void(node_id)>;
 
   /// Creates the UDP network and binds one socket for each physical network in `paths`. On failure,
-  /// the error names the address that cannot be used.
-  static result<std::shared_ptr<datagram_network>> open(const std::vector<datagram_path>& paths);
+  /// the error names the address that cannot be used. If `keys` is not null, the network
+  /// authenticates all datagrams. The caller starts and stops `keys`.
+  static result<std::shared_ptr<datagram_network>> open(
+      const std::vector<datagram_path>& paths, std::shared_ptr<key_exchange> keys = nullptr);
 
   /// Starts delivering received frames to the actors of `node`. `on_refused` runs on the receiver
   /// thread when a peer's machine reports "port unreachable".
@@ -74,7 +80,9 @@ class datagram_network final : public network {
   status add(const datagram_path& from);
   void send_hello(std::size_t path_index, node_id to, target& destination);
   void deliver(path& from, const resolved_address& source, const frame& f);
-  void count_dropped(std::string_view reason) const;
+  void count_dropped(std::string_view reason) const {
+    count_dropped_datagram(*node_->metrics, reason);
+  }
   void on_hello(const frame& hello, node_id source, target& from);
   void on_hello_from_unknown_address(const frame& hello, path& route,
                                      const resolved_address& source);
@@ -83,6 +91,7 @@ class datagram_network final : public network {
   static node_id sender_of(const path& from, const resolved_address& source);
 
   std::vector<path> paths_;  ///< In the order of the sockets of `transport_`.
+  std::shared_ptr<key_exchange> keys_;
   std::mutex hello_mutex_;
   node_ptr node_;
   datagram_transport transport_;  ///< Declared last, so that the thread stops first.

@@ -2,6 +2,8 @@
 
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/posix_error.hpp"
+#include "runtime/metrics.hpp"
+#include "runtime/net/datagrams/datagram_keyring.hpp"
 
 #include <algorithm>
 #include <array>
@@ -60,10 +62,11 @@ void datagram_transport::stop() {
   handlers_ = callbacks{};
 }
 
-errc datagram_transport::send(std::size_t socket, const resolved_address& to,
+errc datagram_transport::send(std::size_t socket, node_id receiver, const resolved_address& to,
                               const frame& f) const {
   std::vector<char> datagram;
   append_frame(datagram, f);
+  if (keyring_ != nullptr) keyring_->sign(receiver, datagram);
   if (datagram.size() > datagram_max) return errc::overloaded;
   // Try twice, because the first attempt may only report the pending ICMP error of an earlier
   // datagram. read_errors() handles that error.
@@ -101,11 +104,32 @@ void datagram_transport::receive(std::size_t socket) {
     const auto received = ::recvfrom(sockets_[socket].get(), buffer.data(), buffer.size(),
                                      MSG_DONTWAIT, from.get(), &from.size);
     if (received < 0) return;
-    if (const auto f = read_datagram({buffer.data(), static_cast<std::size_t>(received)}))
-      handlers_.on_frame(socket, from, *f);
-    else if (handlers_.on_malformed)
-      handlers_.on_malformed();
+    const auto reason = deliver(socket, from, {buffer.data(), static_cast<std::size_t>(received)});
+    if (!reason.empty() && handlers_.on_dropped) handlers_.on_dropped(socket, from, reason);
   }
+}
+
+/// Returns the reason why the datagram was dropped, or an empty string.
+std::string_view datagram_transport::deliver(std::size_t socket, const resolved_address& from,
+                                             std::span<const std::byte> datagram) {
+  using verdict = datagram_keyring::verdict;
+  const auto verified = keyring_ != nullptr
+                            ? keyring_->verify(datagram)
+                            : datagram_keyring::verified_datagram{verdict::authentic, {}, datagram};
+  if (verified.verdict == verdict::replayed) return "replayed";
+  if (verified.verdict == verdict::unauthenticated) return "unauthenticated";
+  const auto f = read_datagram(verified.content);
+  if (!f) return "malformed";
+  if (keyring_ != nullptr && f->head().from.node != verified.sender) return "unauthenticated";
+  handlers_.on_frame(socket, from, *f);
+  return {};
+}
+
+void count_dropped_datagram(metrics& registry, std::string_view reason) {
+  registry
+      .make_counter("understudy_datagrams_dropped_total", "Datagrams that were not delivered",
+                    {{"reason", std::string{reason}}})
+      .add();
 }
 
 void datagram_transport::read_errors(std::size_t socket) {

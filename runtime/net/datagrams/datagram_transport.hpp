@@ -6,6 +6,9 @@
 /// (messages/wire.hpp). The transport owns one socket per local address, and one thread that runs
 /// all callbacks. The thread never waits for the event loop. The transport does not know the peers,
 /// so the owner must check the sender of each frame.
+///
+/// With a keyring, the transport signs each datagram, and decodes only authentic datagrams. The
+/// sender that a delivered frame names is then the node that signed the datagram.
 
 #include <understudy/config.hpp>
 
@@ -19,6 +22,12 @@
 
 namespace understudy {
 
+class datagram_keyring;
+class metrics;
+
+/// Increases the metric understudy_datagrams_dropped_total.
+void count_dropped_datagram(metrics& registry, std::string_view reason);
+
 class datagram_transport {
  public:
   /// The size limit of a datagram in bytes, which avoids IP fragmentation on Ethernet.
@@ -28,8 +37,9 @@ class datagram_transport {
   /// callbacks except `on_frame` may be empty.
   struct callbacks {
     std::function<void(std::size_t socket, const resolved_address& from, const frame&)> on_frame;
-    /// Reports a datagram that does not hold exactly one valid frame.
-    std::function<void()> on_malformed = {};
+    /// Reports a dropped datagram. The reason is "malformed", "unauthenticated" or "replayed".
+    std::function<void(std::size_t socket, const resolved_address& from, std::string_view reason)>
+        on_dropped = {};
     /// Reports the ICMP error "port unreachable" for an earlier datagram. The error shows that the
     /// machine at `to` is up, but that no process has opened the port.
     std::function<void(std::size_t socket, const resolved_address& to)> on_refused = {};
@@ -42,23 +52,29 @@ class datagram_transport {
   /// Opens one more socket, which is bound to `local`. Must not be called after start(). On
   /// failure, the error names the address.
   status bind(const endpoint& local);
+  /// Authenticates all datagrams with `keyring`, which must outlive the thread. Must not be called
+  /// after start() or send().
+  void authenticate_with(datagram_keyring& keyring) { keyring_ = &keyring; }
   /// Starts the thread. Requires a successful call of bind().
   void start(callbacks handlers);
   /// Stops the thread, if the thread is running, and destroys the callbacks.
   void stop();
 
-  /// Sends `f` without blocking. Thread-safe.
+  /// Sends `f` to the node `receiver` at `to`, without blocking. Thread-safe.
   /// @returns errc::overloaded if the datagram would exceed `datagram_max`, and errc::unreachable
   /// if the kernel does not accept the datagram.
-  errc send(std::size_t socket, const resolved_address& to, const frame& f) const;
+  errc send(std::size_t socket, node_id receiver, const resolved_address& to, const frame& f) const;
 
  private:
   void run();
   void receive(std::size_t socket);
+  std::string_view deliver(std::size_t socket, const resolved_address& from,
+                           std::span<const std::byte> datagram);
   void read_errors(std::size_t socket);
 
   std::vector<owned_socket> sockets_;
   owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
+  datagram_keyring* keyring_ = nullptr;
   callbacks handlers_;
   std::thread thread_;
 };

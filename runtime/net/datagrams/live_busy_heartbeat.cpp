@@ -1,5 +1,7 @@
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 
+#include "runtime/net/links/link_connection.hpp"
+
 #include <algorithm>
 #include <sys/socket.h>
 #include <utility>
@@ -28,8 +30,13 @@ status live_busy_heartbeat::start(node_ptr node, const endpoint& local, sources 
   if (auto bound = transport_.bind(local); !bound) return bound;
   node_ = std::move(node);
   sources_ = std::move(inputs);
+  if (node_->certificates) transport_.authenticate_with(keyring_.emplace(node_->id));
   transport_.start({.on_frame = [this](std::size_t, const resolved_address& from,
                                        const frame& f) { receive(from, f); },
+                    .on_dropped =
+                        [this](std::size_t, const resolved_address&, std::string_view reason) {
+                          count_dropped_datagram(*node_->metrics, reason);
+                        },
                     .on_timer =
                         [this] {
                           send_heartbeats();
@@ -44,11 +51,20 @@ void live_busy_heartbeat::stop() {
   sources_ = {};
 }
 
-void live_busy_heartbeat::on_link_up(node_id node, int descriptor) {
+void live_busy_heartbeat::on_link_up(const peer& other, const link_connection& link) {
+  if (keyring_)
+    keyring_->add_session(other.id, export_datagram_keys(*link.tls, node_->name, other.name));
+  on_link_data(other.id);
   resolved_address address;
-  if (::getpeername(descriptor, address.get(), &address.size) != 0) return;
+  if (link.dialed == nullptr || ::getpeername(link.descriptor, address.get(), &address.size) != 0)
+    return;
   std::lock_guard lock{mutex_};
-  peers_[node].address = address;
+  peers_[other.id].address = address;
+}
+
+void live_busy_heartbeat::on_link_data(node_id node) {
+  std::lock_guard lock{mutex_};
+  peers_[node].link_data_at = monotonic_now();
 }
 
 void live_busy_heartbeat::set_incarnation(node_id node, std::uint64_t incarnation) {
@@ -80,15 +96,18 @@ void live_busy_heartbeat::receive(const resolved_address& from, const frame& f) 
   peer.has_contact = true;
   peer.address = from;
   const milliseconds busy{heartbeat.getBusyMillis()};
-  if (busy > 0ms || is_congested(it->first)) peer.last_busy_at = node_->ports.clock->now();
-  if (busy > 0ms && !stalled_) send(from, 0ms);
+  const auto now = node_->ports.clock->now();
+  if (now - peer.link_data_at > node_->timing.stall_timeout) return;
+  if (busy > 0ms || is_congested(it->first)) peer.last_busy_at = now;
+  if (busy > 0ms && !stalled_) send(it->first, from, 0ms);
 }
 
 bool live_busy_heartbeat::is_congested(node_id to) const {
   return sources_.queued_bytes(to) >= congested_bytes;
 }
 
-void live_busy_heartbeat::send(const resolved_address& to, milliseconds busy) const {
+void live_busy_heartbeat::send(node_id receiver, const resolved_address& to,
+                               milliseconds busy) const {
   const auto f = make_frame<message::BusyHeartbeat>(
       {0, {node_->id, {}}, {}, {}},
       [&](message::BusyHeartbeat::Builder heartbeat) {
@@ -96,7 +115,7 @@ void live_busy_heartbeat::send(const resolved_address& to, milliseconds busy) co
         heartbeat.setBusyMillis(static_cast<std::uint32_t>(busy.count()));
       },
       8);
-  (void)transport_.send(0, to, f);
+  (void)transport_.send(0, receiver, to, f);
 }
 
 void live_busy_heartbeat::send_heartbeats() {
@@ -112,7 +131,7 @@ void live_busy_heartbeat::send_heartbeats() {
         reported > 0ms || now - peer.sent_at >= keepalive_heartbeats * node_->timing.heartbeat;
     if (!peer.address || !due) continue;
     peer.sent_at = now;
-    send(*peer.address, reported);
+    send(node, *peer.address, reported);
   }
   const auto unreachable = newly_unreachable(now);
   lock.unlock();

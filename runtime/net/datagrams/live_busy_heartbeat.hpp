@@ -13,12 +13,17 @@
 /// link. The other node learns the address from received datagrams, so an idle node also sends
 /// occasional keepalive datagrams.
 ///
+/// With TLS, the datagrams are signed with keys from the link. The receiver also enforces
+/// timing.stall_timeout: a peer counts as busy only for that long after the last data on its link.
+/// Without TLS, forged datagrams can therefore delay a failover, but cannot prevent one.
+///
 /// An event loop that is blocked on the disk does not count as busy, so another node takes over as
 /// after any failure. If UDP is blocked between two nodes, a long operation looks like a node
 /// failure, and a warning is logged once.
 
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/stall_detector.hpp"
+#include "runtime/net/datagrams/datagram_keyring.hpp"
 #include "runtime/net/datagrams/datagram_transport.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
@@ -30,6 +35,8 @@
 #include <vector>
 
 namespace understudy {
+
+struct link_connection;
 
 class live_busy_heartbeat final : public busy_heartbeat {
  public:
@@ -44,9 +51,10 @@ class live_busy_heartbeat final : public busy_heartbeat {
   status start(node_ptr node, const endpoint& local, sources inputs);
   /// Stops the heartbeat thread and releases the reference to the node.
   void stop();
-  /// Records the address of `node` from `descriptor`, the socket of a link that this node has
-  /// dialed.
-  void on_link_up(node_id node, int descriptor);
+  /// Takes the keys for `other` from a new link, and also the address if this node has dialed.
+  void on_link_up(const peer& other, const link_connection& link);
+  /// Records that data from `node` has recently arrived on the link.
+  void on_link_data(node_id node);
 
   void on_loop_iteration() override { stall_detector_.on_loop_iteration(monotonic_now()); }
   void set_current_handler(const char* label) override {
@@ -65,13 +73,14 @@ class live_busy_heartbeat final : public busy_heartbeat {
     /// True once this node has logged the warning that no UDP datagrams arrive from the peer.
     bool silence_logged = false;
     time_point last_busy_at;
+    time_point link_data_at;  ///< When data from the peer last arrived on the link.
     time_point sent_at;
   };
 
   void receive(const resolved_address& from, const frame& f);
   void send_heartbeats();
   bool is_congested(node_id to) const;
-  void send(const resolved_address& to, std::chrono::milliseconds busy) const;
+  void send(node_id receiver, const resolved_address& to, std::chrono::milliseconds busy) const;
   /// Returns the live peers from which no UDP datagram has arrived within 15 s after
   /// set_incarnation() registered the peer's current process. Each process start (incarnation) of a
   /// peer is returned only once.
@@ -86,7 +95,8 @@ class live_busy_heartbeat final : public busy_heartbeat {
   bool stalled_ = false;
   mutable std::mutex mutex_;
   std::unordered_map<node_id, peer_state> peers_;
-  datagram_transport transport_;  ///< Declared last, so that the thread stops first.
+  std::optional<datagram_keyring> keyring_;  ///< Empty if the node does not use TLS.
+  datagram_transport transport_;             ///< Declared last, so that the thread stops first.
 };
 
 }  // namespace understudy

@@ -3,6 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/net/tls/certificate_store.hpp"
 
 #include <sys/socket.h>
 
@@ -13,19 +14,13 @@ namespace {
 using caf::io::connection_handle;
 
 constexpr std::size_t read_bytes_max = 64u << 10;
-/// The limit of unauthenticated connections is the number of nodes plus this number.
-constexpr std::size_t extra_unauthenticated_max = 16;
+/// The first byte of every TLS connection. No frame begins with this byte, because the size of a
+/// frame is a multiple of 8.
+constexpr char tls_first_byte = 0x16;
 constexpr std::chrono::milliseconds handshake_timeout{2000};
 
-/// Sends a handshake frame directly. The socket's buffer is still empty, so the frame fits.
-/// Returns false if the connection is broken.
-bool send_handshake_frame(int descriptor, const frame& handshake) {
-  frame_stager stager;
-  stager.add(handshake);
-  std::vector<char> bytes;
-  stager.fill(bytes, 2 * hello_bytes_max);
-  const auto sent = ::send(descriptor, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
-  return sent == static_cast<ssize_t>(bytes.size());
+connection_handle handle_of(const link_connection& connection) {
+  return connection_handle::from_int(connection.descriptor);
 }
 
 /// Returns the name of the dialed peer, or an empty name for an inbound connection.
@@ -39,7 +34,7 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
     : broker(config),
       node_(setup->node),
       setup_(std::move(setup)),
-      admission_(std::in_place, node_, setup_->peer_addresses) {
+      admission_(std::in_place, node_, setup_->peer_addresses, setup_->certificate_names) {
   limits_.bytes_max = setup_->limits.max_frame;
   for (const auto& member : node_->nodes())
     if (member.id != node_->id) add_peer(member);
@@ -71,7 +66,7 @@ caf::behavior link_broker::make_behavior() {
           [this](const task& work) { work(); },
           [this](const caf::io::new_connection_msg& m) { on_accepted(m.handle); },
           [this](const caf::io::connection_closed_msg& m) {
-            if (const auto connection = find_connection(m.handle)) on_closed(connection);
+            if (const auto connection = find_connection(m.handle.id())) on_closed(connection);
           },
           [this](const frame& f) { report_dropped(*node_, f, "no_actor"); },
           [](const caf::io::acceptor_closed_msg&) {}};
@@ -85,8 +80,8 @@ void link_broker::on_exit() {
   for (auto& other : peers_) other->writer().close();
   while (!connections_.empty()) {
     const auto connection = connections_.begin()->second;
-    ::shutdown(connection->descriptor(), SHUT_RDWR);
-    close(connection->handle);
+    ::shutdown(connection->descriptor, SHUT_RDWR);
+    close(handle_of(*connection));
     connection->closed = true;
     connections_.erase(connections_.begin());
   }
@@ -104,38 +99,112 @@ void link_broker::notify_monitor(Message message) {
 // -- Connections
 
 void link_broker::on_accepted(connection_handle handle) {
-  if (unauthenticated_count_ >= node_->nodes().size() + extra_unauthenticated_max) {
+  const auto connection = make_connection(static_cast<int>(handle.id()), nullptr);
+  if (node_->certificates)
+    connection->tls.emplace(node_->certificates->current(), client_certificate::required);
+  add_connection(connection);
+  if (const auto evicted = unauthenticated_.add(handle.id(), host_of(connection->remote_address))) {
     admission_->count_rejection();
-    close(handle);
-    return;
+    disconnect(find_connection(*evicted));
   }
-  ++unauthenticated_count_;
-  add_connection(handle, nullptr);
 }
 
-void link_broker::add_connection(connection_handle handle, link_peer* dialed) {
+link_connection_ptr link_broker::make_connection(int descriptor, link_peer* dialed) {
   auto connection = std::make_shared<link_connection>();
-  connection->handle = handle;
+  connection->descriptor = descriptor;
   connection->serial = ++last_serial_;
   connection->dialed = dialed;
   connection->reader = wire_reader{limits_};
-  connection->remote_address = peer_address_text(connection->descriptor());
-  connections_[handle.id()] = connection;
-  configure_read(handle, caf::io::receive_policy::at_most(read_bytes_max));
+  connection->remote_address = peer_address_text(descriptor);
+  return connection;
+}
+
+void link_broker::add_connection(const link_connection_ptr& connection) {
+  connections_[connection->descriptor] = connection;
+  configure_read(handle_of(*connection), caf::io::receive_policy::at_most(read_bytes_max));
   start_handshake_timer(*connection);
 }
 
 /// Returns an owning pointer, so that the connection outlives a disconnect() by the caller.
-link_connection_ptr link_broker::find_connection(connection_handle handle) const {
-  const auto entry = connections_.find(handle.id());
+link_connection_ptr link_broker::find_connection(std::int64_t descriptor) const {
+  const auto entry = connections_.find(descriptor);
   return entry == connections_.end() ? nullptr : entry->second;
 }
 
 void link_broker::on_data(const caf::io::new_data_msg& message) {
-  const auto connection = find_connection(message.handle);
-  if (!connection) return;
+  const auto connection = find_connection(message.handle.id());
+  if (!connection || message.buf.empty()) return;
+  const std::string_view bytes{message.buf.data(), message.buf.size()};
+  const bool is_first =
+      !std::exchange(connection->has_received, true) && connection->peer == nullptr;
+  if (!connection->tls) {
+    if (!is_first || bytes.front() != tls_first_byte) return on_plaintext(connection, bytes);
+    return on_tls_failure(
+        connection, "the peer uses TLS, but this node does not; set tls for all nodes or for none");
+  }
+  if (connection->dialed != nullptr || connection->peer != nullptr)
+    return decrypt(connection, bytes);
+  if (connection->deferred.size() + bytes.size() > read_bytes_max)
+    return on_tls_failure(connection,
+                          "the peer's handshake exceeds 64 KiB; check what connects to this port");
+  connection->deferred += bytes;
+  serve_deferred_handshakes();
+}
+
+void link_broker::serve_deferred_handshakes() {
+  const auto is_waiting = [this](std::int64_t id) {
+    return !connections_.at(id)->deferred.empty();
+  };
+  while (!waits_for_budget_) {
+    const auto next = unauthenticated_.next_to_serve(is_waiting);
+    if (!next) return;
+    const auto start = node_->ports.clock->now();
+    if (const auto delay = budget_.delay(start); delay > duration{0}) {
+      waits_for_budget_ = true;
+      return after(delay, [this] {
+        waits_for_budget_ = false;
+        serve_deferred_handshakes();
+      });
+    }
+    const auto connection = find_connection(*next);
+    decrypt(connection, std::exchange(connection->deferred, {}));
+    budget_.charge(start, node_->ports.clock->now());
+  }
+}
+
+void link_broker::decrypt(const link_connection_ptr& connection, std::string_view bytes) {
+  auto& channel = *connection->tls;
+  const bool was_open = channel.state() == tls_state::open;
+  std::string reply;
+  plaintext_.clear();
+  const auto state = channel.receive(bytes, plaintext_, reply);
+  // On an established link, a reply could overtake buffered bytes. The reply can only be an alert.
+  bool is_healthy = connection->peer == nullptr
+                        ? send_without_waiting(connection->descriptor, reply)
+                        : reply.empty();
+  if (state == tls_state::failed) return on_tls_failure(connection, channel.error());
+  if (state == tls_state::open && !was_open && connection->dialed != nullptr)
+    is_healthy = is_healthy && connection->send_handshake_frame(
+                                   make_hello(*node_, setup_->address, connection->dialed->name()));
+  on_plaintext(connection, plaintext_);
+  if (!is_healthy || state == tls_state::closed) disconnect(connection);
+}
+
+/// If only one of the two nodes uses TLS, the accepting node also tells the other node in
+/// cleartext.
+void link_broker::on_tls_failure(const link_connection_ptr& connection, const std::string& reason) {
+  admission_->report_tls_failure(connection->remote_address, dialed_name(*connection), reason);
+  if (connection->dialed != nullptr && connection->peer == nullptr)
+    connection->dialed->reconnect().maximize_backoff();
+  else if (!connection->tls || connection->tls->peer_sent_cleartext())
+    (void)connection->send_handshake_frame(make_rejection(
+        *node_, {"only one of the two nodes uses TLS; set tls for all nodes or for none"}));
+  disconnect(connection);
+}
+
+void link_broker::on_plaintext(const link_connection_ptr& connection, std::string_view bytes) {
   const auto fatal_error = connection->reader.consume(
-      std::as_bytes(std::span{message.buf.data(), message.buf.size()}),
+      std::as_bytes(std::span{bytes}),
       [&](const frame& received) { on_frame(connection, received); },
       [&](frame_error error) { on_frame_error(connection, error); });
   if (fatal_error != frame_error::none)
@@ -174,21 +243,21 @@ void link_broker::disconnect(link_connection_ptr connection) {
   if (connection->closed) return;
   // CAF keeps a connection open until its buffer is written, which never happens if the peer does
   // not read. After shutdown(), the remaining writes fail.
-  if (connection->peer != nullptr) ::shutdown(connection->descriptor(), SHUT_RDWR);
-  close(connection->handle);
+  if (connection->peer != nullptr) ::shutdown(connection->descriptor, SHUT_RDWR);
+  close(handle_of(*connection));
   on_closed(connection);
 }
 
 void link_broker::on_closed(const link_connection_ptr& connection) {
   if (std::exchange(connection->closed, true)) return;
-  connections_.erase(connection->handle.id());
+  connections_.erase(connection->descriptor);
   if (connection->peer != nullptr) {
     if (connection->peer->connection() == connection) on_link_lost(*connection->peer);
   } else if (connection->dialed != nullptr) {
     connection->dialed->reconnect().end_handshake();
     dial_after_backoff(*connection->dialed);
   } else {
-    --unauthenticated_count_;
+    unauthenticated_.remove(connection->descriptor);
   }
 }
 
@@ -197,8 +266,8 @@ void link_broker::on_closed(const link_connection_ptr& connection) {
 /// Closes the connection unless the handshake completes in time. The timer restarts while a dialed
 /// peer is busy in a long handler: that peer replies afterwards, and a new dial would take longer.
 void link_broker::start_handshake_timer(const link_connection& connection) {
-  after(handshake_timeout, [this, handle = connection.handle, serial = connection.serial] {
-    const auto pending = find_connection(handle);
+  after(handshake_timeout, [this, descriptor = connection.descriptor, serial = connection.serial] {
+    const auto pending = find_connection(descriptor);
     if (!pending || pending->serial != serial || pending->peer != nullptr) return;
     const auto* dialed = pending->dialed;
     if (dialed != nullptr &&
@@ -221,13 +290,15 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   }
   const auto& remote = connection->remote_address;
   const auto handshake = read_hello(received);
-  const auto reason = handshake ? admission_->check(*handshake, remote, dialed_name(*connection))
-                                : link_rejection{"the first frame is not a valid Hello"};
+  const auto* tls = connection->tls ? &*connection->tls : nullptr;
+  const auto reason = handshake
+                          ? admission_->check(*handshake, remote, dialed_name(*connection), tls)
+                          : link_rejection{"the first frame is not a valid Hello"};
   if (reason.reason.empty()) return on_valid_hello(connection, *handshake);
   admission_->report_rejection(remote + (handshake ? " (node '" + handshake->node + "')" : ""),
                                dialed_name(*connection), reason);
   if (dialed == nullptr)
-    (void)send_handshake_frame(connection->descriptor(), make_rejection(*node_, reason));
+    (void)connection->send_handshake_frame(make_rejection(*node_, reason));
   else
     dialed->reconnect().maximize_backoff();
   disconnect(connection);
@@ -243,7 +314,7 @@ void link_broker::on_valid_hello(const link_connection_ptr& connection, const he
     disconnect(connection);
     return on_reconnect_request(*sender, received.incarnation);
   }
-  if (!send_handshake_frame(connection->descriptor(), make_hello(*node_, setup_->address, "")))
+  if (!connection->send_handshake_frame(make_hello(*node_, setup_->address, "")))
     return disconnect(connection);
   establish(connection, *sender, received);
 }
@@ -259,14 +330,12 @@ void link_broker::on_reconnect_request(link_peer& sender, std::uint64_t incarnat
 
 void link_broker::establish(const link_connection_ptr& connection, link_peer& other,
                             const hello& received) {
-  if (connection->dialed == nullptr)
-    --unauthenticated_count_;
-  else
-    setup_->heartbeat->on_link_up(other.id(), connection->descriptor());
+  unauthenticated_.remove(connection->descriptor);
+  setup_->heartbeat->on_link_up(other.identity(), *connection);
   // A peer opens a new connection only if the previous connection is dead.
   if (auto previous = other.attach(connection)) disconnect(std::move(previous));
   admission_->on_link_up(other.id(), received, connection->remote_address);
-  ack_writes(connection->handle, true);
+  ack_writes(handle_of(*connection), true);
   node_->ports.log->write(severity::info, "link_up", {{"peer", other.name()}});
   notify_monitor(link_up{other.id()});
 }
@@ -324,13 +393,16 @@ void link_broker::on_link_lost(link_peer& other) {
 }
 
 /// Periodically marks each linked peer as busy if the peer has sent a busy heartbeat in the last
-/// second.
+/// second. Also tells the busy heartbeat which links have carried data.
 void link_broker::poll_busy_peers() {
   constexpr std::chrono::milliseconds interval{250};
   const auto now = node_->ports.clock->now();
-  for (auto& other : peers_)
-    if (other->connection())
-      other->set_busy(now - setup_->heartbeat->last_busy_at(other->id()) < std::chrono::seconds{1});
+  for (auto& other : peers_) {
+    if (!other->connection()) continue;
+    if (std::exchange(other->connection()->has_received, false))
+      setup_->heartbeat->on_link_data(other->id());
+    other->set_busy(now - setup_->heartbeat->last_busy_at(other->id()) < std::chrono::seconds{1});
+  }
   after(interval, [this] { poll_busy_peers(); });
 }
 
@@ -360,12 +432,19 @@ void link_broker::on_dial_finished(link_peer& other, dial_outcome& outcome) {
     return dial_after_backoff(other);
   }
   if (other.connection()) return;
-  // The Hello is sent before CAF owns the socket, because CAF leaks a socket that is added and
-  // closed in one iteration of the event loop.
-  if (!send_handshake_frame(outcome.socket.get(),
-                            make_hello(*node_, setup_->address, other.name())))
+  // The first bytes are sent before CAF owns the socket, because CAF leaks a socket that is added
+  // and closed in one iteration of the event loop.
+  const auto connection = make_connection(outcome.socket.get(), &other);
+  std::string client_hello;
+  if (node_->certificates)
+    connection->tls.emplace(node_->certificates->current(),
+                            admission_->certificate_name_of(other.name()), client_hello);
+  if (connection->tls
+          ? !send_without_waiting(connection->descriptor, client_hello)
+          : !connection->send_handshake_frame(make_hello(*node_, setup_->address, other.name())))
     return dial_after_backoff(other);
-  add_connection(add_scribe(outcome.socket.release()), &other);
+  add_scribe(outcome.socket.release());
+  add_connection(connection);
   other.reconnect().begin_handshake();
 }
 
@@ -378,12 +457,12 @@ void link_broker::flush_all() {
 }
 
 void link_broker::flush_peer(link_peer& other) {
-  if (other.connection() && other.writer().write(*this, other.connection()->handle))
+  if (other.connection() && other.writer().write(*this, *other.connection()))
     post(caf::actor_cast<caf::actor>(this), link_flush{});
 }
 
 void link_broker::on_transferred(const caf::io::data_transferred_msg& message) {
-  const auto connection = find_connection(message.handle);
+  const auto connection = find_connection(message.handle.id());
   if (!connection || connection->peer == nullptr) return;
   auto& other = *connection->peer;
   if (other.connection() != connection) return;

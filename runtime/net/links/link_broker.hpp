@@ -11,6 +11,9 @@
 /// link immediately. A restarted node therefore does not wait for the backoff of its peers, and
 /// both nodes notice when no process listens at the other's address.
 ///
+/// With TLS, both nodes authenticate each other before the Hello, also for a reconnect request.
+/// Inbound TLS handshakes get at most a quarter of the event loop's time.
+///
 /// Receives: frames from peers (delivered through the node's actor registry), link_flush,
 /// dial_finished, node_discovered, cluster_id_known and timers.
 /// Sends: link_up and link_down to the heartbeat monitor.
@@ -25,6 +28,8 @@
 #include "runtime/net/links/link_network.hpp"
 #include "runtime/net/links/link_peer.hpp"
 #include "runtime/net/links/peer_admission.hpp"
+#include "runtime/net/tls/handshake_budget.hpp"
+#include "runtime/net/unauthenticated_connections.hpp"
 
 #include <caf/io/broker.hpp>
 
@@ -54,6 +59,8 @@ struct link_setup {
   endpoint address;  ///< The address of this node.
   std::map<node_id, endpoint> peer_addresses =
       {};  ///< The configured addresses of the other nodes.
+  /// The DNS names in the certificates of the configured nodes, by node name.
+  std::map<std::string, std::string> certificate_names = {};
   /// Starts a TCP connect to the given node. The outcome is sent to `broker` as a dial_finished
   /// message. The broker runs at most one connect per node at a time.
   std::function<void(node_id, const caf::actor& broker)> dial;
@@ -74,9 +81,14 @@ class link_broker final : public caf::io::broker {
  private:
   // Connections.
   void on_accepted(caf::io::connection_handle handle);
-  void add_connection(caf::io::connection_handle handle, link_peer* dialed);
-  link_connection_ptr find_connection(caf::io::connection_handle handle) const;
+  link_connection_ptr make_connection(int descriptor, link_peer* dialed);
+  void add_connection(const link_connection_ptr& connection);
+  link_connection_ptr find_connection(std::int64_t descriptor) const;
   void on_data(const caf::io::new_data_msg& message);
+  void serve_deferred_handshakes();
+  void decrypt(const link_connection_ptr& connection, std::string_view bytes);
+  void on_plaintext(const link_connection_ptr& connection, std::string_view bytes);
+  void on_tls_failure(const link_connection_ptr& connection, const std::string& reason);
   void on_frame(const link_connection_ptr& connection, const frame& received);
   void on_frame_error(const link_connection_ptr& connection, frame_error error);
   void disconnect(link_connection_ptr connection);
@@ -123,8 +135,11 @@ class link_broker final : public caf::io::broker {
   std::map<node_id, std::string> announced_addresses_;
   /// The open TCP connections, by the id of their CAF connection handle.
   std::unordered_map<std::int64_t, link_connection_ptr> connections_;
-  /// The number of inbound connections that have not yet sent a valid handshake (Hello).
-  std::size_t unauthenticated_count_ = 0;
+  /// The inbound connections that have not yet sent a valid handshake (Hello).
+  unauthenticated_connections unauthenticated_;
+  handshake_budget budget_;
+  bool waits_for_budget_ = false;
+  std::string plaintext_;  ///< The buffer of decrypt(), which keeps its capacity.
   std::uint64_t last_serial_ = 0;
 };
 

@@ -45,8 +45,8 @@ link_connection_ptr link_peer::attach(link_connection_ptr connection) {
   up_since_ = self_.ports.clock->now();
   busy_ = false;
   reconnect_.on_link_up();
-  set_tcp_user_timeout(connection_->descriptor(), self_.timing.heartbeat_timeout);
-  limit_unsent_bytes(connection_->descriptor());
+  set_tcp_user_timeout(connection_->descriptor, self_.timing.heartbeat_timeout);
+  limit_unsent_bytes(connection_->descriptor);
   up_gauge_.set(1);
   writer_.open();
   return previous;
@@ -61,7 +61,7 @@ duration link_peer::detach() {
 
 void link_peer::set_busy(bool busy) {
   if (busy == std::exchange(busy_, busy)) return;
-  set_tcp_user_timeout(connection_->descriptor(),
+  set_tcp_user_timeout(connection_->descriptor,
                        busy ? self_.timing.stall_timeout : self_.timing.heartbeat_timeout);
 }
 

@@ -3,37 +3,15 @@
 /// that connection, and the attempts to reconnect. The link broker, the actor that owns the
 /// sockets, keeps one such object per node.
 
-#include "messages/wire.hpp"
+#include "runtime/net/links/link_connection.hpp"
 #include "runtime/net/links/link_writer.hpp"
 #include "runtime/net/links/reconnect_state.hpp"
 #include "runtime/node/context.hpp"
-
-#include <caf/io/connection_handle.hpp>
 
 #include <memory>
 #include <string>
 
 namespace understudy {
-
-class link_peer;
-
-/// One TCP connection, before or after the handshake.
-struct link_connection {
-  caf::io::connection_handle handle;
-  /// A unique number for this connection. `handle` is not unique, because CAF reuses handles.
-  std::uint64_t serial = 0;
-  std::string remote_address;   ///< For example "127.0.0.1:41234".
-  link_peer* dialed = nullptr;  ///< The peer that this node dialed; null for an inbound connection.
-  /// The node at the other end of the connection. Null until the handshake has succeeded.
-  link_peer* peer = nullptr;
-  bool closed = false;
-  wire_reader reader;
-
-  /// Returns the socket. In CAF 0.17, the id of a handle is the file descriptor.
-  int descriptor() const { return static_cast<int>(handle.id()); }
-};
-
-using link_connection_ptr = std::shared_ptr<link_connection>;
 
 class link_peer {
  public:
@@ -41,6 +19,7 @@ class link_peer {
   /// `self` and `queue` must outlive this object.
   link_peer(const node_context& self, peer identity, outbox& queue);
 
+  const peer& identity() const { return identity_; }
   node_id id() const { return identity_.id; }
   const std::string& name() const { return identity_.name; }
 

@@ -24,28 +24,38 @@ void link_writer::close() {
   outbox_.close();
 }
 
-bool link_writer::write(caf::io::abstract_broker& broker, caf::io::connection_handle handle) {
+bool link_writer::write(caf::io::abstract_broker& broker, link_connection& link) {
   if (blocked_) return false;
   outbox_.drain_into(stager_);
   for (std::size_t written = 0; !stager_.empty();) {
     if (written >= bytes_per_write_max) return true;
-    auto& buffer = broker.wr_buf(handle);
-    stager_.fill(buffer, bytes_per_send_max);
-    const auto sent = ::send(static_cast<int>(handle.id()), buffer.data(), buffer.size(),
-                             MSG_DONTWAIT | MSG_NOSIGNAL);
+    const auto chunk = next_chunk(link);
+    const auto sent =
+        ::send(link.descriptor, chunk.data(), chunk.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
     // An error is left to CAF, which gets the same error and reports the connection as closed.
     const auto accepted = sent < 0 ? std::size_t{0} : static_cast<std::size_t>(sent);
     count_written(accepted);
     written += accepted;
-    if (accepted < buffer.size()) {
-      buffer.erase(buffer.begin(), buffer.begin() + static_cast<std::ptrdiff_t>(accepted));
+    if (accepted < chunk.size()) {
+      const auto handle = caf::io::connection_handle::from_int(link.descriptor);
+      broker.wr_buf(handle).assign(chunk.data() + accepted, chunk.data() + chunk.size());
       blocked_ = true;
       broker.flush(handle);
       return false;
     }
-    buffer.clear();
   }
   return false;
+}
+
+/// Returns the next bytes for the socket, which stay valid until the next call.
+std::string_view link_writer::next_chunk(link_connection& link) {
+  plaintext_.clear();
+  stager_.fill(plaintext_, bytes_per_send_max);
+  unwritten_bytes_ = plaintext_.size();
+  if (!link.tls) return {plaintext_.data(), plaintext_.size()};
+  sealed_.clear();
+  link.tls->seal({plaintext_.data(), plaintext_.size()}, sealed_);
+  return sealed_;
 }
 
 bool link_writer::on_transferred(std::size_t written, std::size_t remaining) {
@@ -56,7 +66,9 @@ bool link_writer::on_transferred(std::size_t written, std::size_t remaining) {
 }
 
 void link_writer::count_written(std::size_t bytes) {
-  outbox_.on_written(bytes);
+  const auto plaintext_bytes = std::min(bytes, unwritten_bytes_);
+  unwritten_bytes_ -= plaintext_bytes;
+  outbox_.on_written(plaintext_bytes);
   bytes_sent_.add(static_cast<double>(bytes));
 }
 

@@ -4,12 +4,13 @@
 /// The writer calls send() on the socket directly. Only the bytes that the socket does not accept
 /// go through CAF's write buffer, which costs two more system calls. While CAF's buffer holds
 /// bytes, the writer is blocked and frames stay in the bounded send queue (backpressure).
+/// The queue counts plaintext bytes, whereas the metric counts the bytes on the socket.
 
 #include "runtime/net/links/frame_stager.hpp"
+#include "runtime/net/links/link_connection.hpp"
 #include "runtime/net/links/outbox.hpp"
 #include "runtime/node/context.hpp"
 
-#include <caf/io/connection_handle.hpp>
 #include <caf/io/fwd.hpp>
 
 namespace understudy {
@@ -30,7 +31,7 @@ class link_writer {
   /// 1 MiB is written.
   /// @returns true if writing stopped at the 1 MiB limit. The caller must then call write() again
   ///   after other actors have run.
-  [[nodiscard]] bool write(caf::io::abstract_broker& broker, caf::io::connection_handle handle);
+  [[nodiscard]] bool write(caf::io::abstract_broker& broker, link_connection& link);
 
   /// Records that CAF has written `written` bytes from its write buffer to the socket, and that
   /// `remaining` bytes are still buffered.
@@ -39,10 +40,15 @@ class link_writer {
   bool on_transferred(std::size_t written, std::size_t remaining);
 
  private:
+  std::string_view next_chunk(link_connection& link);
   void count_written(std::size_t bytes);
 
   outbox& outbox_;
   frame_stager stager_;
+  std::vector<char> plaintext_;
+  std::string sealed_;
+  /// The plaintext bytes of the current chunk that the send queue still counts.
+  std::size_t unwritten_bytes_ = 0;
   metrics::counter bytes_sent_;
   /// True while writing is suspended because the socket is full and CAF's write buffer holds unsent
   /// bytes.

@@ -1,15 +1,14 @@
 #include "runtime/net/links/peer_admission.hpp"
 
+#include "runtime/net/unauthenticated_connections.hpp"
+
+#include <fmt/format.h>
+
 namespace understudy {
 
 namespace {
 
 constexpr std::chrono::seconds unexpected_address_delay{3};
-constexpr std::size_t logged_kinds_max = 64;
-
-std::string host_of(const std::string& address) {
-  return address.substr(0, address.rfind(':'));
-}
 
 bool announces_address(const hello& received, const endpoint& expected) {
   const auto announced = parse_endpoint(received.address);
@@ -18,15 +17,29 @@ bool announces_address(const hello& received, const endpoint& expected) {
 
 }  // namespace
 
-peer_admission::peer_admission(node_ptr node, std::map<node_id, endpoint> addresses)
+peer_admission::peer_admission(node_ptr node, std::map<node_id, endpoint> addresses,
+                               std::map<std::string, std::string> certificate_names)
     : node_(std::move(node)),
       addresses_(std::move(addresses)),
+      certificate_names_(std::move(certificate_names)),
       rejections_(node_->metrics->make_counter(
           "understudy_links_rejected_total",
           "Connections that were rejected or failed the link handshake")) {}
 
+std::string peer_admission::certificate_name_of(const std::string& node) const {
+  const auto configured = certificate_names_.find(node);
+  return configured != certificate_names_.end() ? configured->second
+                                                : node_certificate_name(node_->cluster, node);
+}
+
 link_rejection peer_admission::check(hello received, const std::string& remote_address,
-                                     std::string_view dialed) {
+                                     std::string_view dialed, const tls_channel* tls) {
+  if (tls != nullptr)
+    if (const auto name = certificate_name_of(received.node); !tls->peer_has_name(name))
+      return {
+          fmt::format("node '{}' needs a certificate for {}, but presented one for [{}]; set "
+                      "that node's key tls to the directory of its own certificate",
+                      received.node, name, fmt::join(tls->peer_names(), ", "))};
   const auto sender = node_id_of(received.node);
   const auto address = addresses_.find(sender);
   const auto* expected = address == addresses_.end() ? nullptr : &address->second;
@@ -100,13 +113,23 @@ void peer_admission::report_rejection(const std::string& remote, std::string_vie
                           {{"peer", remote}, {"reason", reason.reason}});
 }
 
+void peer_admission::report_tls_failure(const std::string& remote_address, std::string_view dialed,
+                                        const std::string& reason) {
+  count_rejection();
+  const auto remote = dialed.empty() ? host_of(remote_address) : std::string{dialed};
+  if (should_log(remote + log_limiter::without_digits(reason)))
+    node_->ports.log->write(
+        severity::warning, "link_rejected",
+        {{"peer", dialed.empty() ? remote_address : remote}, {"reason", reason}});
+}
+
 void peer_admission::report_malformed_frame(const std::string& peer_name) {
   if (should_log("malformed " + peer_name))
     node_->ports.log->write(severity::warning, "frame_malformed", {{"peer", peer_name}});
 }
 
 bool peer_admission::should_log(std::string kind) {
-  return logged_kinds_.size() < logged_kinds_max && logged_kinds_.insert(std::move(kind)).second;
+  return limiter_.should_log(std::move(kind), node_->ports.clock->now());
 }
 
 }  // namespace understudy

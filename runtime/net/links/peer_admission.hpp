@@ -5,13 +5,15 @@
 /// The stateless rules are in link_hello.hpp and runtime/cluster/cluster_identity.hpp. This class
 /// adds the rules that depend on earlier handshakes: detection of a cloned node, and tolerance of
 /// address translation. The class owns the expected address and the last accepted Hello of each
-/// peer. Each kind of rejection is logged once, and at most 64 kinds are logged.
+/// peer. With TLS, the name in the Hello must be the name in the peer's certificate. A log_limiter
+/// bounds the reports.
 
 #include "runtime/net/links/link_hello.hpp"
+#include "runtime/net/log_limiter.hpp"
+#include "runtime/net/tls/tls_channel.hpp"
 
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 
@@ -20,7 +22,11 @@ namespace understudy {
 class peer_admission {
  public:
   /// `addresses` holds the configured address of each other node.
-  peer_admission(node_ptr node, std::map<node_id, endpoint> addresses);
+  peer_admission(node_ptr node, std::map<node_id, endpoint> addresses,
+                 std::map<std::string, std::string> certificate_names);
+
+  /// Returns the DNS name that the certificate of the node `node` must contain.
+  std::string certificate_name_of(const std::string& node) const;
 
   /// Starts tracking the handshakes of `peer`.
   void add_peer(node_id peer) { peers_.try_emplace(peer); }
@@ -30,7 +36,9 @@ class peer_admission {
   /// node that this node connected to, and is empty for an inbound connection.
   /// @returns the reason for rejecting the handshake. An empty reason means that the handshake is
   ///   accepted.
-  link_rejection check(hello received, const std::string& remote_address, std::string_view dialed);
+  /// @param tls The connection's open channel, or null if this node does not use TLS.
+  link_rejection check(hello received, const std::string& remote_address, std::string_view dialed,
+                       const tls_channel* tls);
 
   /// Records that `accepted` has established the link to `peer`.
   void on_link_up(node_id peer, const hello& accepted, const std::string& remote_address);
@@ -55,6 +63,10 @@ class peer_admission {
   void report_rejection(const std::string& remote, std::string_view dialed,
                         const link_rejection& reason);
 
+  /// Counts and logs a connection whose TLS has failed.
+  void report_tls_failure(const std::string& remote_address, std::string_view dialed,
+                          const std::string& reason);
+
   /// Logs that an admitted peer has sent a malformed frame.
   void report_malformed_frame(const std::string& peer_name);
 
@@ -75,8 +87,9 @@ class peer_admission {
 
   node_ptr node_;
   std::map<node_id, endpoint> addresses_;
+  std::map<std::string, std::string> certificate_names_;  ///< By node name.
   std::map<node_id, peer_history> peers_;
-  std::set<std::string> logged_kinds_;
+  log_limiter limiter_;
   metrics::counter rejections_;
 };
 

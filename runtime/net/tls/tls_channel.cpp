@@ -15,6 +15,9 @@ namespace {
 /// pieces of this size.
 constexpr std::size_t tls_record_bytes = 16u << 10;
 constexpr std::size_t tls_handshake_bytes_max = 64u << 10;
+/// One AES-GCM key may protect about 2^24 records (RFC 8446, section 5.5). A link outlives that
+/// limit, and OpenSSL does not change the key by itself.
+constexpr std::uint64_t tls_records_per_key = 1u << 18;
 
 /// Explains the OpenSSL error `reason`. Returns null if there is no specific advice.
 const char* advice_for(int reason) {
@@ -155,6 +158,8 @@ void tls_channel::seal(std::string_view plaintext, std::string& outgoing) {
     const auto piece = plaintext.substr(0, tls_record_bytes);
     plaintext.remove_prefix(piece.size());
     ERR_clear_error();
+    if (++sealed_records_ % tls_records_per_key == 0)
+      SSL_key_update(connection_.get(), SSL_KEY_UPDATE_NOT_REQUESTED);
     if (SSL_write(connection_.get(), piece.data(), static_cast<int>(piece.size())) <= 0)
       fail("cannot encrypt (" + take_openssl_error() + "); connect again");
     take_output(outgoing);

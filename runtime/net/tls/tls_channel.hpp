@@ -90,6 +90,7 @@ class tls_channel {
   openssl_ptr<ssl_st> connection_;
   tls_state state_ = tls_state::handshaking;
   std::size_t handshake_bytes_ = 0;
+  std::uint64_t sealed_records_ = 0;
   bool peer_sent_cleartext_ = false;
   std::string error_;
   std::vector<std::string> peer_names_;

@@ -93,9 +93,9 @@ status tls_credentials::use_certificate(const tls_files& files) {
   auto* own = (*chain).front().get();
   if (X509_check_private_key(own, (*key).get()) != 1) {
     ERR_clear_error();
-    return failure{errc::invalid_input, files.key.path + " is not the key of " +
-                                            files.certificate.path +
-                                            "; install both files from the same issue"};
+    return failure{errc::invalid_input,
+                   files.key.path + " is not the key of " + files.certificate.path +
+                       "; install the key that was created with the certificate"};
   }
   bool usable = SSL_CTX_use_certificate(context(), own) == 1 &&
                 SSL_CTX_use_PrivateKey(context(), (*key).get()) == 1;

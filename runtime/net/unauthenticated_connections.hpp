@@ -1,0 +1,72 @@
+#pragma once
+/// Bounds the inbound connections on a port for nodes that have not yet proven their identity.
+///
+/// A full table never refuses the newest connection, because idle connections could then keep a
+/// restarted node out. The table evicts the oldest connection of the host that holds the most
+/// connections. A host that floods the port therefore displaces only its own connections.
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+/// Returns the host of an address such as "127.0.0.1:41234".
+inline std::string host_of(const std::string& address) {
+  return address.substr(0, address.rfind(':'));
+}
+
+class unauthenticated_connections {
+ public:
+  static constexpr std::size_t count_max = 256;
+
+  /// Adds the connection `id` from `host`.
+  /// @returns the id of an evicted connection, which the caller must close, or nullopt.
+  std::optional<std::int64_t> add(std::int64_t id, const std::string& host) {
+    std::optional<std::int64_t> evicted;
+    if (entries_.size() >= count_max) {
+      evicted = std::ranges::max_element(entries_, {}, host_count)->id;
+      remove(*evicted);
+    }
+    const auto counted = hosts_.try_emplace(host, 0).first;
+    ++counted->second;
+    entries_.push_back({id, counted});
+    return evicted;
+  }
+
+  /// Removes the connection `id`. Does nothing if the id is unknown.
+  void remove(std::int64_t id) {
+    const auto found = std::ranges::find(entries_, id, &entry::id);
+    if (found == entries_.end()) return;
+    if (--found->host->second == 0) hosts_.erase(found->host);
+    entries_.erase(found);
+  }
+
+  /// Selects the next connection to serve among the ids for which `is_waiting` returns true: the
+  /// newest connection of the host that holds the fewest connections. Under overload, an older
+  /// connection would be evicted before its handshake ends.
+  template <class Predicate>
+  std::optional<std::int64_t> next_to_serve(Predicate is_waiting) const {
+    const entry* best = nullptr;
+    for (const auto& each : entries_)
+      if ((best == nullptr || host_count(each) <= host_count(*best)) && is_waiting(each.id))
+        best = &each;
+    return best == nullptr ? std::nullopt : std::optional{best->id};
+  }
+
+ private:
+  using host_counts = std::map<std::string, std::size_t>;
+  struct entry {
+    std::int64_t id;
+    host_counts::iterator host;
+  };
+  static std::size_t host_count(const entry& of) { return of.host->second; }
+
+  host_counts hosts_;
+  std::vector<entry> entries_;  ///< The oldest connection comes first.
+};
+
+}  // namespace understudy

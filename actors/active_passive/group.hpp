@@ -2,6 +2,7 @@
 /// The immutable settings of an active-passive group on one node. A group is the set of nodes that
 /// share a set of virtual IPs.
 
+#include "actors/active_passive/roles.hpp"
 #include "messages/ids.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/config/group_config.hpp"
@@ -85,6 +86,9 @@ struct group {
   /// tries to become active only while selected. If the name is empty, the group elects the active
   /// node by priority.
   std::string selector_name;
+  /// Applies if `selector_name` is empty. The owner of the group can keep this node out of the
+  /// elections at first, and admit the node later with selection_changed.
+  active_passive::selection initial_selection;
   /// If true, the active node releases the addresses before handing over, even in heartbeat mode.
   /// No node holds the addresses during the handover.
   bool release_before_handover = false;

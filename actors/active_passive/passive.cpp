@@ -42,6 +42,7 @@ class passive_actor final : public role_base {
  private:
   caf::behavior make_role_behavior() override {
     started_at_ = now();
+    was_selected_ = view().local.selection.selected;
     view().listening_since = std::max(view().listening_since, now());
     dispatch_table table{
         {on<message::Handover>([this](auto handover, const understudy::sender& from) {
@@ -143,6 +144,8 @@ class passive_actor final : public role_base {
     if (is_ending()) return;
     if (!group().selector_name.empty())
       broadcast_heartbeat();  // This node may have just been selected.
+    else if (!std::exchange(was_selected_, view().local.selection.selected))
+      view().listening_since = now();  // The node may not have heard the active node so far.
     schedule_takeover_check();
   }
 
@@ -206,6 +209,7 @@ class passive_actor final : public role_base {
   /// Incremented per takeover timer, so that earlier takeover timers are ignored.
   std::uint64_t timer_generation_ = 0;
   bool probing_ = false;
+  bool was_selected_ = true;
 };
 
 }  // namespace

@@ -39,6 +39,7 @@ void role_supervisor::on_exit() {
 caf::behavior role_supervisor::make_behavior() {
   register_as(group_->supervisor_key);
   conditions_.witness = group_->witness;
+  conditions_.selection = group_->initial_selection;
   if (!group_->selector_name.empty())
     conditions_.selection = {false, group_->selector_name + " is not known yet"};
   if (group_->vip) {

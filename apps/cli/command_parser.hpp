@@ -1,7 +1,7 @@
 #pragma once
 /// The parts of the command line that all server programs share: `--help`, `--version`, `--config`,
-/// the `run` subcommand, the log options and the exit codes. understudy::main() and `guard` each
-/// add their own subcommands.
+/// the subcommands `run` and `certs`, the log options and the exit codes. understudy::main() and
+/// `guard` each add their own subcommands.
 ///
 /// The class has no source file, because every file that includes CLI11 is slow to compile.
 
@@ -58,6 +58,27 @@ class command_parser {
     command->add_option("--ready-fd", options.ready_fd)->group("");
     add_log_options(command, "info");
     return node;
+  }
+
+  /// Adds the subcommand `certs`, whose options are stored in `options`.
+  void add_certs_command(certs_options& options) {
+    auto* command =
+        add_command("certs", "Create a certificate authority, or a certificate for TLS");
+    command->add_option("ACTION", options.action, "init, node or user")
+        ->required()
+        ->check(CLI::IsMember({"init", "node", "user"}));
+    command->add_option("NAME", options.name, "The name of the node or user");
+    command->add_option("--dir", options.directory, "The authority's directory")
+        ->capture_default_str();
+    command->add_option("--days", options.days, "The lifetime (default: 365, and 3650 for init)")
+        ->check(CLI::Range(1, 36'500));
+    command->add_option("--host", options.hosts, "Another DNS name or IP address of the node")
+        ->allow_extra_args(false);
+    command->footer(
+        "init writes DIR/ca.crt and DIR/ca.key. node and user write ca.crt, tls.crt and tls.key "
+        "to\n"
+        "DIR/NAME. Run the command again to renew a certificate; a running node loads the new "
+        "files.");
   }
 
   /// Adds `--log-format` and `--log-level` to `command`. `default_level` appears in `--help`.

@@ -14,6 +14,7 @@ struct cli_options {
   status_options status;
   losses_options losses;
   members_options members;
+  certs_options certs;
   lead_options lead;
   call_options call;
   std::vector<std::string> call_args;
@@ -130,6 +131,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   status->add_flag("--partitions", cli.status.partitions, "Print one row per partition");
   status->footer("The exit code is 0 if every service has a leader or active node, otherwise 1.");
 
+  parser.add_certs_command(cli.certs);
   add_losses_command(parser, cli);
   add_members_command(parser, cli);
 
@@ -164,7 +166,11 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
              const app_factory& make_app) {
   const bool losses = parser.is_selected("losses");
   if (losses && !cli.losses.replay) return list_losses(application, cli.losses);
-  auto config = load_config(parser.config_file(), config_language_of(application));
+  const auto load = [&] {
+    return load_config(parser.config_file(), config_language_of(application));
+  };
+  if (parser.is_selected("certs")) return run_certs_command(cli.certs, load);
+  auto config = load();
   if (!config) return usage_error(config.error().text);
   if (losses) return replay_losses(application, *config, cli.losses);
   if (parser.is_selected("run")) {

@@ -13,10 +13,12 @@
 #include "runtime/live/live_executor.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 #include "runtime/net/datagrams/datagram_network.hpp"
+#include "runtime/net/datagrams/key_exchange.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
 
+#include <mutex>
 #include <utility>
 
 namespace guard {
@@ -45,6 +47,7 @@ class guard_node final : public understudy::node_assembly {
   }
 
   ~guard_node() override {
+    if (keys_) keys_->stop();
     if (network_) network_->stop();
     vip_.reset();
     hook_executor_->finish();
@@ -59,7 +62,9 @@ class guard_node final : public understudy::node_assembly {
           path.peers[understudy::node_id_of(other)] = peer_settings.paths[i];
       paths.push_back(std::move(path));
     }
-    auto opened = understudy::datagram_network::open(paths);
+    if (settings_.cluster.uses_tls())
+      if (auto listening = open_key_exchange(); !listening) return listening;
+    auto opened = understudy::datagram_network::open(paths, keys_);
     if (!opened) return opened.error();
     options.network = network_ = *opened;
     return understudy::done{};
@@ -75,9 +80,15 @@ class guard_node final : public understudy::node_assembly {
   }
 
   caf::actor start(caf::actor_system& system, const node_ptr& node) override {
-    network_->start(node, [node](understudy::node_id peer) {
-      post_to_group(node, ap::peer_connection_refused{peer});
+    // Anybody can forge "port unreachable". Only a lease keeps such a forgery from making two nodes
+    // active, so with TLS and without a lease, a takeover waits for the heartbeat timeout.
+    const bool trusts_icmp = !keys_ || settings_.safety == ap::safety::lease;
+    network_->start(node, [node, trusts_icmp](understudy::node_id peer) {
+      if (trusts_icmp) post_to_group(node, ap::peer_connection_refused{peer});
     });
+    if (keys_)
+      keys_->start(node, settings_.timing.heartbeat_timeout(),
+                   [this, node](const std::string& reason) { on_startup_changed(*node, reason); });
     return understudy::spawn_supervisor(system, node, root_spec(node)).root;
   }
 
@@ -94,6 +105,37 @@ class guard_node final : public understudy::node_assembly {
   }
 
  private:
+  understudy::status open_key_exchange() {
+    std::vector<understudy::key_exchange_peer> peers;
+    for (const auto& other : settings_.cluster.nodes)
+      if (other.name != name_)
+        peers.push_back({other.name, understudy::node_certificate_name(settings_.cluster, other),
+                         settings_.nodes.at(other.name).paths});
+    auto opened =
+        understudy::key_exchange::open(understudy::node_id_of(name_), local_.paths, peers);
+    if (!opened) return opened.error();
+    keys_ = *opened;
+    selection_ = {false, std::string{understudy::key_exchange::waiting_for_keys}};
+    return understudy::done{};
+  }
+
+  /// Keeps the node from taking the addresses until the node can verify every running peer.
+  void on_startup_changed(const understudy::node_context& node, const std::string& reason) {
+    if (!reason.empty() && reason != understudy::key_exchange::waiting_for_keys)
+      node.ports.log->write(understudy::severity::event, std::string{group_name} + ": " + name_ +
+                                                             " takes no address: " + reason);
+    std::lock_guard lock{selection_mutex_};
+    selection_ = {reason.empty(), reason};
+    understudy::post(role_supervisor_, ap::selection_changed{selection_});
+  }
+
+  caf::actor start_role_supervisor(caf::actor_system& system, const node_ptr& node) {
+    std::lock_guard lock{selection_mutex_};
+    auto group = make_group(node);
+    group.initial_selection = selection_;
+    return role_supervisor_ = ap::spawn_role_supervisor(system, node, std::move(group));
+  }
+
   ap::group make_group(const node_ptr& node) const {
     ap::group result;
     result.name = group_name;
@@ -127,7 +169,7 @@ class guard_node final : public understudy::node_assembly {
                                }});
     spec.children.push_back(
         {.name = "role supervisor", .start = [this, node](caf::actor_system& system) {
-           return ap::spawn_role_supervisor(system, node, make_group(node));
+           return start_role_supervisor(system, node);
          }});
     spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
                                return understudy::spawn_cluster_id_actor(system, node);
@@ -144,6 +186,11 @@ class guard_node final : public understudy::node_assembly {
   const std::string name_;
   const node_settings local_;
   std::shared_ptr<understudy::datagram_network> network_;
+  std::shared_ptr<understudy::key_exchange> keys_;  ///< Null without TLS.
+  std::mutex selection_mutex_;
+  /// Whether the key exchange lets this node take over. Guarded by `selection_mutex_`.
+  ap::selection selection_;
+  caf::actor role_supervisor_;  ///< Guarded by `selection_mutex_`.
   /// Adds and removes the virtual IPs. Null on a witness, which never becomes active.
   std::shared_ptr<understudy::vip_manager> vip_;
   std::shared_ptr<understudy::live_executor> hook_executor_ =

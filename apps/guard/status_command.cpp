@@ -45,7 +45,11 @@ node_report query(const config& settings, const understudy::node_config& node) {
     report.row += fmt::format("{:12}  {:11}  {:<6}  {}\n", node.name,
                               understudy::role_name(group.getRole()), group.getEpoch(),
                               group.getLeader().size() == 0 ? "none" : group.getLeader().cStr());
+    if (group.getReason().startsWith("cannot authenticate"))
+      report.row += fmt::format("{:12}  {}\n", "", group.getReason().cStr());
   }
+  if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
+    report.row += fmt::format("{:12}  {}\n", "", warning.cStr());
   return report;
 }
 

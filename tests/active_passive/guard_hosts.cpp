@@ -18,6 +18,22 @@ guard_hosts::guard_hosts(guard_options options) : probed_hosts(options.hosts) {
   directory_ = ::mkdtemp(name.data());
   config_ = directory_ + "/guard.toml";
   write_config(options);
+  if (options.tls)
+    for (const auto& host : hosts()) issue_certificate(host);
+}
+
+void guard_hosts::issue_certificate(const std::string& host, const std::string& authority) {
+  const auto from = directory_ + "/" + authority;
+  std::string output;
+  if (!std::filesystem::exists(from))
+    run_command({GUARD_PROGRAM, "certs", "init", "--dir", from}, &output);
+  EXPECT_EQ(run_command({GUARD_PROGRAM, "certs", "node", host, "--dir", from, "--config", config_},
+                        &output),
+            0)
+      << output;
+  std::filesystem::copy(
+      from + "/" + host, directory_ + "/" + host + ".tls",
+      std::filesystem::copy_options::overwrite_existing | std::filesystem::copy_options::recursive);
 }
 
 guard_hosts::~guard_hosts() {
@@ -47,6 +63,7 @@ void guard_hosts::write_config(const guard_options& options) {
       file << "witness = true\n";
     else
       file << "interface = \"e0\"\n";
+    if (options.tls) file << "tls = \"" << directory_ << "/" << host << ".tls\"\n";
     if (options.second_path) file << "second_address = \"10.78.0." << n << ":7102\"\n";
   }
 }

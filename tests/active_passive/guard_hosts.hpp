@@ -17,6 +17,7 @@ struct guard_options {
   std::string witness{};  ///< The name of the witness host, or empty for no witness.
   /// Whether the hosts also exchange heartbeats over a second switch.
   bool second_path = false;
+  bool tls = false;
 };
 
 class guard_hosts : public probed_hosts {
@@ -25,6 +26,10 @@ class guard_hosts : public probed_hosts {
   ~guard_hosts();
 
   const std::string& config() const { return config_; }
+
+  /// Replaces the host's certificate files with files from the authority named `authority`, which
+  /// is created on first use.
+  void issue_certificate(const std::string& host, const std::string& authority = "certs");
 
   void start(const std::string& host);
   void start_all();

@@ -5,15 +5,40 @@
 
 #include <gtest/gtest.h>
 
+#include <arpa/inet.h>
+#include <array>
 #include <csignal>
 #include <cstdio>
 #include <fstream>
+#include <unistd.h>
 
 namespace understudy::test {
 namespace {
 
 using std::chrono::duration_cast;
 using std::chrono::milliseconds;
+
+/// Tells b that its last heartbeat to a has met a closed port.
+void forge_port_unreachable(const network_namespaces& net) {
+  std::array<unsigned char, 36> packet{3,    3,    0,    0,    0, 0, 0,  0,  // ICMP
+                                       0x45, 0,    0,    28,   0, 0, 0,  0,  64, 17,
+                                       0,    0,    10,   77,   0, 2, 10, 77, 0,  1,  // IP
+                                       0x1b, 0xbd, 0x1b, 0xbd, 0, 8, 0,  0};         // UDP
+  unsigned sum = 0;
+  for (std::size_t i = 0; i < packet.size(); i += 2) sum += packet[i] * 256u + packet[i + 1];
+  sum = ~(sum + (sum >> 16));
+  packet[2] = static_cast<unsigned char>(sum >> 8);
+  packet[3] = static_cast<unsigned char>(sum);
+  const netns_guard in_namespace{net, "client"};
+  const int descriptor = ::socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMP);
+  sockaddr_in to{};
+  to.sin_family = AF_INET;
+  ::inet_pton(AF_INET, "10.77.0.2", &to.sin_addr);
+  EXPECT_GT(::sendto(descriptor, packet.data(), packet.size(), 0, reinterpret_cast<sockaddr*>(&to),
+                     sizeof to),
+            0);
+  ::close(descriptor);
+}
 
 class Guard : public ::testing::Test {
  protected:
@@ -39,6 +64,67 @@ class Guard : public ::testing::Test {
 TEST_F(Guard, PreferredNodeBecomesActiveWhenBothStartTogether) {
   start_group();
   EXPECT_TRUE(hosts().address_is_only_at("a"));
+}
+
+TEST_F(Guard, WithTlsTakesOverAndTheRestartedNodeStaysPassive) {
+  start_group({.tls = true});
+  const auto killed = test_clock::now();
+  hosts().kill("a");
+  ASSERT_TRUE(hosts().answered_by("b"));
+  report("kill -9 with TLS", killed);
+  ASSERT_TRUE(hosts().address_is_only_at("b"));
+  const auto restarted = test_clock::now();
+  hosts().start("a");
+  ASSERT_TRUE(hosts().eventually([&] { return hosts().answers("b", restarted) > 500; }));
+  EXPECT_EQ(hosts().answers("a", restarted), 0);
+  hosts().kill("b");
+  EXPECT_TRUE(hosts().answered_by("a"));
+}
+
+// acassen/keepalived#1895: a wrong key made two nodes active.
+TEST_F(Guard, WithAWrongCertificateTakesNoAddressUntilTheFilesAreReplaced) {
+  hosts_ = std::make_unique<guard_hosts>(guard_options{.tls = true});
+  hosts().issue_certificate("b", "other");
+  hosts().start("a");
+  ASSERT_TRUE(hosts().answered_by("a"));
+  hosts().start("b");
+  ASSERT_TRUE(hosts().log_has("b", "b takes no address: cannot authenticate a: "));
+  ASSERT_TRUE(hosts().log_has("a", "key_exchange_rejected"));
+  hosts().issue_certificate("b");
+  ASSERT_TRUE(hosts().log_has("b", "keys_exchanged"));
+  EXPECT_EQ(hosts().log("b").find("is active"), std::string::npos);
+  EXPECT_EQ(hosts().log("a").find("is no longer active"), std::string::npos);
+  hosts().kill("a");
+  EXPECT_TRUE(hosts().answered_by("b"));
+}
+
+TEST_F(Guard, ThatCannotReachTheTcpPortOfAnActivePeerTakesNoAddress) {
+  hosts_ = std::make_unique<guard_hosts>(guard_options{.tls = true});
+  for (const auto* host : {"a", "b"})
+    run_command({"ip", "netns", "exec", hosts().net().namespace_of(host), "nft",
+                 "add table ip t; add chain ip t c { type filter hook input priority 0; }; "
+                 "add rule ip t c tcp dport 7101 reject with tcp reset"});
+  hosts().start("a");
+  ASSERT_TRUE(hosts().answered_by("a"));
+  hosts().start("b");
+  ASSERT_TRUE(hosts().log_has("b", "the peer sends datagrams, but accepts no TLS on 10.77.0.1"));
+  EXPECT_EQ(hosts().log("b").find("is active"), std::string::npos);
+  hosts().kill("a");
+  EXPECT_TRUE(hosts().answered_by("b"));
+}
+
+TEST_F(Guard, WithTlsIgnoresAForgedPortUnreachable) {
+  for (const bool tls : {false, true}) {
+    hosts_.reset();
+    start_group({.vip = "heartbeat_ms = 300\n", .tls = tls});
+    const auto since = test_clock::now();
+    const auto took_over = [&] { return hosts().log("b").find("a is gone") != std::string::npos; };
+    ASSERT_TRUE(hosts().eventually([&] {
+      forge_port_unreachable(hosts().net());
+      return tls ? hosts().answers("a", since) > 500 : took_over();
+    }));
+    EXPECT_EQ(took_over(), !tls);
+  }
 }
 
 TEST_F(Guard, TakesOverAfterKillAndKernelRemovesStaleAddress) {

@@ -1,11 +1,16 @@
 #pragma once
-/// The exit codes and the options of `run`, which all server programs share. This header does not
-/// include CAF, so that command_parser.hpp stays cheap to compile.
+/// The exit codes and the options of `run` and `certs`, which all server programs share. This
+/// header does not include CAF, so that command_parser.hpp stays cheap to compile.
+
+#include <understudy/error.hpp>
 
 #include "runtime/ports/log_sink.hpp"
 
 #include <cstdio>
+#include <functional>
+#include <optional>
 #include <string>
+#include <vector>
 
 namespace understudy {
 
@@ -34,5 +39,20 @@ struct run_options {
   /// If not -1, the process writes one byte to this descriptor once all nodes are up.
   int ready_fd = -1;
 };
+
+struct certs_options {
+  std::string action;  ///< One of init, node and user.
+  std::string name;
+  std::string directory = "certs";
+  std::optional<int> days;  ///< nullopt selects 3650 for an authority, and otherwise 365.
+  std::vector<std::string> hosts;
+};
+
+struct cluster_config;
+
+/// Creates a certificate authority, or issues a certificate. Calls `load_cluster` only to issue a
+/// certificate. Returns the exit code.
+int run_certs_command(const certs_options& options,
+                      const std::function<result<cluster_config>()>& load_cluster);
 
 }  // namespace understudy

@@ -1,0 +1,90 @@
+#include "apps/cli/commands/common.hpp"
+#include "runtime/config/command_line.hpp"
+#include "runtime/net/tls/certificate_authority.hpp"
+#include "runtime/net/tls/tls_credentials.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+/// Returns the node's identity, followed by every host at which clients can reach the node.
+std::vector<std::string> certificate_names_of(const cluster_config& config, const node_config& node,
+                                              const std::vector<std::string>& extra_hosts) {
+  std::vector<std::string> names{node_certificate_name(config, node)};
+  const auto add = [&names](const std::string& host) {
+    if (std::ranges::find(names, host) == names.end()) names.push_back(host);
+  };
+  std::vector<endpoint> listeners{node.address};
+  if (node.admin.port != 0) listeners.push_back(node.admin);
+  for (const auto& [key, address] : node.frontends) listeners.push_back(address);
+  for (const auto& each : listeners) {
+    const bool is_any = each.host == "0.0.0.0" || each.host == "::";
+    if (!is_any) add(each.host);
+    if (is_any || each.is_loopback())
+      for (const auto* local : {"localhost", "127.0.0.1", "::1"}) add(local);
+  }
+  for (const auto& service : config.services)
+    if (service.addresses)
+      for (const auto& each : service.addresses->addresses) add(address_text(each));
+  for (const auto& each : extra_hosts) add(each);
+  return names;
+}
+
+result<certificate_request> certificate_request_for(const cluster_config& config,
+                                                    const certs_options& options) {
+  const auto validity = valid_for_days(options.days.value_or(365));
+  const auto& name = options.name;
+  const auto* node = config.find_node(name);
+  if (options.action == "node") {
+    if (node == nullptr) return failure{errc::invalid_input, unknown_node_message(config, name)};
+    return certificate_request{certificate_kind::node,
+                               certificate_names_of(config, *node, options.hosts), validity};
+  }
+  if (name.size() > 63 ||
+      name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
+    return failure{
+        errc::invalid_input,
+        "\"" + name + "\" is not a valid name: use 1 to 63 characters from a-z, 0-9 and -"};
+  if (node != nullptr)
+    return failure{
+        errc::invalid_input,
+        name + " is the name of a node, whose files would be replaced; choose another name"};
+  return certificate_request{
+      certificate_kind::user, {user_certificate_name(config.name, name)}, validity};
+}
+
+}  // namespace
+
+int run_certs_command(const certs_options& options,
+                      const std::function<result<cluster_config>()>& load_cluster) {
+  const bool is_init = options.action == "init";
+  if (is_init != options.name.empty())
+    return usage_error(is_init ? "certs init takes no name; name the directory with --dir"
+                               : "the name is missing; run certs " + options.action + " NAME");
+  if (options.action != "node" && !options.hosts.empty())
+    return usage_error("--host applies only to certs node; remove the option");
+  if (is_init) {
+    const auto validity = valid_for_days(options.days.value_or(3650));
+    if (const auto made = create_authority(options.directory, validity); !made)
+      return report_failure(made.error().text);
+    fmt::print("{0}/ca.crt: a new authority, valid until {1}\nkeep {0}/ca.key off the nodes\n",
+               options.directory, utc_text(validity.not_after));
+    return exit_ok;
+  }
+  const auto config = load_cluster();
+  if (!config) return usage_error(config.error().text);
+  const auto request = certificate_request_for(*config, options);
+  if (!request) return usage_error(request.error().text);
+  const auto directory = options.directory + "/" + options.name;
+  if (const auto issued = issue_certificate(options.directory, *request, directory); !issued)
+    return report_failure(issued.error().text);
+  fmt::print("{}: a certificate for {}, valid until {}\n", directory,
+             fmt::join((*request).names, ", "), utc_text((*request).validity.not_after));
+  return exit_ok;
+}
+
+}  // namespace understudy

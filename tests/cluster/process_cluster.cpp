@@ -1,5 +1,7 @@
 #include "tests/cluster/process_cluster.hpp"
 
+#include "tests/support/client_socket.hpp"
+
 #include <algorithm>
 #include <arpa/inet.h>
 #include <cstdio>
@@ -15,6 +17,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <utility>
 
 namespace understudy::test {
 
@@ -74,6 +77,19 @@ process_cluster::process_cluster(std::vector<std::string> nodes, std::string ext
   for (std::size_t i = 0; i < nodes_.size(); ++i)
     ports_[nodes_[i]] = {free[3 * i], free[3 * i + 1], free[3 * i + 2]};
   write_config(config_file_, service_);
+  if (tls_from_environment()) enable_tls();
+}
+
+void process_cluster::enable_tls() {
+  if (std::exchange(tls_, true)) return;
+  write_config(config_file_, service_);
+  run_certs_command(nodes_.front(), "init");
+  for (const auto& node : nodes_) run_certs_command(node, "node " + node);
+}
+
+void process_cluster::run_certs_command(const std::string& node, const std::string& words) const {
+  const auto ran = command(node, "certs " + words + " --dir " + directory_ + "/certs");
+  if (ran.code != 0) throw std::runtime_error{ran.output};
 }
 
 void process_cluster::add_node(const std::string& node) {
@@ -81,6 +97,7 @@ void process_cluster::add_node(const std::string& node) {
   nodes_.push_back(node);
   ports_[node] = {free[0], free[1], free[2]};
   write_config(own_files_[node] = directory_ + "/with-" + node + ".toml", service_);
+  if (tls_) run_certs_command(node, "node " + node);
 }
 
 void process_cluster::configure(const std::string& node, const std::string& service) {
@@ -128,7 +145,9 @@ void process_cluster::write_config(const std::string& file, const std::string& s
     const auto& p = ports_.at(node);
     out << "[[node]]\nname = \"" << node << "\"\naddress = \"127.0.0.1:" << p.link
         << "\"\nadmin = \"127.0.0.1:" << p.admin << "\"\nredis = \"127.0.0.1:" << p.redis
-        << "\"\ndata = \"" << directory_ << "/" << node << "\"\n\n";
+        << "\"\ndata = \"" << directory_ << "/" << node << "\"\n";
+    if (tls_) out << "tls = \"" << directory_ << "/certs/" << node << "\"\n";
+    out << "\n";
   }
 }
 
@@ -227,9 +246,13 @@ std::string process_cluster::http(const std::string& node, const std::string& re
   ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait_timeout, sizeof wait_timeout);
   std::string answer;
   if (::connect(fd, reinterpret_cast<sockaddr*>(&at), sizeof at) == 0) {
-    (void)!::write(fd, request.data(), request.size());
+    const client_socket stream{fd, tls_};
+    for (std::string_view rest = request; !rest.empty() && !stream.is_broken();) {
+      const auto sent = stream.send(rest.data(), rest.size());
+      rest.remove_prefix(sent > 0 ? static_cast<std::size_t>(sent) : rest.size());
+    }
     char part[4096];
-    for (ssize_t n; (n = ::read(fd, part, sizeof part)) > 0;)
+    for (ssize_t n; !stream.is_broken() && (n = stream.receive(part, sizeof part)) > 0;)
       answer.append(part, static_cast<std::size_t>(n));
   }
   ::close(fd);

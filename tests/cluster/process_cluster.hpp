@@ -1,6 +1,9 @@
 #pragma once
 /// Runs a real cluster for tests: one `kv run --node` process per node, on free loopback ports,
 /// with data in a temporary directory. The cluster kills only its own child processes, by pid.
+///
+/// If the environment variable UNDERSTUDY_TEST_TLS is set, the nodes use TLS on all ports, and so
+/// do the HTTP functions of this class, redis_client and the load generator of the benchmarks.
 
 #include <chrono>
 #include <cstdint>
@@ -28,6 +31,9 @@ class process_cluster {
   std::uint16_t redis_port(const std::string& node) const { return ports_.at(node).redis; }
   std::uint16_t admin_port(const std::string& node) const { return ports_.at(node).admin; }
   std::uint16_t link_port(const std::string& node) const { return ports_.at(node).link; }
+
+  /// Makes the nodes use TLS, with an authority in DIRECTORY/certs. Call before starting a node.
+  void enable_tls();
 
   /// Adds a node without starting it. Only the new node's own configuration file lists the node.
   void add_node(const std::string& node);
@@ -82,6 +88,7 @@ class process_cluster {
   };
 
   void write_config(const std::string& file, const std::string& service) const;
+  void run_certs_command(const std::string& node, const std::string& words) const;
   const std::string& file_of(const std::string& node) const;
   std::string http(const std::string& node, const std::string& request) const;
 
@@ -91,6 +98,7 @@ class process_cluster {
   std::string extra_;
   std::string service_;
   std::string profile_;
+  bool tls_ = false;
   /// Per-node configuration files, where they differ from config_file_.
   std::map<std::string, std::string> own_files_;
   std::map<std::string, std::map<std::string, std::string>> environments_;

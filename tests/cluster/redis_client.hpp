@@ -1,6 +1,8 @@
 #pragma once
 /// A blocking Redis client for tests. Wraps hiredis and returns replies by value.
 
+#include "tests/support/client_socket.hpp"
+
 #include <hiredis/hiredis.h>
 
 #include <csignal>
@@ -10,6 +12,7 @@
 #include <string>
 #include <string_view>
 #include <sys/socket.h>
+#include <utility>
 #include <vector>
 
 namespace understudy::test {
@@ -17,7 +20,10 @@ namespace understudy::test {
 class redis_client {
  public:
   redis_client() = default;
-  redis_client(std::uint16_t port, int wait_timeout_ms) { connect(port, wait_timeout_ms); }
+  redis_client(std::uint16_t port, int wait_timeout_ms, bool tls = tls_from_environment())
+      : tls_(tls) {
+    connect(port, wait_timeout_ms);
+  }
 
   bool connect(std::uint16_t port, int wait_timeout_ms) {
     return connect("127.0.0.1", port, wait_timeout_ms);
@@ -25,11 +31,14 @@ class redis_client {
   bool connect(const char* host, std::uint16_t port, int wait_timeout_ms) {
     // hiredis raises SIGPIPE if the server closes the connection between two commands.
     std::signal(SIGPIPE, SIG_IGN);
+    queued_.clear();
     timeval t{wait_timeout_ms / 1000, (wait_timeout_ms % 1000) * 1000};
     context_.reset(::redisConnectWithTimeout(host, port, t));
     if (!connected()) return false;
     ::redisSetTimeout(context_.get(), t);
-    return true;
+    stream_ = {context_->fd, tls_};
+    if (stream_.is_broken()) context_.reset();
+    return connected();
   }
   bool connected() const { return context_ && context_->err == 0; }
 
@@ -53,13 +62,16 @@ class redis_client {
       parts.push_back(part.data());
       sizes.push_back(part.size());
     }
-    (void)::redisAppendCommandArgv(context_.get(), static_cast<int>(parts.size()), parts.data(),
-                                   sizes.data());
+    char* encoded = nullptr;
+    const auto size = ::redisFormatCommandArgv(&encoded, static_cast<int>(parts.size()),
+                                               parts.data(), sizes.data());
+    if (size > 0) queued_.append(encoded, static_cast<std::size_t>(size));
+    ::redisFreeCommand(encoded);
   }
   /// Sends a RESP-encoded command immediately. Avoids encoding a large command again for each send.
   void send_encoded(std::string_view bytes) {
     while (connected() && !bytes.empty()) {
-      const auto sent = ::send(context_->fd, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+      const auto sent = stream_.send(bytes.data(), bytes.size());
       if (sent <= 0) return context_.reset();
       bytes.remove_prefix(static_cast<std::size_t>(sent));
     }
@@ -67,7 +79,9 @@ class redis_client {
   response receive() {
     if (!connected()) return {};
     void* got = nullptr;
-    if (::redisGetReply(context_.get(), &got) != REDIS_OK) return {};
+    while (connected() && ::redisGetReplyFromReader(context_.get(), &got) == REDIS_OK &&
+           got == nullptr)
+      exchange_bytes();
     std::unique_ptr<redisReply, void (*)(void*)> reply{static_cast<redisReply*>(got),
                                                        ::freeReplyObject};
     if (!reply) return {};
@@ -79,10 +93,22 @@ class redis_client {
   }
 
  private:
+  /// Sends the queued commands, and passes the next received bytes to the parser of hiredis.
+  void exchange_bytes() {
+    send_encoded(std::exchange(queued_, {}));
+    char part[16384];
+    const auto size = connected() ? stream_.receive(part, sizeof part) : 0;
+    if (size <= 0) return context_.reset();
+    ::redisReaderFeed(context_->reader, part, static_cast<std::size_t>(size));
+  }
+
   struct free_context {
     void operator()(redisContext* c) const { ::redisFree(c); }
   };
   std::unique_ptr<redisContext, free_context> context_;
+  bool tls_ = tls_from_environment();
+  client_socket stream_;
+  std::string queued_;
 };
 
 }  // namespace understudy::test

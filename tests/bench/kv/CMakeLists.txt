@@ -57,5 +57,5 @@ target_link_libraries(etcd_kv_calls PUBLIC gRPC::grpc++ protobuf::libprotobuf)
 # options.
 understudy_executable(kv_etcd_load LIBC_ALLOCATOR
                       SOURCES etcd_load.cpp load_series.cpp closed_loop.cpp
-                      LINK $<TARGET_NAME_IF_EXISTS:mimalloc> etcd_kv_calls Threads::Threads)
+                      LINK $<TARGET_NAME_IF_EXISTS:mimalloc> etcd_kv_calls OpenSSL::SSL Threads::Threads)
 set_target_properties(kv_etcd_load PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)

@@ -1,5 +1,7 @@
 #include "tests/bench/kv/closed_loop.hpp"
 
+#include "tests/support/client_socket.hpp"
+
 #include <algorithm>
 #include <arpa/inet.h>
 #include <array>
@@ -23,6 +25,7 @@ using clock = std::chrono::steady_clock;
 
 struct connection {
   int fd = -1;
+  test::client_socket stream;
   std::string in;
   std::string out;
   std::deque<clock::time_point> sent;
@@ -74,6 +77,8 @@ class load {
     epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
     for (std::size_t i = 0; i < connections_.size(); ++i) {
       connections_[i].fd = open_load_connection(options.ports[i % options.ports.size()]);
+      connections_[i].stream = {connections_[i].fd, test::tls_from_environment()};
+      if (connections_[i].stream.is_broken()) throw std::runtime_error{"the TLS handshake failed"};
       epoll_event event{};
       event.events = EPOLLIN;
       event.data.u64 = i;
@@ -149,7 +154,7 @@ class load {
   static void flush(connection& c) {
     std::size_t at = 0;
     while (at < c.out.size()) {
-      const auto n = ::send(c.fd, c.out.data() + at, c.out.size() - at, MSG_NOSIGNAL);
+      const auto n = c.stream.send(c.out.data() + at, c.out.size() - at);
       if (n <= 0) break;
       at += static_cast<std::size_t>(n);
     }
@@ -158,7 +163,7 @@ class load {
 
   void receive(connection& c) {
     std::array<char, 1 << 16> part;
-    const auto n = ::recv(c.fd, part.data(), part.size(), 0);
+    const auto n = c.stream.receive(part.data(), part.size());
     if (n <= 0) {
       in_flight_ -= c.sent.size();
       errors_ += c.sent.size();

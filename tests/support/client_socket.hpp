@@ -1,0 +1,58 @@
+#pragma once
+/// Lets the clients of tests and benchmarks speak TLS on a connected socket, so that the same test
+/// runs against a cluster with or without TLS. The client does not verify the server.
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstdlib>
+#include <memory>
+#include <sys/socket.h>
+
+namespace understudy::test {
+
+/// Returns true if the environment variable UNDERSTUDY_TEST_TLS is set.
+inline bool tls_from_environment() {
+  return std::getenv("UNDERSTUDY_TEST_TLS") != nullptr;
+}
+
+class client_socket {
+ public:
+  client_socket() = default;
+  /// Wraps the blocking socket `descriptor`, which the caller closes. With `tls`, runs the
+  /// handshake. After a failed handshake, is_broken() returns true.
+  client_socket(int descriptor, bool tls) : descriptor_(descriptor) {
+    if (!tls) return;
+    static SSL_CTX* const context = SSL_CTX_new(TLS_client_method());
+    std::signal(SIGPIPE, SIG_IGN);
+    tls_ = {SSL_new(context), SSL_free};
+    SSL_set1_groups_list(tls_.get(), "X25519:P-256");
+    SSL_set_mode(tls_.get(), SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    SSL_set_fd(tls_.get(), descriptor);
+    is_broken_ = SSL_connect(tls_.get()) != 1;
+  }
+
+  bool is_broken() const { return is_broken_; }
+  /// Behaves like the system call send().
+  ssize_t send(const char* bytes, std::size_t size) const {
+    if (!tls_) return ::send(descriptor_, bytes, size, MSG_NOSIGNAL);
+    ERR_clear_error();
+    return SSL_write(tls_.get(), bytes, static_cast<int>(size));
+  }
+  /// Behaves like the system call recv(). A caller that polls the socket must pass at least 16 KiB,
+  /// so that no data stays inside OpenSSL.
+  ssize_t receive(char* into, std::size_t size) const {
+    if (!tls_) return ::recv(descriptor_, into, size, 0);
+    ERR_clear_error();
+    return SSL_read(tls_.get(), into, static_cast<int>(size));
+  }
+
+ private:
+  int descriptor_ = -1;
+  std::shared_ptr<SSL> tls_;
+  bool is_broken_ = false;
+};
+
+}  // namespace understudy::test

@@ -4,7 +4,7 @@ if(TARGET kv)
                   SOURCES failover_test.cpp idempotency_test.cpp large_requests_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_failover_test kv)
   understudy_test(cluster_faults_test LABEL cluster
-                  SOURCES faults_test.cpp foreign_cluster_test.cpp durability_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
+                  SOURCES faults_test.cpp foreign_cluster_test.cpp durability_test.cpp tls_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_faults_test kv)
   understudy_test(cluster_state_test LABEL cluster
                   SOURCES state_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)

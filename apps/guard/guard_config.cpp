@@ -129,6 +129,7 @@ config read_file(const toml_reader& from, const std::string& file) {
   understudy::node_validator checks{parsed.cluster.insecure, {}};
   for (const auto& node : from.elements_of("node")) read_node(node, checks, parsed);
   validate_nodes(from, parsed);
+  understudy::check_anonymous_access(from, parsed.cluster, {"second_address"});
   understudy::check_not_node_address(*from.table("vip"), parsed.addresses, parsed.cluster.nodes);
   return parsed;
 }

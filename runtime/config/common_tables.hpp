@@ -22,4 +22,9 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
 node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,
                             const std::vector<std::string>& other_keys);
 
+/// Checks that anonymous access beyond loopback is an explicit choice. `public_keys` lists the keys
+/// of the endpoints that take no login. Requires that the nodes have been read.
+void check_anonymous_access(const toml_reader& file, const cluster_config& config,
+                            const std::vector<std::string>& public_keys);
+
 }  // namespace understudy

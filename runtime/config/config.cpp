@@ -311,6 +311,7 @@ cluster_config read_file(const toml_reader& from, const std::string& file,
   if (auto log = from.table("log")) read_log(*log, config.log);
   read_services(from, schema, config);
   read_nodes(from, schema, config);
+  check_anonymous_access(from, config, schema.public_frontend_keys);
   read_replicas(from, config);
   read_witnesses(from, config);
   check_priorities(from, config);
@@ -337,6 +338,23 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   if (from->has("users") && out.users.empty()) from->fail("users", "must be a file, is empty");
   if (from->has("anonymous"))
     out.anonymous = from->choice_or("anonymous", {"none", "read", "write", "operate"}, "none");
+}
+
+void check_anonymous_access(const toml_reader& file, const cluster_config& config,
+                            const std::vector<std::string>& public_keys) {
+  const auto from = *file.table("cluster");
+  if (config.anonymous == "none" && config.users.empty())
+    from.fail("anonymous", "\"none\" would lock out every client; set users as well");
+  if (!config.users.empty() || !config.anonymous.empty() || config.insecure) return;
+  for (const auto& node : config.nodes) {
+    auto ports = node.frontends;
+    if (node.admin.port != 0) ports["admin"] = node.admin;
+    for (const auto& [key, address] : ports)
+      if (!address.is_loopback() && std::ranges::count(public_keys, key) == 0)
+        from.fail("users", "missing, but anybody who reaches " + to_string(address) +
+                               " could read and change all data; set users (see docs/users.md), "
+                               "or anonymous = \"read\", \"write\" or \"operate\"");
+  }
 }
 
 node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,

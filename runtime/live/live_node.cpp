@@ -9,6 +9,7 @@
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_broker.hpp"
 #include "runtime/net/tls/certificate_monitor.hpp"
+#include "runtime/users/user_directory.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/io/middleman.hpp>
@@ -16,6 +17,7 @@
 #include <caf/send.hpp>
 
 #include <algorithm>
+#include <condition_variable>
 
 namespace understudy {
 
@@ -28,6 +30,18 @@ std::vector<peer> nodes_of(const cluster_config& cluster) {
   return nodes;
 }
 
+/// Starts a thread that reloads `users` every second. A slow file system then delays no actor.
+std::jthread start_users_reloader(std::shared_ptr<user_directory> users) {
+  return std::jthread{[users = std::move(users)](const std::stop_token& stop) {
+    std::mutex mutex;
+    std::unique_lock lock{mutex};
+    std::condition_variable_any timer;
+    while (
+        !timer.wait_for(lock, stop, std::chrono::seconds{1}, [&] { return stop.stop_requested(); }))
+      users->reload();
+  }};
+}
+
 }  // namespace
 
 live_node::live_node(live_system& system) : system_(system) {}
@@ -37,6 +51,7 @@ live_node::~live_node() {
 }
 
 void live_node::stop() {
+  users_reloader_ = {};
   if (local_ && node_) local_->leave(node_->id);
   local_.reset();
   certificate_monitor_.reset();
@@ -139,6 +154,10 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();
   context->certificates = certificates;
+  const auto users = user_directory::open(cluster, context->ports.log, context->metrics);
+  if (!users) return users.error();
+  context->users = *users;
+  if (*users) live->users_reloader_ = start_users_reloader(*users);
 
   if (options.local) {
     context->ports.network = live->local_ = options.local;

@@ -14,6 +14,7 @@
 #include <caf/actor.hpp>
 
 #include <memory>
+#include <thread>
 #include <vector>
 
 namespace understudy {
@@ -65,6 +66,7 @@ class live_node {
   std::unique_ptr<certificate_monitor> certificate_monitor_;
   caf::actor links_;
   std::vector<std::unique_ptr<dialer>> dialers_;
+  std::jthread users_reloader_;
 };
 
 /// Creates a node: locks the data directory, binds the node's address and starts the link broker

@@ -1,0 +1,83 @@
+#include "runtime/users/user_directory.hpp"
+
+#include "runtime/config/toml_file.hpp"
+
+namespace understudy {
+
+namespace {
+
+constexpr std::uint64_t logged_denials_max = 10;
+
+std::string contents_or_error(const result<std::string>& contents) {
+  return contents ? *contents : contents.error().text;
+}
+
+}  // namespace
+
+result<std::shared_ptr<user_directory>> user_directory::open(const cluster_config& cluster,
+                                                             std::shared_ptr<log_sink> log,
+                                                             std::shared_ptr<metrics> registry) {
+  const auto anonymous = parse_user_role(cluster.anonymous);
+  if (cluster.users.empty() && anonymous.value_or(user_role::operate) == user_role::operate)
+    return std::shared_ptr<user_directory>{};
+  std::shared_ptr<user_directory> directory{new user_directory};
+  directory->file_ = cluster.users;
+  directory->anonymous_ = anonymous.value_or(user_role::none);
+  directory->log_ = std::move(log);
+  directory->is_rejected_ = registry->make_gauge("understudy_users_file_rejected",
+                                                 "1 while the users file is unreadable or invalid");
+  directory->registry_ = std::move(registry);
+  const auto contents = cluster.users.empty() ? std::string{} : load_text(cluster.users);
+  if (!contents)
+    return failure{errc::invalid_config,
+                   contents.error().text + "; create the users file with `users add`"};
+  if (const auto adopted = directory->adopt(contents); !adopted) return adopted.error();
+  return directory;
+}
+
+std::shared_ptr<const user_table> user_directory::current() const {
+  const std::lock_guard lock{mutex_};
+  return table_;
+}
+
+void user_directory::reload() {
+  recent_denials_ = 0;
+  if (file_.empty()) return;
+  const auto contents = load_text(file_);
+  const auto previous = std::exchange(last_read_, contents_or_error(contents));
+  if (last_read_ != previous || last_read_ == last_adopted_) return;
+  const auto adopted = adopt(contents);
+  is_rejected_.set(adopted ? 0 : 1);
+  log_->write(severity::event, adopted
+                                   ? "reloaded the users from " + file_
+                                   : adopted.error().text + "; the previous users stay in effect");
+}
+
+status user_directory::adopt(const result<std::string>& contents) {
+  last_adopted_ = contents_or_error(contents);
+  if (!contents) return contents.error();
+  auto parsed = user_table::parse(*contents, file_, anonymous_);
+  if (!parsed) return parsed.error();
+  const std::lock_guard lock{mutex_};
+  table_ = std::make_shared<const user_table>(std::move(*parsed));
+  return done{};
+}
+
+void user_directory::report(denial reason, const char* protocol, const std::string& peer,
+                            const std::string& user) const {
+  constexpr const char* names[] = {"login_required", "login_failed", "not_permitted"};
+  const char* name = names[static_cast<std::size_t>(reason)];
+  registry_
+      ->make_counter("understudy_access_denied_total", "Refused logins and requests of clients",
+                     {{"protocol", protocol}, {"reason", name}})
+      .add();
+  // Many clients try a request before they log in, so a missing login is only counted.
+  if (reason == denial::login_required || ++recent_denials_ > logged_denials_max) return;
+  log_->write(severity::warning, "access_denied",
+              {{"reason", name},
+               {"protocol", protocol},
+               {"client", peer},
+               {"user", user.empty() ? "anonymous" : user}});
+}
+
+}  // namespace understudy

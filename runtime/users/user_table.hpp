@@ -1,0 +1,112 @@
+#pragma once
+/// The users of a cluster and their rights: role-based access control with optional key prefixes.
+/// The module performs no I/O. docs/users.md describes the format of the users file.
+///
+/// A secret consists of 256 random bits, and the table stores only the secret's SHA-256 hash. A
+/// deliberately slow hash such as bcrypt adds nothing for such secrets, and would let clients stall
+/// the event loop by logging in.
+
+#include <understudy/error.hpp>
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace understudy {
+
+struct key_set;
+
+/// What a user may do. Each role includes the roles before it.
+enum class user_role : unsigned char {
+  none,     ///< Nothing. The role of anonymous clients that must log in.
+  read,     ///< Read records, the status and the metrics.
+  write,    ///< Change records.
+  operate,  ///< Change the cluster, for example its members and leaders.
+};
+/// Returns the name of `role`, for example "write".
+const char* name_of(user_role role);
+/// Returns the role with the given name, or nullopt if the name is unknown.
+std::optional<user_role> parse_user_role(std::string_view name);
+
+/// One entry of the users file, or the rights of anonymous clients.
+struct user {
+  std::string name = {};             ///< Empty for anonymous clients.
+  user_role role = user_role::none;  ///< The highest role that the user has.
+  /// The user may access only the keys that start with one of the prefixes. Empty allows all keys.
+  std::vector<std::string> prefixes = {};
+  /// The results of hash_secret() for up to two valid secrets, the older secret first.
+  std::vector<std::string> secret_hashes = {};
+
+  /// Returns true if the user has the role `needed` for all keys.
+  bool allows(user_role needed) const { return role >= needed && prefixes.empty(); }
+  /// Returns true if the user has the role `needed` for `key`.
+  bool allows(user_role needed, std::string_view key) const;
+  /// Returns true if the user has the role `needed` for every record in `accessed`. A set that does
+  /// not list keys counts as all keys.
+  bool allows(user_role needed, const key_set& accessed) const;
+};
+
+/// The proof of identity that a client has given. A login contains no rights, so a server looks the
+/// login up in the current table for each request.
+struct login {
+  std::string user = {};  ///< Empty if the client has not logged in.
+  /// The hash of the secret that the client has presented. Empty after a login by certificate.
+  std::string secret_hash = {};
+
+  /// Compares the users and the secrets.
+  friend bool operator==(const login&, const login&) = default;
+};
+
+/// The contents of a users file.
+class user_table {
+ public:
+  /// The maximum number of users. The bound limits the cost of a login.
+  static constexpr std::size_t users_max = 1000;
+  /// Maps each user's name to the user.
+  using user_map = std::map<std::string, user, std::less<>>;
+
+  /// Creates a table without users, which gives anonymous clients the role `anonymous`.
+  explicit user_table(user_role anonymous = user_role::none) : anonymous_{.role = anonymous} {}
+  /// Parses the TOML document `text`. `file` is the name to use in error messages.
+  /// @returns the table, or `errc::invalid_config`. The error never quotes a value of the file.
+  static result<user_table> parse(std::string_view text, const std::string& file,
+                                  user_role anonymous = user_role::none);
+  /// Returns the users as a TOML document that parse() accepts.
+  std::string to_toml() const;
+
+  /// Returns all users, without the anonymous user.
+  const user_map& users() const { return users_; }
+  /// Adds `entry`. Fails with `errc::invalid_input` if the entry is invalid, if another user has
+  /// the same name or secret, or if the table is full.
+  status add(user entry);
+  /// Removes the user called `name`, if the user exists.
+  void remove(const std::string& name) { users_.erase(name); }
+
+  /// Returns the login of the user who has `secret`, or nullopt. A non-empty `name` must be the
+  /// name of that user. Hashes are compared in constant time.
+  std::optional<login> log_in(std::string_view name, std::string_view secret) const;
+  /// Like log_in(), for the value of an HTTP Authorization header with the scheme Bearer (RFC 6750)
+  /// or Basic (RFC 7617).
+  std::optional<login> log_in_by_header(std::string_view authorization) const;
+  /// Returns the rights of `client`. The pointer is valid until the table changes. Returns null if
+  /// the client's user or secret has been removed.
+  const user* find(const login& client) const;
+
+ private:
+  user_map users_;
+  user anonymous_;
+};
+
+/// Returns the text of the audit event for an operator's `action`. `peer` is the client's address.
+std::string audit_event(const login& client, const std::string& peer, const std::string& action);
+
+/// Returns a new secret of 64 hexadecimal digits from OpenSSL's random number generator.
+/// @throws std::runtime_error if the generator fails.
+std::string generate_secret();
+/// Returns "sha256:" followed by the 64 hexadecimal digits of the hash of `secret`.
+std::string hash_secret(std::string_view secret);
+
+}  // namespace understudy

@@ -7,6 +7,10 @@
 /// `watch_nodes` report the state of the local replicas and of the other nodes, and
 /// `pooled_string` is a buffer for large input.
 ///
+/// A frontend is responsible for its own security. If the node has `certificates`, the frontend
+/// passes new connections through a `tls_acceptor`. If the node has `users`, the frontend checks
+/// each request against the `user_directory`.
+///
 /// The Redis frontend in apps/kv/frontend is a complete example. Link with `understudy::app`.
 
 #include <understudy/actor.hpp>
@@ -17,3 +21,7 @@
 #include "runtime/caf/counted_broker.hpp"     // IWYU pragma: export
 #include "runtime/cluster/node_status.hpp"    // IWYU pragma: export
 #include "runtime/net/socket.hpp"             // IWYU pragma: export
+#include "runtime/net/tls/tls_acceptor.hpp"   // IWYU pragma: export
+#include "runtime/net/tls/tls_channel.hpp"    // IWYU pragma: export
+#include "runtime/users/user_directory.hpp"   // IWYU pragma: export
+#include "runtime/users/user_table.hpp"       // IWYU pragma: export

@@ -26,18 +26,23 @@ namespace understudy {
 
 /// States whether a server demands a certificate from its clients. A certificate that a client
 /// does send must be valid in both cases.
-enum class client_certificate { optional, required };
+enum class client_certificate {
+  optional,  ///< A client may connect without a certificate.
+  required,  ///< The handshake of a client without a certificate fails.
+};
 
+/// The phase of a TLS connection.
 enum class tls_state {
-  handshaking,
-  open,
-  closed,  ///< The peer has sent close_notify. This side can still send.
-  failed,  ///< See tls_channel::error(). The owner sends `outgoing` and closes the socket.
+  handshaking,  ///< The channel carries no data yet.
+  open,         ///< Both sides can send.
+  closed,       ///< The peer has sent close_notify. This side can still send.
+  failed,       ///< See tls_channel::error(). The owner sends `outgoing` and closes the socket.
 };
 
 /// A secret that both ends of one TLS connection derive.
 using exported_key = std::array<unsigned char, 32>;
 
+/// Encrypts and decrypts the bytes of one connection.
 class tls_channel {
  public:
   /// Creates the server side of a connection.
@@ -56,6 +61,7 @@ class tls_channel {
   /// Appends close_notify, if the handshake has succeeded. The channel can still receive.
   void close(std::string& outgoing);
 
+  /// Returns the phase of the connection.
   tls_state state() const { return state_; }
   /// Returns one line with the cause of the failure and the next step. The line calls the other
   /// side "the peer" and contains no received data except names from a verified certificate.

@@ -12,7 +12,6 @@
 #include "actors/singleton/keys.hpp"
 
 #include <capnp/dynamic.h>
-#include <xxhash.h>
 
 #include <algorithm>
 #include <charconv>
@@ -65,7 +64,8 @@ result<submit_options> parse_submit_options(const http_request& request) {
       header != request.headers.end()) {
     const auto& key = header->second;
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: must not be empty"};
-    options.idempotency_key = std::max<std::uint64_t>(XXH3_64bits(key.data(), key.size()), 1);
+    // Each user has separate keys, so that no user can fetch or block the reply of another user.
+    options.idempotency_key = idempotency_key_of(request.client, key);
   }
   if (const auto parameter = query.find("acknowledge"); parameter != query.end()) {
     options.acknowledge = parse_acknowledgement(parameter->second);
@@ -114,6 +114,13 @@ std::string ready_body(const std::string& full_services) {
   return "{\"status\":\"ready\"" + warning + "}";
 }
 
+/// Returns true for POST /api/v1/services/SERVICE/TYPE, unless the request changes the members.
+bool is_service_request(const http_request& request) {
+  const auto& path = request.path;
+  return request.method == "POST" && path.starts_with(services_path) &&
+         path.rfind('/') == path.find('/', services_path.size()) && !path.ends_with("/members");
+}
+
 }  // namespace
 
 static_assert(version_string == UNDERSTUDY_VERSION && version_major == UNDERSTUDY_VERSION_MAJOR &&
@@ -137,6 +144,10 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 
 void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
+  // handle_call() authorizes a service request by its keys. All other routes get the default rule.
+  if (!is_service_request(request))
+    if (const auto refusal = http_access{*node_, request}.check_by_default(request))
+      return reply.send(*refusal);
   if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
   if (request.method == "POST" && request.path.starts_with(services_path))
     return handle_call(std::move(request), reply);
@@ -274,7 +285,10 @@ void admin_api::handle_call(http_request request, const http_reply& reply) const
                            ", so another leader may have a newer write; omit this parameter");
   if (settings != nullptr && settings->replication == replication_pattern::leaderless)
     adapt_to_leaderless(*options, settings->reads);
-  calls_.execute(name, *type, std::move(request.body), *options, reply);
+  const http_access access{*node_, request};
+  if (!access.restrict_to_role(*options, is_replicated(name)))
+    return reply.send(access.refuse("the role write"));
+  calls_.execute(name, *type, std::move(request.body), *options, access, reply);
 }
 
 void admin_api::handle_members_change(const std::string& name, const http_request& request,

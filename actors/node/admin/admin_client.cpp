@@ -2,6 +2,7 @@
 
 #include "actors/node/admin/admin_responses.hpp"
 #include "runtime/net/http/http_client.hpp"
+#include "runtime/net/tls/tls_credentials.hpp"
 
 #include <utility>
 
@@ -49,7 +50,10 @@ result<http_response> call_node(const cluster_config& config, const node_config&
                                 http_request request, std::chrono::milliseconds timeout) {
   const auto address = admin_endpoint(node);
   request.headers.insert_or_assign(target_node_header, config.name + "/" + node.name);
-  auto response = http_call(address, request, timeout);
+  const auto credentials = client_credentials::from_environment(config);
+  if (!credentials) return failure{errc::unreachable, credentials.error().text};
+  auto response =
+      http_call(address, request, timeout, *credentials, node_certificate_name(config, node));
   if (response && response->status == http_misdirected_request)
     return failure{errc::unreachable,
                    "another node responds at " + to_string(address) + ": " + response->body};

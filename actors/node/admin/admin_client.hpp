@@ -3,7 +3,7 @@
 ///
 /// Each request names the intended cluster and node in the Understudy-Node header. A different node
 /// at the same address rejects the request with status 421. Nodes that run a version before 0.2
-/// ignore the header.
+/// ignore the header. The credentials come from the environment (client_credentials.hpp).
 
 #include <understudy/config.hpp>
 

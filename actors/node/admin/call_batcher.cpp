@@ -3,6 +3,7 @@
 #include "actors/node/admin/admin_responses.hpp"
 #include "actors/node/admin/gateway.hpp"
 #include "actors/node/admin/json.hpp"
+#include "runtime/caf/post.hpp"
 
 #include <capnp/dynamic.h>
 
@@ -38,6 +39,11 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
           .headers = headers_of(outcome)};
 }
 
+/// Returns the records that the request `body` accesses, or an empty set if the type does not say.
+key_set declared_keys(const service::request_type& type, capnp::MessageBuilder& body) {
+  return type.keys_of ? type.keys_of(body.getRoot<capnp::AnyPointer>().asReader()) : key_set{};
+}
+
 /// Returns the response for a request whose outcome never arrives.
 const http_response& fallback_response(const submit_options& options) {
   static const auto for_reads = rejected_response(
@@ -56,16 +62,21 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   batch(node_ptr node, std::string service)
       : node_(std::move(node)), service_(std::move(service)) {}
 
-  /// Adds a request, or responds with status 400 if `json` is invalid.
+  /// Adds a request, or responds with an error if `json` is invalid or `access` is insufficient.
   void add(const service::request_type& type, std::string_view json, const submit_options& options,
-           const http_reply& reply) {
+           const http_access& access, const http_reply& reply) {
     auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
     if (const auto parsed = request_from_json(json, type, *body); !parsed)
       return reply.send(error_response(400, parsed.error().text));
+    const auto rights = access.rights();
+    const auto needed = options.read_only ? user_role::read : user_role::write;
+    if (!rights->allows(needed) && !rights->allows(needed, declared_keys(type, *body)))
+      return reply.send(access.refuse("access to all keys that the request may touch"));
     reply.set_fallback(node_->timing.request_timeout + event_loop_grace,
                        fallback_response(options));
     requests_.push_back({type.id, std::move(body), nullptr, options});
     calls_.push_back({reply, type.reply, {}});
+    if (rights->role < user_role::write) calls_.back().reader = access;
   }
 
   void submit() {
@@ -87,8 +98,12 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     http_reply reply;
     capnp::StructSchema schema;
     call_outcome outcome;
+    std::optional<http_access> reader = {};  ///< Set if the client may not write.
 
-    void respond() const { reply.send(response_of(outcome, schema)); }
+    void respond() const {
+      const bool is_refused = reader && outcome.reason == message::Reason::NOT_READ_ONLY;
+      reply.send(is_refused ? reader->refuse("the role write") : response_of(outcome, schema));
+    }
   };
 
   /// Collects an outcome. The gateway runs the posted task after its current message, and so after
@@ -120,22 +135,22 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
 
 void call_batcher::execute(const std::string& service_name, const service::request_type& type,
                            std::string json, const submit_options& options,
-                           const http_reply& reply) {
+                           const http_access& access, const http_reply& reply) {
   if (json.size() > small_message_bytes_max)
     return reply.run_on_worker([alone = std::make_shared<batch>(node_, service_name), &type,
-                                json = std::move(json), options, reply] {
-      alone->add(type, json, options, reply);
+                                json = std::move(json), options, access, reply] {
+      alone->add(type, json, options, access, reply);
       alone->submit();
     });
   auto& open = open_batches_[service_name];
-  if (const auto joined = open.lock()) return joined->add(type, json, options, reply);
+  if (const auto joined = open.lock()) return joined->add(type, json, options, access, reply);
   const auto started = std::make_shared<batch>(node_, service_name);
   open = started;
   reply.run_on_socket_thread([&open, started] {
     open.reset();
     started->submit();
   });
-  started->add(type, json, options, reply);
+  started->add(type, json, options, access, reply);
 }
 
 }  // namespace understudy

@@ -10,6 +10,7 @@
 #include <understudy/options.hpp>
 #include <understudy/service.hpp>
 
+#include "actors/node/admin/http_access.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 
@@ -24,9 +25,10 @@ class call_batcher {
   explicit call_batcher(node_ptr node) : node_(std::move(node)) {}
 
   /// Executes the request `json` and responds through `reply`. Call only on the socket thread.
-  /// `type` must outlive the HTTP server.
+  /// `type` must outlive the HTTP server. The request is refused unless `access` covers the keys
+  /// that the request declares. For a client that may not write, `options.read_only` must be set.
   void execute(const std::string& service_name, const service::request_type& type, std::string json,
-               const submit_options& options, const http_reply& reply);
+               const submit_options& options, const http_access& access, const http_reply& reply);
 
  private:
   class batch;

@@ -44,6 +44,13 @@ status query_node_status(const cluster_config& config, const node_config& node,
   return done{};
 }
 
+std::string total_failure_of(cluster_status::Reader cluster) {
+  for (auto node : cluster.getNodes())
+    if (node.getReachable()) return {};
+  const auto first = cluster.getNodes()[0];
+  return std::string{"node "} + first.getNode().cStr() + ": " + first.getError().cStr();
+}
+
 bool was_queried(cluster_status::Reader cluster, capnp::Text::Reader name) {
   for (auto node : cluster.getNodes())
     if (node.getNode() == name) return true;

@@ -41,6 +41,10 @@ std::optional<message::ServiceStatus::Reader> leader_of(message::ClusterStatus::
                                                         std::string_view service,
                                                         std::uint32_t partition = 0);
 
+/// Returns the first node's error if no node has reported its status, for example because the login
+/// has failed. Otherwise returns an empty string.
+std::string total_failure_of(message::ClusterStatus::Reader cluster);
+
 /// Returns true if the node `name` is in the configuration file and was therefore queried.
 bool was_queried(message::ClusterStatus::Reader cluster, capnp::Text::Reader name);
 

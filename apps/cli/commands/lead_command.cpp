@@ -73,6 +73,8 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
   capnp::MallocMessageBuilder arena;
   auto cluster = arena.initRoot<message::ClusterStatus>();
   collect_cluster_status(config, cluster);
+  if (const auto reason = total_failure_of(cluster.asReader()); !reason.empty())
+    report_failure(reason);
   if (const auto reason =
           validate_node_name(config, cluster.asReader(), options.service, options.node);
       !reason.empty())

@@ -186,6 +186,8 @@ int list_members(const cluster_config& config, const std::string& service,
   capnp::MallocMessageBuilder arena;
   auto cluster = arena.initRoot<message::ClusterStatus>();
   collect_cluster_status(config, cluster);
+  if (const auto reason = total_failure_of(cluster.asReader()); !reason.empty())
+    report_failure(reason);
   const bool single_group = partition || partitions == 1;
   const bool led = single_group ? print_group(config, cluster.asReader(), service,
                                               {partition.value_or(0), partitions})

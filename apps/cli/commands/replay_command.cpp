@@ -130,6 +130,7 @@ replay_outcome outcome_of(const http_response& response) {
   }
   const bool changed = response.body.find("\"reason\":\"preconditionFailed\"") != std::string::npos;
   const bool not_executed = changed || response.status == 503 || response.status == 400 ||
+                            response.status == 401 || response.status == 403 ||
                             response.status == 404 || response.status == 422;
   return {not_executed ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, response.body, 0,
           changed};

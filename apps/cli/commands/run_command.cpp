@@ -123,9 +123,9 @@ void node_runner::start(running_node& n) {
   shutdown_.add(n.live->node(), n.assembly->start(system_.actors(), n.live->node()));
   if (!n.admin) return;
   auto api = n.assembly->make_api(n.live->node());
-  n.admin->serve([api](http_request request, const http_reply& reply) {
-    api->handle(std::move(request), reply);
-  });
+  n.admin->serve([api](http_request request,
+                       const http_reply& reply) { api->handle(std::move(request), reply); },
+                 {}, n.live->node());
 }
 
 int node_runner::run() {

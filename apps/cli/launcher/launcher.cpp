@@ -67,7 +67,8 @@ void launcher::print_banner(const cluster_config& config) {
     auto line = fmt::format("  {}  ", node.name);
     for (const auto& [key, address] : node.frontends)
       line += fmt::format("{} {}  ", key, to_string(address));
-    if (node.admin.port != 0) line += fmt::format("http://{}/", to_string(node.admin));
+    if (node.admin.port != 0)
+      line += fmt::format("{}://{}/", config.uses_tls() ? "https" : "http", to_string(node.admin));
     print_line(line);
   }
 }

@@ -5,6 +5,7 @@
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
 
+#include "runtime/net/http/client_credentials.hpp"
 #include "runtime/net/http/message.hpp"
 
 #include <chrono>
@@ -14,7 +15,10 @@ namespace understudy {
 /// Sends `request` to `address` and waits for the response. `timeout` limits the whole call, and
 /// connecting may take at most one second. Fails with `unreachable` if the request was certainly
 /// not sent, and with `io_failed` if the request may have been sent but no response arrived.
+/// With TLS, the server's certificate must contain `server_name`, by default the host of `address`.
 result<http_response> http_call(const endpoint& address, const http_request& request,
-                                std::chrono::milliseconds timeout);
+                                std::chrono::milliseconds timeout,
+                                const client_credentials& credentials = {},
+                                const std::string& server_name = {});
 
 }  // namespace understudy

@@ -4,6 +4,10 @@
 #include "runtime/net/http/kj_support.hpp"
 #include "runtime/net/http/origin_check.hpp"
 #include "runtime/net/http/request_filter.hpp"
+#include "runtime/net/http/tls_stream.hpp"
+#include "runtime/net/tls/tls_acceptor.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/users/user_directory.hpp"
 
 #include <kj/async-unix.h>
 #include <kj/compat/http.h>
@@ -22,12 +26,14 @@ namespace {
 
 /// The settings of a server, which outlive the server's threads.
 struct http_settings {
-  owned_socket listener;
   std::vector<std::string> names;
   http_server::handler on_request;
   http_timeouts timeouts;
   std::shared_ptr<http_mailbox> mailbox = std::make_shared<http_mailbox>();
   std::atomic<bool> stopping{false};
+  node_ptr node;  ///< May be null.
+
+  const user_directory* users() const { return node ? node->users.get() : nullptr; }
 };
 
 kj::Duration to_kj_duration(std::chrono::milliseconds time) {
@@ -126,6 +132,7 @@ class http_channel final : public kj::AsyncIoStream {
   /// descriptor.
   std::size_t send_without_waiting() {
     const auto descriptor = socket_->getFd().orDefault(-1);
+    if (descriptor < 0) return 0;
     const auto count = ::send(descriptor, output_.data(), output_.size(), MSG_NOSIGNAL);
     return static_cast<std::size_t>(std::max<ssize_t>(count, 0));
   }
@@ -162,8 +169,9 @@ class http_channel final : public kj::AsyncIoStream {
 class http_connection_table {
  public:
   /// The phases of a connection. At a limit, `reading` connections are closed before `responding`
-  /// connections. An idle connection counts as `reading`.
-  enum phase { reading, responding, waiting, closed };
+  /// connections. An idle connection counts as `reading`, or as `unauthenticated` if the client
+  /// must still log in.
+  enum phase { unauthenticated, reading, responding, waiting, closed };
   struct entry {
     kj::Own<kj::PromiseFulfiller<void>> closer;  ///< Closes the connection when fulfilled.
     phase state = reading;
@@ -176,9 +184,9 @@ class http_connection_table {
       connections_max_ = std::min<std::size_t>(connections_max_, files.rlim_cur / 4);
   }
 
-  handle add(kj::Own<kj::PromiseFulfiller<void>> closer) {
+  handle add(kj::Own<kj::PromiseFulfiller<void>> closer, phase state) {
     const auto added = entries_[reading].insert(entries_[reading].end(), {kj::mv(closer)});
-    update(added, reading, 0);
+    update(added, state, 0);
     return added;
   }
 
@@ -190,10 +198,11 @@ class http_connection_table {
   /// Records the activity of `connection`, and closes other connections if a limit is exceeded.
   void update(handle connection, phase state, std::size_t bytes) {
     move(connection, state, bytes);
-    for (const auto candidates : {reading, responding})
+    if (size() > connections_max_ && count(unauthenticated) > connections_max_ / 4)
+      close(entries_[unauthenticated].begin());
+    for (const auto candidates : {reading, unauthenticated, responding})
       for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
-        const bool too_many =
-            count(reading) + count(responding) + count(waiting) > connections_max_;
+        const bool too_many = size() > connections_max_;
         if (!too_many && bytes_[reading] + bytes_[responding] + bytes_[waiting] <= bytes_max)
           return;
         const auto oldest = at++;
@@ -201,9 +210,10 @@ class http_connection_table {
       }
   }
 
-  /// Closes up to `limit` connections in the phase `reading`, the least recently active first.
+  /// Closes up to `limit` connections that are idle or reading, the least recently active first.
   void close_reading(std::size_t limit) {
-    for (; limit > 0 && count(reading) > 0; --limit) close(entries_[reading].begin());
+    for (const auto state : {unauthenticated, reading})
+      for (; limit > 0 && count(state) > 0; --limit) close(entries_[state].begin());
   }
 
   /// Returns true if `request` may wait for a handler. POST requests can take seconds, and must
@@ -215,6 +225,11 @@ class http_connection_table {
   }
 
   std::size_t count(phase state) const { return entries_[state].size(); }
+  /// Returns the number of open connections.
+  std::size_t size() const {
+    return count(unauthenticated) + count(reading) + count(responding) + count(waiting);
+  }
+  std::size_t connections_max() const { return connections_max_; }
 
  private:
   static constexpr std::size_t bytes_max = 128u << 20;
@@ -233,8 +248,8 @@ class http_connection_table {
   }
 
   std::size_t connections_max_ = 1024;
-  std::array<std::list<entry>, 4> entries_;  ///< By phase, the least recently active first.
-  std::array<std::size_t, 4> bytes_{};       ///< By phase.
+  std::array<std::list<entry>, 5> entries_;  ///< By phase, the least recently active first.
+  std::array<std::size_t, 5> bytes_{};       ///< By phase.
 };
 
 /// Returns true for the paths that are served under any host name. These paths reveal nothing that
@@ -271,14 +286,44 @@ bool decode_target(kj::StringPtr target, http_request& request) {
   return false;
 }
 
+/// The facts about a client that hold for the whole connection.
+struct http_client_identity {
+  std::string peer;
+  login certificate = {};
+};
+
+/// Sets `request.client` from the Authorization header, which takes precedence over a certificate.
+/// Returns the response if the credentials are invalid, or if the client must log in.
+std::optional<http_response> authenticate(const user_directory& users, http_request& request) {
+  const auto table = users.current();
+  const auto header = request.headers.find("Authorization");
+  const auto client =
+      header == request.headers.end() ? request.client : table->log_in_by_header(header->second);
+  const auto* rights = client ? table->find(*client) : nullptr;
+  if (rights != nullptr && rights->role != user_role::none) {
+    request.client = *client;
+    return std::nullopt;
+  }
+  users.report(rights != nullptr ? denial::login_required : denial::login_failed, "http",
+               request.peer);
+  auto response = http_error(
+      401, rights != nullptr ? "log in with a user's secret or certificate; for the command line, "
+                               "set UNDERSTUDY_SECRET_FILE"
+                             : "the user or the secret is unknown; check this node's users file");
+  response.headers = login_challenge();
+  return response;
+}
+
 /// Serves one client. KJ's server parses the requests and calls request() for one request at a
 /// time. The connection reads the body, calls the handler, and sends the handler's response.
 class http_connection final : private kj::HttpService, private kj::HttpServerCallbacks {
  public:
   http_connection(kj::Own<kj::AsyncIoStream> socket, kj::Timer& timer,
                   const http_settings& settings, http_connection_table& table,
-                  http_connection_table::handle entry)
+                  http_connection_table::handle entry, http_client_identity identity)
       : settings_(settings),
+        identity_(std::move(identity)),
+        reading_(entry->state),
         timer_(timer),
         table_(table),
         entry_(entry),
@@ -288,7 +333,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
 
   kj::Promise<void> run() {
     return server_.listenHttpCleanDrain(channel_).then([this](bool) {
-      table_.update(entry_, table_.reading, 0);
+      table_.update(entry_, reading_, 0);
       return channel_.close();
     });
   }
@@ -317,6 +362,13 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     request_ = {method == kj::HttpMethod::POST ? "POST" : "GET", "", "", {}, copy_headers(headers)};
     if (!decode_target(target, request_))
       return channel_.fail(http_error(400, "the URL is malformed"));
+    request_.peer = identity_.peer;
+    request_.client = identity_.certificate;
+    if (const auto* users = settings_.users(); users != nullptr && !is_open_to_all(request_)) {
+      if (auto refusal = authenticate(*users, request_)) return channel_.fail(std::move(refusal));
+      reading_ = table_.reading;
+    }
+    request_.headers.erase("Authorization");
     if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
     exchange_ = std::make_shared<http_exchange>();
     auto served =
@@ -326,7 +378,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     return served.attach(kj::defer([this] {
       std::exchange(exchange_, nullptr)->close();
       std::string{}.swap(outgoing_);
-      table_.update(entry_, table_.reading, 0);
+      table_.update(entry_, reading_, 0);
     }));
   }
 
@@ -346,7 +398,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     return body.tryRead(buffer_.begin(), 1, buffer_.size())
         .then([this, &body, &out](std::size_t count) {
           if (request_.method == "POST") request_.body.append(buffer_.begin(), count);
-          table_.update(entry_, table_.reading, request_.body.size());
+          table_.update(entry_, reading_, request_.body.size());
           if (count > 0 && body.tryGetLength().orDefault(1) > 0) return read_body(body, out);
           call_handler();
           return await_response(out);
@@ -449,6 +501,9 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   }
 
   const http_settings& settings_;
+  const http_client_identity identity_;
+  /// The connection's phase between responses: `unauthenticated` until a login, then `reading`.
+  http_connection_table::phase reading_;
   kj::Timer& timer_;
   http_connection_table& table_;
   http_connection_table::handle entry_;
@@ -465,7 +520,13 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
 /// The event loop of the socket thread. The loop accepts connections and runs the posted jobs.
 class http_loop final : private kj::TaskSet::ErrorHandler {
  public:
-  explicit http_loop(const http_settings& settings) : settings_(settings) {
+  http_loop(const http_settings& settings, owned_socket listener) : settings_(settings) {
+    if (settings.node && settings.node->certificates)
+      accept_tls(std::move(listener));
+    else
+      listener_ = io_.lowLevelProvider->wrapListenSocketFd(
+          listener.release(), kj::LowLevelAsyncIoProvider::TAKE_OWNERSHIP);
+
     // Poll the sockets and the timers even if one fast client always has more input.
     io_.waitScope.setBusyPollInterval(1024);
   }
@@ -475,7 +536,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
     using observer = kj::UnixEventPort::FdObserver;
     observer wakeup{io_.unixEventPort, settings_.mailbox->wakeup_descriptor(),
                     observer::OBSERVE_READ};
-    auto accepting = accept().eagerlyEvaluate(nullptr);
+    auto accepting = tls_ ? kj::Promise<void>{kj::READY_NOW} : accept().eagerlyEvaluate(nullptr);
     while (!settings_.stopping) {
       auto woken = wakeup.whenBecomesReadable();
       settings_.mailbox->run_posted();
@@ -485,9 +546,10 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
       kj::evalLast([] {}).exclusiveJoin(timer_.afterDelay(kj::MILLISECONDS)).wait(io_.waitScope);
     }
     accepting = nullptr;
+    tls_.reset();
     const auto deadline = timer_.now() + kj::SECONDS;
     do {
-      table_.close_reading(table_.count(table_.reading));
+      table_.close_reading(table_.size());
       settings_.mailbox->run_posted();
       timer_.afterDelay(kj::MILLISECONDS).wait(io_.waitScope);
     } while (table_.count(table_.waiting) + table_.count(table_.responding) > 0 &&
@@ -497,7 +559,10 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
  private:
   kj::Promise<void> accept() {
     return kj::evalLater([this] { return listener_->accept(); })
-        .then([this](kj::Own<kj::AsyncIoStream> socket) { serve(kj::mv(socket)); })
+        .then([this](kj::Own<kj::AsyncIoStream> socket) {
+          auto peer = peer_address_text(socket->getFd().orDefault(-1));
+          serve(kj::mv(socket), {std::move(peer)});
+        })
         .catch_([this](kj::Exception&&) {
           // The process has no descriptor left. Without a pause, retrying would occupy the thread.
           table_.close_reading(1);
@@ -506,11 +571,34 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
         .then([this] { return accept(); });
   }
 
+  void accept_tls(owned_socket listener) {
+    const auto adopt = [this](tls_connection& client) {
+      http_client_identity identity{peer_address_text(client.socket.get()), client.client};
+      auto socket = io_.lowLevelProvider->wrapSocketFd(kj::AutoCloseFd{client.socket.release()});
+      serve(kj::heap<tls_stream>(kj::mv(socket), std::move(client.channel),
+                                 std::move(client.plaintext)),
+            std::move(identity));
+    };
+    tls_.emplace(settings_.node, std::move(listener),
+                 tls_acceptor::options{
+                     "http", serialize_http(http_error(400, "this port uses TLS; use https://")),
+                     table_.connections_max(),
+                     [adopt, mailbox = settings_.mailbox](std::shared_ptr<tls_connection> client) {
+                       // KJ throws if the kernel has no memory to watch another socket.
+                       mailbox->post([adopt, client] {
+                         (void)kj::runCatchingExceptions([&] { adopt(*client); });
+                       });
+                     }});
+  }
+
   /// Starts to serve a new connection. Every connection enters here, as a plain byte stream.
-  void serve(kj::Own<kj::AsyncIoStream> socket) {
+  void serve(kj::Own<kj::AsyncIoStream> socket, http_client_identity identity) {
     auto closed = kj::newPromiseAndFulfiller<void>();
-    const auto entry = table_.add(kj::mv(closed.fulfiller));
-    auto connection = kj::heap<http_connection>(kj::mv(socket), timer_, settings_, table_, entry);
+    const auto entry =
+        table_.add(kj::mv(closed.fulfiller),
+                   settings_.users() != nullptr ? table_.unauthenticated : table_.reading);
+    auto connection = kj::heap<http_connection>(kj::mv(socket), timer_, settings_, table_, entry,
+                                                std::move(identity));
     auto served = connection->run().exclusiveJoin(kj::mv(closed.promise));
     connections_.add(served.attach(kj::mv(connection)));
   }
@@ -521,15 +609,17 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
   const http_settings& settings_;
   kj::AsyncIoContext io_ = start_kj_event_loop();
   kj::Timer& timer_ = io_.provider->getTimer();
-  kj::Own<kj::ConnectionReceiver> listener_ =
-      io_.lowLevelProvider->wrapListenSocketFd(settings_.listener.get());
+  kj::Own<kj::ConnectionReceiver> listener_;  ///< Null with TLS.
   http_connection_table table_;
   kj::TaskSet connections_{*this};
+  std::optional<tls_acceptor> tls_;
 };
 
 }  // namespace
 
 struct http_server::impl : http_settings {
+  owned_socket listener;  ///< Moves to the socket thread.
+  std::uint16_t port = 0;
   std::thread loop;
   std::thread worker;
 };
@@ -542,6 +632,7 @@ result<std::unique_ptr<http_server>> http_server::bind(const endpoint& address,
   if (!bound) return bound.error();
   auto state = std::make_unique<impl>();
   state->listener = std::move(*bound);
+  state->port = bound_port(state->listener);
   state->names = std::move(names);
   state->names.push_back(address.host);
   std::array<char, 256> own{};
@@ -550,14 +641,17 @@ result<std::unique_ptr<http_server>> http_server::bind(const endpoint& address,
 }
 
 std::uint16_t http_server::port() const {
-  return bound_port(impl_->listener);
+  return impl_->port;
 }
 
-void http_server::serve(handler on_request, http_timeouts timeouts) {
+void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr node) {
+  impl_->node = std::move(node);
   impl_->on_request = std::move(on_request);
   impl_->timeouts = timeouts;
   impl_->worker = std::thread{[mailbox = impl_->mailbox] { mailbox->run_worker(); }};
-  impl_->loop = std::thread{[settings = impl_.get()] { http_loop{*settings}.run(); }};
+  impl_->loop = std::thread{[settings = impl_.get()] {
+    http_loop{*settings, std::move(settings->listener)}.run();
+  }};
 }
 
 http_server::~http_server() {

@@ -13,6 +13,12 @@
 /// - While half of either limit is used by requests that wait for a handler, further POST requests
 ///   get status 503.
 ///
+/// If the node has certificates, the port speaks only TLS (tls_acceptor.hpp). If the node has
+/// users, the server authenticates each request before reading the body, and responds with status
+/// 401 if the client has no rights at all. The handler authorizes the request. At the limit on
+/// connections, connections without a login can displace other connections only up to a quarter of
+/// the limit.
+///
 /// To block requests that another web site sends through an operator's browser, the server responds
 /// with status 403 in two cases. In the first, the Origin header differs from the Host header. In
 /// the second, the Host header is not one of this server's names (DNS rebinding). IP addresses and
@@ -35,6 +41,7 @@ namespace understudy {
 
 class http_mailbox;
 struct http_exchange;
+struct node_context;
 
 enum class http_stream_state {
   open,   ///< The stream accepts chunks.
@@ -109,7 +116,10 @@ class http_server {
   /// Stops accepting requests, and waits up to one second for the responses in progress.
   ~http_server();
 
-  void serve(handler on_request, http_timeouts timeouts = {});
+  /// Starts to serve. `node` provides the certificates and the users. Without a node, the server
+  /// uses cleartext and all clients are anonymous.
+  void serve(handler on_request, http_timeouts timeouts = {},
+             std::shared_ptr<const node_context> node = nullptr);
   std::uint16_t port() const;
 
  private:

@@ -35,11 +35,20 @@ http_response http_error(int status, std::string_view text) {
   return {status, "{\"error\":\"" + std::string{text} + "\"}"};
 }
 
+bool is_open_to_all(const http_request& request) {
+  return request.method == "GET" && (request.path == "/healthz" || request.path == "/readyz");
+}
+
+http_headers login_challenge() {
+  return {{"WWW-Authenticate", "Basic realm=\"understudy\""}};
+}
+
 const char* reason_phrase(int status) {
-  constexpr std::array<std::pair<int, const char*>, 19> reasons{
+  constexpr std::array<std::pair<int, const char*>, 20> reasons{
       {{200, "OK"},
        {202, "Accepted"},
        {400, "Bad Request"},
+       {401, "Unauthorized"},
        {403, "Forbidden"},
        {404, "Not Found"},
        {405, "Method Not Allowed"},

@@ -2,6 +2,8 @@
 /// HTTP requests and responses (RFC 9110, 9112) with complete bodies, and their wire format for
 /// connections that close after one response.
 
+#include "runtime/users/user_table.hpp"
+
 #include <cstddef>
 #include <map>
 #include <optional>
@@ -27,6 +29,9 @@ struct http_request {
   std::string body;
   std::multimap<std::string, std::string> query = {};  ///< The decoded URL query parameters.
   http_headers headers = {};
+  /// The identity that the server has verified. The server removes the Authorization header.
+  login client = {};
+  std::string peer = {};  ///< The client's address, which the server sets.
 };
 
 struct http_response {
@@ -38,6 +43,11 @@ struct http_response {
 
 /// Returns a response with the body {"error":"TEXT"}. `text` must need no JSON escapes.
 http_response http_error(int status, std::string_view text);
+
+/// Returns true for the health probes, which are the only requests that never need a login.
+bool is_open_to_all(const http_request& request);
+/// Returns the headers of a response with status 401, which make a browser ask for a login.
+http_headers login_challenge();
 
 /// Returns the standard text for `status`, such as "Not Found", or an empty string.
 const char* reason_phrase(int status);

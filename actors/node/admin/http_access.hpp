@@ -1,0 +1,60 @@
+#pragma once
+/// Authorizes the requests of the HTTP API. The HTTP server has already authenticated the client.
+///
+/// The default is to deny: a GET request needs the role `read` for all keys, and any other request
+/// needs the role `operate`. A route that accesses single keys calls allows() itself.
+
+#include <understudy/options.hpp>
+
+#include "runtime/net/http/message.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/users/user_table.hpp"
+
+#include <memory>
+#include <optional>
+#include <string>
+
+namespace understudy {
+
+/// The rights of the client that has sent one request. Each call consults the node's current users,
+/// so a copy that accompanies a streamed response notices when the user loses a right. Thread-safe.
+class http_access {
+ public:
+  /// `node` must outlive this object.
+  http_access(const node_context& node, const http_request& request)
+      : node_(&node), client_(request.client), peer_(request.peer) {}
+
+  /// Returns true if the client has the role `needed` for all keys.
+  bool allows(user_role needed) const { return rights()->allows(needed); }
+  /// Returns true if the client has the role `needed` for `key`.
+  bool allows(user_role needed, std::string_view key) const {
+    return rights()->allows(needed, key);
+  }
+  /// Returns the client's role and prefixes. Never returns null. A removed user has no role.
+  std::shared_ptr<const user> rights() const;
+
+  /// Makes `options` read-only if the client may not write, so that the replica rejects a request
+  /// that may change records. Returns false if the request must be refused now, because only a
+  /// replicated service enforces that option.
+  [[nodiscard]] bool restrict_to_role(submit_options& options, bool is_replicated) const;
+
+  /// Counts a refusal and returns the response: 401 if the client has not logged in, otherwise 403.
+  /// `needed` completes the sentence "the request needs ...", for example "the role write".
+  http_response refuse(std::string_view needed) const;
+
+  /// Applies the default rule to `request`. Returns the refusal, or nullopt if the request may
+  /// proceed. Logs an audit event for each request that needs the role `operate`.
+  std::optional<http_response> check_by_default(const http_request& request) const;
+
+ private:
+  const node_context* node_;
+  login client_;
+  std::string peer_;
+};
+
+/// Returns the value of submit_options::idempotency_key for the Idempotency-Key header `key` of
+/// `client`. The hash is cryptographic, so that a user cannot compute a key that collides with the
+/// key of another user. Never returns 0.
+std::uint64_t idempotency_key_of(const login& client, std::string_view key);
+
+}  // namespace understudy

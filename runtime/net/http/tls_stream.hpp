@@ -1,0 +1,47 @@
+#pragma once
+/// Adapts a tls_channel to KJ's streams, for the HTTP server and the HTTP client.
+
+#include "runtime/net/tls/tls_channel.hpp"
+
+#include <kj/async-io.h>
+
+#include <memory>
+#include <string>
+
+namespace understudy {
+
+/// Starts the description of each kj::Exception that reports a failure of TLS.
+inline constexpr std::string_view tls_exception_prefix = "TLS: ";
+
+/// A stream that encrypts another stream. The end of the socket counts as the end of the stream
+/// even without close_notify, because HTTP detects a truncated message by its length.
+class tls_stream final : public kj::AsyncIoStream {
+ public:
+  /// `plaintext` is data that `channel` has already decrypted, and `outgoing` holds bytes that
+  /// `channel` has already produced for the socket.
+  tls_stream(kj::Own<kj::AsyncIoStream> socket, std::unique_ptr<tls_channel> channel,
+             std::string plaintext, std::string outgoing = {});
+
+  /// Completes the channel's handshake. Must resolve before any read or write.
+  kj::Promise<void> finish_handshake();
+
+  kj::Promise<std::size_t> tryRead(void* into, std::size_t size_min, std::size_t size_max) override;
+  kj::Promise<void> write(const void* data, std::size_t size) override;
+  kj::Promise<void> write(kj::ArrayPtr<const kj::ArrayPtr<const kj::byte>> pieces) override;
+  kj::Promise<void> whenWriteDisconnected() override { return socket_->whenWriteDisconnected(); }
+  void shutdownWrite() override;
+
+ private:
+  kj::Promise<void> receive();
+  kj::Promise<void> flush();
+  void send_last_bytes();
+
+  kj::Own<kj::AsyncIoStream> socket_;
+  std::unique_ptr<tls_channel> channel_;
+  kj::Array<char> buffer_ = kj::heapArray<char>(16u << 10);
+  std::string plaintext_;
+  std::string outgoing_;
+  bool has_input_ended_ = false;
+};
+
+}  // namespace understudy

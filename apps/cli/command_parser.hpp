@@ -1,7 +1,7 @@
 #pragma once
 /// The parts of the command line that all server programs share: `--help`, `--version`, `--config`,
-/// the subcommands `run` and `certs`, the log options and the exit codes. understudy::main() and
-/// `guard` each add their own subcommands.
+/// the subcommands `run`, `certs` and `users`, the log options and the exit codes.
+/// understudy::main() and `guard` each add their own subcommands.
 ///
 /// The class has no source file, because every file that includes CLI11 is slow to compile.
 
@@ -79,6 +79,23 @@ class command_parser {
         "to\n"
         "DIR/NAME. Run the command again to renew a certificate; a running node loads the new "
         "files.");
+  }
+
+  /// Adds the subcommand `users`, whose options are stored in `options`.
+  void add_users_command(users_options& options) {
+    auto* command = add_command("users", "List or change the users in a users file");
+    command->add_option("ACTION", options.action, "list, add, remove, rotate or retire")
+        ->check(CLI::IsMember({"list", "add", "remove", "rotate", "retire"}))
+        ->capture_default_str();
+    command->add_option("NAME", options.name, "The user to change");
+    command->add_option("--role", options.role, "The role of a new user: read, write or operate");
+    command->add_option("--prefix", options.prefixes, "Limit a new user to keys with this prefix")
+        ->allow_extra_args(false);
+    command->add_option("--file", options.file, "The users file (default: from the configuration)");
+    command->footer(
+        "add and rotate print a new secret on the last line. After rotate, both secrets are\n"
+        "valid until retire removes the older secret. A node notices a change within 2 seconds.\n"
+        "The other commands log in with the secret in the file UNDERSTUDY_SECRET_FILE.");
   }
 
   /// Adds `--log-format` and `--log-level` to `command`. `default_level` appears in `--help`.

@@ -1,6 +1,7 @@
 #include "actors/node/program.hpp"
 #include "apps/cli/command_parser.hpp"
 #include "apps/cli/commands/commands.hpp"
+#include "runtime/net/http/client_credentials.hpp"
 
 #include <utility>
 
@@ -15,6 +16,7 @@ struct cli_options {
   losses_options losses;
   members_options members;
   certs_options certs;
+  users_options users;
   lead_options lead;
   call_options call;
   std::vector<std::string> call_args;
@@ -132,6 +134,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   status->footer("The exit code is 0 if every service has a leader or active node, otherwise 1.");
 
   parser.add_certs_command(cli.certs);
+  parser.add_users_command(cli.users);
   add_losses_command(parser, cli);
   add_members_command(parser, cli);
 
@@ -170,14 +173,18 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
     return load_config(parser.config_file(), config_language_of(application));
   };
   if (parser.is_selected("certs")) return run_certs_command(cli.certs, load);
+  if (parser.is_selected("users")) return run_users_command(cli.users, load);
   auto config = load();
   if (!config) return usage_error(config.error().text);
-  if (losses) return replay_losses(application, *config, cli.losses);
   if (parser.is_selected("run")) {
     cli.run.log = parser.logging(severity::info);
     return run_nodes(make_app, *config, cli.run);
   }
   if (parser.is_selected("cluster")) return run_cluster(*config, parser.logging(severity::warning));
+  // The remaining commands call the nodes.
+  if (const auto credentials = client_credentials::from_environment(*config); !credentials)
+    return usage_error(credentials.error().text);
+  if (losses) return replay_losses(application, *config, cli.losses);
   if (parser.is_selected("status")) return show_status(*config, cli.status);
   if (parser.is_selected("members")) return run_members_command(*config, cli.members);
   if (parser.is_selected("lead")) return transfer_leadership(*config, cli.lead);

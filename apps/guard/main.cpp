@@ -7,6 +7,7 @@ namespace {
 struct cli_options {
   understudy::run_options run;
   understudy::certs_options certs;
+  understudy::users_options users;
   std::string maintenance_node;
   std::string maintenance;
   bool json = false;
@@ -22,6 +23,7 @@ void add_commands(understudy::command_parser& parser, cli_options& cli) {
   parser.add_command("handover", "Move the addresses to the highest-ranked passive node");
   parser.add_command("check", "Validate the configuration and print a summary");
   parser.add_certs_command(cli.certs);
+  parser.add_users_command(cli.users);
   auto* maintenance = parser.add_command(
       "maintenance", "Turn maintenance mode on or off; a node in maintenance cannot be active");
   maintenance->add_option("-n,--node", cli.maintenance_node, "The node to change")->required();
@@ -31,13 +33,13 @@ void add_commands(understudy::command_parser& parser, cli_options& cli) {
 }
 
 int dispatch(const understudy::command_parser& parser, cli_options& cli) {
-  if (parser.is_selected("certs"))
-    return understudy::run_certs_command(cli.certs,
-                                         [&]() -> understudy::result<understudy::cluster_config> {
-                                           const auto loaded = guard::load(parser.config_file());
-                                           if (!loaded) return loaded.error();
-                                           return (*loaded).cluster;
-                                         });
+  const auto load_cluster = [&]() -> understudy::result<understudy::cluster_config> {
+    const auto loaded = guard::load(parser.config_file());
+    if (!loaded) return loaded.error();
+    return (*loaded).cluster;
+  };
+  if (parser.is_selected("certs")) return understudy::run_certs_command(cli.certs, load_cluster);
+  if (parser.is_selected("users")) return understudy::run_users_command(cli.users, load_cluster);
   const auto settings = guard::load(parser.config_file());
   if (!settings) return understudy::usage_error(settings.error().text);
   cli.run.log = parser.logging(understudy::severity::info);

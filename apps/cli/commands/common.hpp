@@ -48,11 +48,24 @@ struct certs_options {
   std::vector<std::string> hosts;
 };
 
+struct users_options {
+  std::string action = "list";  ///< One of list, add, remove, rotate and retire.
+  std::string name;
+  std::string role;                   ///< For `add`: read, write or operate.
+  std::vector<std::string> prefixes;  ///< For `add`. Empty allows all keys.
+  std::string file;                   ///< Empty selects the file that the configuration names.
+};
+
 struct cluster_config;
 
 /// Creates a certificate authority, or issues a certificate. Calls `load_cluster` only to issue a
 /// certificate. Returns the exit code.
 int run_certs_command(const certs_options& options,
+                      const std::function<result<cluster_config>()>& load_cluster);
+
+/// Lists or changes the users in a users file, and prints a new secret alone on the last line.
+/// Calls `load_cluster` only if the options name no file. Returns the exit code.
+int run_users_command(users_options options,
                       const std::function<result<cluster_config>()>& load_cluster);
 
 }  // namespace understudy

@@ -3,6 +3,7 @@
 #include "apps/kv/frontend/protocol/connection.hpp"
 
 #include <capnp/message.h>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -275,6 +276,73 @@ TEST(Connection, ReleasesMemoryAfterALargeCommand) {
   c.protocol.shrink();
   EXPECT_EQ(c.protocol.input_bytes(), 0u);
   EXPECT_LT(c.protocol.allocated_bytes(), 100u);
+}
+
+/// A connection to a node with the users ann (operate), bob (read) and shop (write, prefix "s:").
+struct login_driver : connection_driver {
+  login_driver() {
+    using understudy::user_role;
+    auto table = std::make_shared<understudy::user_table>();
+    for (understudy::user each : {understudy::user{"ann", user_role::operate},
+                                  {"bob", user_role::read},
+                                  {"shop", user_role::write, {"s:"}}}) {
+      each.secret_hashes = {understudy::hash_secret(secret_of(each.name))};
+      EXPECT_TRUE(table->add(each));
+    }
+    server.users = table;
+  }
+  static std::string secret_of(const std::string& user) { return user + std::string(32, '-'); }
+  /// Returns the immediate reply to `line`, or "submitted".
+  std::string run(const std::string& line) {
+    receive(line + "\r\n");
+    if (advance().empty()) return take_output();
+    complete(indexes.back(), 0);
+    take_output();
+    return "submitted";
+  }
+};
+
+TEST(RedisLogin, RejectsEveryOtherCommandUntilTheLogin) {
+  for (const auto& spec : commands()) {
+    if (spec.name == "auth" || spec.name == "quit" || spec.name == "reset") continue;
+    EXPECT_THAT(login_driver{}.run(std::string{spec.name}), testing::StartsWith("-NOAUTH"));
+  }
+  login_driver c;
+  EXPECT_THAT(c.run("HELLO 3 AUTH bob " + c.secret_of("ann")), testing::StartsWith("-WRONGPASS"));
+  EXPECT_THAT(c.run("HELLO 3 AUTH default " + c.secret_of("ann")), testing::StartsWith("%7"));
+  EXPECT_THAT(c.run("AUTH bob wrong"), testing::StartsWith("-WRONGPASS"));
+  EXPECT_EQ(c.run("ACL WHOAMI"), "$3\r\nann\r\n");
+  EXPECT_THAT(c.run("ACL LIST"), testing::HasSubstr("user shop on ~s:* +@read +@write\r\n"));
+}
+
+TEST(RedisLogin, EnforcesRolesAndPrefixes) {
+  login_driver c;
+  c.run("AUTH " + c.secret_of("bob"));
+  for (const std::string line : {"GET k", "WATCH k", "KEYS *"}) EXPECT_EQ(c.run(line), "submitted");
+  for (const std::string line : {"SET k v", "GETEX k", "FLUSHALL", "EVALSHA x 1 k", "ACL USERS"})
+    EXPECT_THAT(c.run(line), testing::StartsWith("-NOPERM")) << line;
+  c.run("AUTH " + c.secret_of("shop"));
+  EXPECT_EQ(c.run("MSET s:1 k s:2 k"), "submitted");
+  for (const std::string line : {"GET s", "MSET s:1 v k v", "RENAME s:1 k", "COPY k s:1", "WATCH k",
+                                 "EVALSHA x 2 s:1 k", "SCAN 0", "DBSIZE", "CLIENT LIST"})
+    EXPECT_THAT(c.run(line), testing::StartsWith("-NOPERM")) << line;
+  c.run("MULTI");
+  EXPECT_THAT(c.run("EXEC"), testing::StartsWith("-NOPERM")) << "bob has watched k";
+  c.run("MULTI");
+  EXPECT_THAT(c.run("AUTH " + c.secret_of("ann")), testing::StartsWith("-ERR Command not allowed"));
+  EXPECT_THAT(c.run("ACL LIST"), testing::StartsWith("-NOPERM"));
+}
+
+TEST(RedisLogin, LimitsOnlyTheInputBeforeTheLogin) {
+  for (const auto& input : std::vector<std::string>{
+           "*11", "*1\r\n$16385", std::string(17'000, '\n'), "*" + std::string(17'000, '0')}) {
+    login_driver c;
+    c.run(input);
+    EXPECT_TRUE(c.protocol.closing());
+  }
+  login_driver c;
+  EXPECT_EQ(c.run("AUTH " + c.secret_of("ann") + "\r\nSET k " + std::string(50'000, 'v')),
+            "submitted");
 }
 
 }  // namespace

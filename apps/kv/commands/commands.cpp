@@ -93,6 +93,7 @@ constexpr command command_table[] = {
     {"echo", 2, nullptr, command::fast, 0, 0, 0, "1.0.0", "Returns its argument"},
     {"hello", -1, nullptr, command::fast, 0, 0, 0, "6.0.0", "Chooses the protocol version"},
     {"auth", -2, nullptr, command::fast, 0, 0, 0, "1.0.0", "Authenticates"},
+    {"acl", -2, nullptr, 0, 0, 0, 0, "6.0.0", "Describes users"},
     {"select", 2, nullptr, command::fast, 0, 0, 0, "1.0.0", "Chooses the database: 0"},
     {"command", -1, nullptr, 0, 0, 0, 0, "2.8.13", "Describes commands"},
     {"client", -2, nullptr, 0, 0, 0, 0, "2.4.0", "Describes and names connections"},

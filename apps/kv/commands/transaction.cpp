@@ -81,6 +81,11 @@ void transaction::for_each(OnCommand on_command, OnReply on_reply) const {
   }
 }
 
+void transaction::for_each_command(
+    const std::function<void(std::span<const std::string_view>)>& visit) const {
+  for_each(std::cref(visit), [](std::string_view) {});
+}
+
 understudy::request_route transaction::route(std::uint32_t partitions) const {
   understudy::key_set keys;
   for (const auto& [key, revision] : watched_) keys.keys.push_back(key);

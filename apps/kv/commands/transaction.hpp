@@ -13,6 +13,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <span>
 #include <string>
@@ -59,6 +60,9 @@ class transaction {
 
   // -- Functions for use after EXEC
   void watch(watched_keys watched) { watched_ = std::move(watched); }
+  const watched_keys& watched() const { return watched_; }
+  /// Calls `visit` with the arguments of each command that the service must execute.
+  void for_each_command(const std::function<void(std::span<const std::string_view>)>& visit) const;
   /// Returns the approximate size of the message that fill() builds.
   std::size_t bytes() const { return encoded_bytes_ + watched_.bytes(); }
   /// Returns where the transaction must be sent, or a rejection if the transaction's keys span

@@ -8,15 +8,22 @@ constexpr std::chrono::milliseconds close_retry_delay{1};
 constexpr std::chrono::milliseconds write_retry_delay{2};
 constexpr std::chrono::milliseconds drain_linger_timeout{250};
 constexpr std::uint32_t stalled_seconds_max = 10;
+constexpr std::uint32_t login_seconds_max = 10;
+constexpr char clients_max_error[] = "-ERR max number of clients reached\r\n";
+constexpr char cleartext_error[] =
+    "-ERR this port uses TLS; connect with TLS, for example with redis-cli --tls\r\n";
 constexpr char slow_reader_reason[] = "the client does not read its replies";
 
 bool is_lingering(const redis_client& client) {
   return client.socket.current_state() == client_socket::state::lingering;
 }
 
-/// Returns true if the connection is closing and has no pending replies.
+/// Returns true if the connection has no pending replies and will process no further command.
 bool is_finished(const redis_client& client) {
-  return client.protocol.closing() && !client.protocol.busy();
+  const auto* tls = client.socket.tls();
+  const bool has_input_ended = tls != nullptr && tls->state() == understudy::tls_state::closed &&
+                               !client.protocol.has_input();
+  return (client.protocol.closing() || has_input_ended) && !client.protocol.busy();
 }
 
 }  // namespace
@@ -36,40 +43,105 @@ client_io::client_io(broker_context& context, client_table& clients, backpressur
           "Clients disconnected for a protocol error or for not reading replies")) {}
 
 void client_io::start(understudy::owned_socket listener) {
-  acceptor_ = context_.add_doorman(listener.release());
+  refresh_users();
   schedule_tick();
+  if (!node_.certificates) {
+    acceptor_ = context_.add_doorman(listener.release());
+    return;
+  }
+  const auto hand_over = [this, self = caf::actor_cast<caf::actor>(&context_)](
+                             std::shared_ptr<understudy::tls_connection> accepted) {
+    understudy::post(self, understudy::task{[this, accepted] { on_established(*accepted); }});
+  };
+  tls_acceptor_.emplace(context_.local_node(), std::move(listener),
+                        understudy::tls_acceptor::options{"redis", cleartext_error,
+                                                          options_.handshakes_max, hand_over});
+}
+
+void client_io::refresh_users() {
+  if (node_.users) server_.users = node_.users->current();
 }
 
 // -- Accepting and reading
 
 void client_io::on_accepted(caf::io::connection_handle handle) {
-  if (draining_ || server_.clients >= options_.clients_max) return reject_connection(handle);
+  if (!draining_ && make_room()) {
+    add(handle, nullptr, {});
+    return;
+  }
+  if (!draining_) (void)send_nonblocking(static_cast<int>(handle.id()), clients_max_error);
+  context_.close(handle);
+}
+
+void client_io::on_established(understudy::tls_connection& accepted) {
+  if (draining_) return;
+  refresh_users();  // The acceptor may have seen a newer user.
+  if (!make_room()) {
+    std::string sealed;
+    accepted.channel->seal(clients_max_error, sealed);
+    accepted.channel->close(sealed);
+    (void)send_nonblocking(accepted.socket.get(), sealed);
+    return;
+  }
+  auto& client = add(context_.add_scribe(accepted.socket.release()), std::move(accepted.channel),
+                     accepted.client);
+  client.protocol.receive(accepted.plaintext);
+  clients_.mark_ready(client);
+  backpressure_.on_input_received(client);
+}
+
+/// Returns false if the node cannot take another client.
+bool client_io::make_room() {
+  if (server_.clients < options_.clients_max) return true;
+  if (auto* idle = oldest_without_login()) {
+    awaiting_login_.pop_front();
+    evictions_.add();
+    idle->socket.discard_unsent();
+    close(*idle);
+    return true;
+  }
+  if (!std::exchange(limit_logged_, true))
+    node_.ports.log->write(understudy::severity::warning, "redis_clients_max",
+                           {{"clients", server_.clients}});
+  return false;
+}
+
+redis_client& client_io::add(caf::io::connection_handle handle,
+                             std::unique_ptr<understudy::tls_channel> tls,
+                             const understudy::login& certificate_login) {
   session initial;
   initial.id = ++last_serial_;
   initial.peer = understudy::peer_address_text(static_cast<int>(handle.id()));
   initial.reads = server_.default_reads;
   initial.connected_at = node_.ports.clock->now();
-  clients_.add(handle, std::move(initial));
+  initial.login = initial.certificate_login = certificate_login;
+  auto& client = clients_.add(handle, std::move(initial), std::move(tls));
+  if (server_.requires_login(client.protocol.client_session()))
+    awaiting_login_.push_back(client.id);
   ++server_.clients;
   ++server_.connections_total;
   clients_gauge_.set(static_cast<double>(server_.clients));
+  return client;
 }
 
-void client_io::reject_connection(caf::io::connection_handle handle) {
-  if (!draining_) {
-    (void)send_nonblocking(static_cast<int>(handle.id()), "-ERR max number of clients reached\r\n");
-    if (!std::exchange(limit_logged_, true))
-      node_.ports.log->write(understudy::severity::warning, "redis_clients_max",
-                             {{"clients", server_.clients}});
-  }
-  context_.close(handle);
+/// Returns the first client of `awaiting_login_` after removing the clients that have logged in or
+/// left, or null if no client remains.
+redis_client* client_io::oldest_without_login() {
+  for (; !awaiting_login_.empty(); awaiting_login_.pop_front())
+    if (auto* client = clients_.find(awaiting_login_.front());
+        client != nullptr && server_.requires_login(client->protocol.client_session()))
+      return client;
+  return nullptr;
 }
 
 void client_io::on_data(const caf::io::new_data_msg& message) {
   auto* client = clients_.find(message.handle);
   if (client == nullptr) return;
-  client->protocol.receive(message.buf);
-  client->socket.on_received(message.buf.size());
+  const auto data =
+      client->socket.receive({message.buf.data(), message.buf.size()}, decrypted_,
+                             !server_.requires_login(client->protocol.client_session()));
+  if (!data) return evict(*client, client->socket.tls()->error().c_str());
+  client->protocol.receive(*data);
   clients_.mark_ready(*client);
   backpressure_.on_input_received(*client);
 }
@@ -183,7 +255,8 @@ void client_io::drain() {
   if (!context_.polling_started(0))  // The listener cannot be closed yet.
     return context_.after(close_retry_delay, [this] { drain(); });
   draining_ = true;
-  context_.close(acceptor_);
+  if (!tls_acceptor_) context_.close(acceptor_);
+  stop_tls();
   clients_.for_each_attached([this](redis_client& client) {
     if (client.protocol.has_input()) return clients_.mark_ready(client);
     client.protocol.begin_close();
@@ -204,10 +277,28 @@ void client_io::quit_if_drained() {
 
 void client_io::schedule_tick() {
   context_.after(std::chrono::seconds{1}, [this] {
-    clients_.for_each_attached([this](redis_client& client) { tick_attached(client); });
+    refresh_users();
+    clients_.for_each_attached([this](redis_client& client) {
+      if (enforce_login(client)) tick_attached(client);
+    });
+    (void)oldest_without_login();
     for (const auto id : clients_.detached_ids()) tick_detached(*clients_.find(id));
     schedule_tick();
   });
+}
+
+/// Returns false after closing a client that has lost its login or has not logged in in time.
+bool client_io::enforce_login(redis_client& client) {
+  const auto& state = client.protocol.client_session();
+  if (server_.is_revoked(state)) {
+    evict(client, "the client's user or secret has been removed");
+    return false;
+  }
+  if (!server_.requires_login(state)) client.seconds_without_login = 0;
+  if (client.seconds_without_login++ < login_seconds_max) return true;
+  server_.report_denial(understudy::denial::login_required, state);
+  close(client);
+  return false;
 }
 
 /// Ends a lingering close, evicts a client that does not read, or frees an idle client's memory.

@@ -7,10 +7,15 @@
 /// When the frontend closes a connection after an error, the client can still read the error reply,
 /// even if the client is still sending. A client that does not read its replies is disconnected
 /// (see redis_options).
+///
+/// A client that must log in has 10 s to do so, and gives way to a new client while the node has
+/// `clients_max` clients. A client whose user or secret has been removed is disconnected.
 
 #include "apps/kv/frontend/backpressure.hpp"
 #include "apps/kv/frontend/client_table.hpp"
 #include "apps/kv/frontend/scan_scheduler.hpp"
+
+#include <deque>
 
 namespace kv {
 
@@ -23,6 +28,11 @@ class client_io {
 
   /// Starts accepting clients and checking their timeouts.
   void start(understudy::owned_socket listener);
+
+  /// Stops accepting TLS clients, which ends the thread that refers to the actor.
+  void stop_tls() { tls_acceptor_.reset(); }
+  /// Makes the node's current users the users of `server`.
+  void refresh_users();
 
   void on_accepted(caf::io::connection_handle handle);
   void on_data(const caf::io::new_data_msg& message);
@@ -39,7 +49,12 @@ class client_io {
   bool draining() const { return draining_; }
 
  private:
-  void reject_connection(caf::io::connection_handle handle);
+  void on_established(understudy::tls_connection& accepted);
+  bool make_room();
+  redis_client& add(caf::io::connection_handle handle, std::unique_ptr<understudy::tls_channel> tls,
+                    const understudy::login& certificate_login);
+  redis_client* oldest_without_login();
+  bool enforce_login(redis_client& client);
   void write(redis_client& client);
   void write_detached(redis_client& client);
   void close_gracefully(redis_client& client);
@@ -67,6 +82,10 @@ class client_io {
   server_info& server_;
   const redis_options& options_;
   caf::io::accept_handle acceptor_;
+  std::optional<understudy::tls_acceptor> tls_acceptor_;  ///< Replaces `acceptor_` with TLS.
+  std::string decrypted_;                                 ///< A buffer that all TLS clients share.
+  /// The clients that had to log in when they connected, the oldest first.
+  std::deque<client_id> awaiting_login_;
   std::uint64_t last_serial_ = 0;
   bool draining_ = false;
   /// True once the node has logged that the number of clients has reached `clients_max`.

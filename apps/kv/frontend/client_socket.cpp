@@ -13,6 +13,11 @@ constexpr std::size_t read_size_min = 512;  // The buffer of an idle connection.
 constexpr std::size_t read_size_max = 64u << 10;
 constexpr std::size_t retained_output_bytes = 64u << 10;
 
+void clear_output(std::string& output) {
+  output.clear();
+  if (output.capacity() > retained_output_bytes) output.shrink_to_fit();
+}
+
 }  // namespace
 
 std::optional<std::size_t> send_nonblocking(int descriptor, std::string_view bytes) {
@@ -24,8 +29,12 @@ std::optional<std::size_t> send_nonblocking(int descriptor, std::string_view byt
   }
 }
 
-client_socket::client_socket(broker_context& context, caf::io::connection_handle handle)
-    : context_(context), handle_(handle), reading_since_(context.resume_count()) {
+client_socket::client_socket(broker_context& context, caf::io::connection_handle handle,
+                             std::unique_ptr<understudy::tls_channel> tls)
+    : context_(context),
+      handle_(handle),
+      tls_(std::move(tls)),
+      reading_since_(context.resume_count()) {
   set_read_size(read_size_min);
 }
 
@@ -34,10 +43,17 @@ void client_socket::set_read_size(std::size_t bytes) {
   context_.configure_read(handle_, caf::io::receive_policy::at_most(bytes));
 }
 
-void client_socket::on_received(std::size_t bytes) {
+std::optional<std::string_view> client_socket::receive(std::string_view bytes, std::string& scratch,
+                                                       bool may_grow) {
   active_ = true;
-  if (bytes == read_size_ && read_size_ < read_size_max)
+  if (may_grow && bytes.size() == read_size_ && read_size_ < read_size_max)
     set_read_size(std::min(read_size_ * 4, read_size_max));
+  if (!tls_ || state_ == state::lingering) return bytes;  // Input is discarded while lingering.
+  scratch.clear();
+  const auto tls_state = tls_->receive(bytes, scratch, sealed_);
+  if (!sealed_.empty()) (void)send_bytes(sealed_);  // The next reply notices a broken socket.
+  if (tls_state == understudy::tls_state::failed) return std::nullopt;
+  return scratch;
 }
 
 void client_socket::on_transferred(std::size_t remaining) {
@@ -49,9 +65,17 @@ void client_socket::on_transferred(std::size_t remaining) {
 }
 
 bool client_socket::send(std::string& output) {
-  std::string_view unsent = output;
+  if (!tls_) return send_bytes(output);
+  tls_->seal(output, sealed_);
+  clear_output(output);
+  return send_bytes(sealed_);
+}
+
+/// Sends or buffers `bytes` unchanged, and clears `bytes`.
+bool client_socket::send_bytes(std::string& bytes) {
+  std::string_view unsent = bytes;
   if (buffered_bytes_ == 0) {
-    const auto sent = send_nonblocking(descriptor(), output);
+    const auto sent = send_nonblocking(descriptor(), bytes);
     if (!sent) return false;
     unsent.remove_prefix(*sent);
   }
@@ -65,8 +89,7 @@ bool client_socket::send(std::string& output) {
     context_.flush(handle_);
     buffered_bytes_ += unsent.size();
   }
-  output.clear();
-  if (output.capacity() > retained_output_bytes) output.shrink_to_fit();
+  clear_output(bytes);
   return true;
 }
 
@@ -74,11 +97,22 @@ client_socket::send_result client_socket::send_detached(std::string& output) {
   // The replies in CAF's buffer must go out first.
   if (flushing_scribe_ && !flushing_scribe_->unique()) return send_result::would_block;
   flushing_scribe_.reset();
-  const auto sent = send_nonblocking(duplicate_.get(), output);
+  if (tls_ && sealed_.empty()) tls_->seal(std::exchange(output, {}), sealed_);
+  auto& unsent = tls_ ? sealed_ : output;
+  const auto sent = send_nonblocking(duplicate_.get(), unsent);
   if (!sent) return send_result::broken;
-  output.erase(0, *sent);
+  unsent.erase(0, *sent);
   if (*sent > 0) stalled_seconds_ = 0;
-  return output.empty() ? send_result::complete : send_result::would_block;
+  return unsent.empty() && output.empty() ? send_result::complete : send_result::would_block;
+}
+
+/// Tells a TLS client that the replies are complete. Does nothing if replies are still unsent.
+void client_socket::send_close_notify() {
+  if (!tls_ || flushing_scribe_ || !sealed_.empty()) return;
+  std::string alert;
+  tls_->close(alert);
+  if (!alert.empty())
+    (void)send_nonblocking(state_ == state::detached ? duplicate_.get() : descriptor(), alert);
 }
 
 void client_socket::pause_reading() {
@@ -98,6 +132,7 @@ bool client_socket::resume_reading() {
 }
 
 void client_socket::shrink_read_buffer() {
+  sealed_.shrink_to_fit();
   if (read_size_ <= read_size_min) return;
   set_read_size(read_size_min);
   if (auto* scribe = context_.find_scribe(handle_)) {
@@ -118,6 +153,7 @@ void client_socket::begin_linger() {
   state_ = state::lingering;
   active_ = true;
   stalled_seconds_ = 0;
+  send_close_notify();
   (void)::shutdown(descriptor(), SHUT_WR);
 }
 
@@ -129,6 +165,7 @@ void client_socket::discard_unsent() {
 }
 
 bool client_socket::close() {
+  send_close_notify();
   if (state_ == state::detached) return true;  // The destructor closes the duplicate.
   if (!context_.polling_started(reading_since_)) return false;
   context_.close(handle_);

@@ -2,7 +2,7 @@
 /// The socket of one Redis client: adaptive read size, pausing, writing, and the ways to close.
 ///
 /// Replies go directly to the socket. Only the bytes that the socket does not accept go through
-/// CAF's write buffer.
+/// CAF's write buffer. With TLS, the class encrypts and decrypts all bytes.
 ///
 /// In CAF 0.17, a request to start or stop reading takes effect only after the actor returns to the
 /// event loop. An opposite request before then undoes the first request only partly: stopping or
@@ -14,6 +14,7 @@
 #include "apps/kv/frontend/broker_context.hpp"
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -35,15 +36,22 @@ class client_socket {
   };
   enum class send_result { complete, would_block, broken };
 
-  /// Starts reading from an accepted connection.
-  client_socket(broker_context& context, caf::io::connection_handle handle);
+  /// Starts reading from an accepted connection. `tls` is null for cleartext.
+  client_socket(broker_context& context, caf::io::connection_handle handle,
+                std::unique_ptr<understudy::tls_channel> tls);
 
   state current_state() const { return state_; }
   /// Returns the number of reply bytes in CAF's write buffer.
   std::size_t buffered_bytes() const { return buffered_bytes_; }
 
-  /// Records a read of `bytes`. A read that fills the buffer enlarges the buffer.
-  void on_received(std::size_t bytes);
+  /// Records a read of `bytes`. If `may_grow` is true, a read that fills the buffer enlarges the
+  /// buffer.
+  /// @returns the client's data, which is `bytes` or is decrypted into `scratch`, or nullopt if TLS
+  ///   has failed.
+  std::optional<std::string_view> receive(std::string_view bytes, std::string& scratch,
+                                          bool may_grow);
+  /// Returns the connection's TLS state, or null for cleartext.
+  const understudy::tls_channel* tls() const { return tls_.get(); }
   /// Records that CAF has written some bytes and still holds `remaining` bytes.
   void on_transferred(std::size_t remaining);
 
@@ -89,9 +97,13 @@ class client_socket {
   /// In CAF 0.17, the id of a handle is the file descriptor.
   int descriptor() const { return static_cast<int>(handle_.id()); }
   void set_read_size(std::size_t bytes);
+  bool send_bytes(std::string& bytes);
+  void send_close_notify();
 
   broker_context& context_;
   caf::io::connection_handle handle_;
+  std::unique_ptr<understudy::tls_channel> tls_;
+  std::string sealed_;  ///< The encrypted bytes that neither the socket nor CAF has taken yet.
   state state_ = state::open;
   /// A duplicate of the descriptor, for replies after the client has shut down its side.
   understudy::owned_socket duplicate_;

@@ -2,12 +2,14 @@
 
 namespace kv {
 
-void client_table::add(caf::io::connection_handle handle, session initial) {
+redis_client& client_table::add(caf::io::connection_handle handle, session initial,
+                                std::unique_ptr<understudy::tls_channel> tls) {
   const client_id id{static_cast<int>(handle.id()), initial.id};
   const auto index = static_cast<std::size_t>(id.descriptor);
   if (by_descriptor_.size() <= index) by_descriptor_.resize(index + 64);
-  by_descriptor_[index].reset(
-      new redis_client{id, connection{std::move(initial)}, client_socket{context_, handle}});
+  by_descriptor_[index].reset(new redis_client{id, connection{std::move(initial)},
+                                               client_socket{context_, handle, std::move(tls)}});
+  return *by_descriptor_[index];
 }
 
 void client_table::move_to_detached(redis_client& client) {

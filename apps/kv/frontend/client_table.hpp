@@ -36,6 +36,7 @@ struct redis_client {
   bool dirty = false;
   // client_io
   bool write_retry_scheduled = false;
+  std::uint32_t seconds_without_login = 0;
   // backpressure
   bool throttled = false;
   std::size_t accounted_input_bytes = 0;
@@ -56,8 +57,10 @@ class client_table {
   client_table(broker_context& context, std::function<void()> run_iteration)
       : context_(context), run_iteration_(std::move(run_iteration)) {}
 
-  /// Adds a client for an accepted connection. `initial.id` must be unique.
-  void add(caf::io::connection_handle handle, session initial);
+  /// Adds a client for an accepted connection. `initial.id` must be unique. `tls` is null for
+  /// cleartext.
+  redis_client& add(caf::io::connection_handle handle, session initial,
+                    std::unique_ptr<understudy::tls_channel> tls);
   /// Frees the descriptor number of a client that has shut down its side of the connection and
   /// still awaits replies. The client's id stays valid.
   void move_to_detached(redis_client& client);

@@ -59,6 +59,14 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
     clients_.for_each_attached(
         [&](redis_client& client) { visit(client.protocol.client_session()); });
   };
+  server_.report_denial = [this](understudy::denial reason, const session& client) {
+    if (const auto& users = local_node()->users)
+      users->report(reason, "redis", client.peer, client.login.user);
+  };
+  server_.audit = [this](const session& client, const std::string& action) {
+    local_node()->ports.log->write(understudy::severity::event,
+                                   understudy::audit_event(client.login, client.peer, action));
+  };
 }
 
 redis_broker::~redis_broker() = default;
@@ -110,12 +118,14 @@ void redis_broker::connect_to_service() {
 
 /// Breaks the reference cycle between this actor and the service client.
 void redis_broker::on_exit() {
+  io_.stop_tls();
   frame_handlers_ = {};
   batcher_.set_service(nullptr);
   clients_.clear();
 }
 
 void redis_broker::run_iteration() {
+  io_.refresh_users();
   clients_.consume_ready([this](std::span<const client_id> ready) {
     process_clients(ready);
     scans_.submit_requests();

@@ -16,13 +16,15 @@ namespace {
 /// Many clients connect at once after a failover.
 constexpr int listen_backlog = 4096;
 
-/// Returns `requested`, reduced to fit the process's limit of open files.
-std::size_t limit_clients_to_open_files(std::size_t requested) {
+/// Reduces the limits on connections to fit the process's limit of open files.
+void limit_to_open_files(redis_options& options, bool uses_tls) {
   constexpr std::size_t reserved_files = 256;
   rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return requested;
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return;
   const auto files = static_cast<std::size_t>(limit.rlim_cur);
-  return std::min(requested, files > 2 * reserved_files ? files - reserved_files : files / 2);
+  options.handshakes_max = uses_tls ? std::min(options.handshakes_max, files / 4) : 0;
+  const auto available = files > 2 * reserved_files ? files - reserved_files : files / 2;
+  options.clients_max = std::min(options.clients_max, available - options.handshakes_max);
 }
 
 understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_system& system,
@@ -35,7 +37,7 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
   if (!listener) return listener.error();
   (void)::listen(listener->get(), listen_backlog);
   const auto requested = options.clients_max;
-  options.clients_max = limit_clients_to_open_files(requested);
+  limit_to_open_files(options, node->certificates != nullptr);
   if (options.clients_max < requested)
     node->ports.log->write(
         understudy::severity::warning, "redis_clients_limited",

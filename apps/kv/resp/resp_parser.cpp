@@ -7,7 +7,8 @@
 
 namespace kv {
 
-resp_parser::result resp_parser::next(std::span<char> input) {
+resp_parser::result resp_parser::next(std::span<char> input, bool unauthenticated) {
+  unauthenticated_ = unauthenticated;
   consumed_ = 0;
   if (state_ == state::failed) return result::failed;
   for (;;) {
@@ -82,6 +83,8 @@ resp_parser::result resp_parser::parse_count(std::span<const char> input, bool& 
   }
   const auto count = parse_integer(line.substr(1));
   if (!count || *count > arguments_max) return fail("invalid multibulk length");
+  if (unauthenticated_ && *count > unauthenticated_arguments_max)
+    return fail("unauthenticated multibulk length");
   skipped = *count <= 0;
   if (skipped) return result::incomplete;
   begin_command();
@@ -124,6 +127,8 @@ resp_parser::result resp_parser::parse_header(std::span<const char> input) {
   const auto size = parse_integer(line.substr(1));
   constexpr std::int64_t redis_max = 512 << 20;
   if (!size || *size < 0 || *size > redis_max) return fail("invalid bulk length");
+  if (unauthenticated_ && *size > unauthenticated_bytes_max)
+    return fail("unauthenticated bulk length");
   if (static_cast<std::uint64_t>(*size) > limits::value_bytes)
     return fail("invalid bulk length: a string is limited to " +
                 std::to_string(limits::value_bytes) + " bytes");

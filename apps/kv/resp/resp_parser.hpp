@@ -23,6 +23,9 @@ class resp_parser {
  public:
   static constexpr std::size_t line_bytes_max = 64u << 10;
   static constexpr std::int64_t arguments_max = 1 << 20;
+  /// The limits of a command from a client that must still log in, as in Redis.
+  static constexpr std::int64_t unauthenticated_arguments_max = 10;
+  static constexpr std::int64_t unauthenticated_bytes_max = 16 << 10;
 
   enum class result : std::uint8_t { command, incomplete, failed };
 
@@ -31,8 +34,8 @@ class resp_parser {
 
   /// Parses up to the end of the next command. `input` must hold all received bytes that have not
   /// been consumed. After each call, the caller must remove consumed() bytes from the front of the
-  /// input.
-  result next(std::span<char> input);
+  /// input. If `unauthenticated` is true, the limits for a client without a login apply.
+  result next(std::span<char> input, bool unauthenticated = false);
   std::size_t consumed() const { return consumed_; }
 
   /// Estimates the input size that the whole command needs, after next() has returned `incomplete`.
@@ -83,6 +86,7 @@ class resp_parser {
   std::size_t bulk_bytes_ = 0;
   std::int64_t remaining_arguments_ = 0;
   state state_ = state::start;
+  bool unauthenticated_ = false;
   std::vector<slice> arguments_;
   std::string error_;
 };

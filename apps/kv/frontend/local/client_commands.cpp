@@ -30,10 +30,7 @@ bool apply_hello_options(local_call& c) {
     const auto option = c.arguments[i];
     const auto remaining = c.arguments.size() - i - 1;
     if (equals_ignore_case(option, "AUTH") && remaining >= 2) {
-      if (c.arguments[i + 1] != "default") {
-        c.writer.error("WRONGPASS invalid username-password pair or user is disabled.");
-        return false;
-      }
+      if (!log_in(c, c.arguments[i + 1], c.arguments[i + 2])) return false;
       i += 2;
     } else if (equals_ignore_case(option, "SETNAME") && remaining >= 1) {
       if (!set_client_name(c, c.arguments[++i])) return false;
@@ -73,9 +70,9 @@ std::string describe_session(const session& client, const server_info& server) {
   const auto age = (server.now() - client.connected_at) / std::chrono::seconds{1};
   return "id=" + std::to_string(client.id) + " addr=" + client.peer +
          " laddr=" + server.listen_address + " name=" + client.name +
-         " age=" + std::to_string(age) +
-         " flags=N db=0 user=default resp=" + (client.resp3 ? "3" : "2") +
-         " lib-name=" + client.library + " lib-ver=" + client.library_version +
+         " age=" + std::to_string(age) + " flags=N db=0 user=" + client.user_name() +
+         " resp=" + (client.resp3 ? "3" : "2") + " lib-name=" + client.library +
+         " lib-ver=" + client.library_version +
          " acknowledge=" + std::string{acknowledge_mode_name(client)} +
          " reads=" + understudy::to_string(client.reads) + "\n";
 }
@@ -209,14 +206,21 @@ constexpr subcommand client_commands[] = {
 }  // namespace
 
 void local_commands::hello(local_call& c) {
+  bool resp3 = c.client.resp3;
   if (c.arguments.size() > 1) {
     const auto version = parse_integer(c.arguments[1]);
     if (!version) return c.writer.error("ERR Protocol version is not an integer or out of range");
     if (*version != 2 && *version != 3)
       return c.writer.error("NOPROTO unsupported protocol version");
     if (!apply_hello_options(c)) return;
-    c.client.resp3 = *version == 3;
+    resp3 = *version == 3;
   }
+  if (c.server.requires_login(c.client))
+    return c.writer.error(
+        "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
+        "AUTH <user> <pass> option can be used to authenticate the client and select the RESP "
+        "protocol version at the same time");
+  c.client.resp3 = resp3;
   describe_server(c);
 }
 

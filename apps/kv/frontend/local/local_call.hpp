@@ -30,12 +30,19 @@ void run_subcommand(local_call& c, std::string_view parent, std::span<const subc
 /// Replies to a HELP subcommand with `lines`.
 void write_help(local_call& c, std::span<const std::string_view> lines);
 
+/// Logs the client in. Returns false after replying with an error, and the previous login then
+/// stays in effect.
+bool log_in(local_call& c, std::string_view name, std::string_view secret);
+
 namespace local_commands {
 // client_commands.cpp
 void hello(local_call& c);
 void client(local_call& c);
 // introspection_commands.cpp
 void command(local_call& c);
+// login_commands.cpp
+void auth(local_call& c);
+void acl(local_call& c);
 // script_commands.cpp
 void script(local_call& c);
 // server_commands.cpp

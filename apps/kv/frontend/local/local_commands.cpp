@@ -20,18 +20,6 @@ void echo(local_call& c) {
   c.writer.bulk(c.arguments[1]);
 }
 
-/// Accepts any password for the default user, which is the only user.
-void auth(local_call& c) {
-  if (c.arguments.size() > 3) return c.writer.error(text::syntax);
-  if (c.arguments.size() == 2)
-    return c.writer.error(
-        "ERR AUTH <password> called without any password configured for the default user. Are you "
-        "sure your configuration is correct?");
-  if (c.arguments[1] != "default")
-    return c.writer.error("WRONGPASS invalid username-password pair or user is disabled.");
-  c.writer.ok();
-}
-
 void select(local_call& c) {
   const char* error = database_error(c.arguments[1]);
   c.client.record_change(session_settings::database, error == nullptr);
@@ -48,6 +36,7 @@ void reset(local_call& c) {
   c.client.name.clear();
   static_cast<session_settings&>(c.client) = {};
   c.client.reads = c.server.default_reads;
+  c.client.login = c.client.certificate_login;
   c.client.open_transaction.reset();
   c.client.watched = {};
   c.writer.simple("RESET");
@@ -79,7 +68,8 @@ constexpr local_command_entry local_command_table[] = {
     {"ping", ping},
     {"echo", echo},
     {"hello", local_commands::hello},
-    {"auth", auth},
+    {"auth", local_commands::auth},
+    {"acl", local_commands::acl},
     {"select", select},
     {"command", local_commands::command},
     {"client", local_commands::client},

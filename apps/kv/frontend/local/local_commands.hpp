@@ -2,6 +2,8 @@
 /// Local commands: the commands that the frontend executes without the service, such as PING,
 /// HELLO, CLIENT and INFO. The functions do no I/O and read the server's state from `server_info`.
 
+#include <understudy/frontend.hpp>
+
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/frontend/protocol/session.hpp"
 #include "apps/kv/resp/resp_writer.hpp"
@@ -35,6 +37,24 @@ struct server_info {
   std::function<understudy::time_point()> now = [] { return understudy::time_point{}; };
   /// Calls its argument with the session of every connection.
   std::function<void(const std::function<void(const session&)>&)> for_each_session;
+  /// The current users, or null if every client has all rights.
+  std::shared_ptr<const understudy::user_table> users;
+  /// Counts and logs a refused command.
+  std::function<void(understudy::denial, const session&)> report_denial = [](understudy::denial,
+                                                                             const session&) {};
+  /// Logs a command that needs the role `operate`.
+  std::function<void(const session&, const std::string& action)> audit = [](const session&,
+                                                                            const std::string&) {};
+
+  /// Returns true if `client` has no rights until the client logs in.
+  bool requires_login(const session& client) const {
+    return users && client.login.user.empty() &&
+           users->find(client.login)->role == understudy::user_role::none;
+  }
+  /// Returns true if the user or the secret with which `client` has logged in has been removed.
+  bool is_revoked(const session& client) const {
+    return users && users->find(client.login) == nullptr;
+  }
 };
 
 enum class after_reply { keep_open, close };

@@ -9,9 +9,9 @@ constexpr std::size_t retained_input_bytes = 64u << 10;
 
 }  // namespace
 
-resp_parser::result command_reader::next() {
+resp_parser::result command_reader::next(bool unauthenticated) {
   const std::span<char> input{input_.data() + parsed_, unparsed_bytes()};
-  const auto result = parser_.next(input);
+  const auto result = parser_.next(input, unauthenticated);
   parsed_ += parser_.consumed();
   if (result == resp_parser::result::incomplete) may_have_command_ = false;
   if (result != resp_parser::result::command) return result;

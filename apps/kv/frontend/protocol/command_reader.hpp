@@ -21,7 +21,8 @@ class command_reader {
   }
 
   /// Parses the next command into arguments(). The views of earlier commands stay valid.
-  resp_parser::result next();
+  /// `unauthenticated` selects the limits for a client that must still log in.
+  resp_parser::result next(bool unauthenticated);
 
   /// Returns the arguments of the last command. The caller may replace them.
   std::span<std::string_view> arguments() { return arguments_; }

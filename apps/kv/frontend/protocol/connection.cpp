@@ -1,6 +1,7 @@
 #include "apps/kv/frontend/protocol/connection.hpp"
 
 #include "apps/kv/commands/command_context.hpp"
+#include "apps/kv/frontend/protocol/permissions.hpp"
 
 #include <kj/exception.h>
 
@@ -41,23 +42,63 @@ std::size_t connection::process_input(const server_info& server, const submit_fu
   std::size_t count = 0;
   if (busy()) return count;
   batch_bytes_ = 0;
+  if (server.is_revoked(session_)) begin_close();
   while (!closing() && !batch_full()) {
-    const auto result = reader_.next();
+    const bool unauthenticated = server.requires_login(session_);
+    const auto result = reader_.next(unauthenticated);
     batch_bytes_ += reader_.consumed_bytes();
-    if (result == resp_parser::result::incomplete) {
-      // Reserving moves the input, into which the arguments of submitted commands point.
-      if (count == 0) reader_.reserve_for_command();
-      break;
-    }
     if (result == resp_parser::result::failed) {
       state_ = state::protocol_error;
       reply_error(reader_.error());
       break;
     }
-    ++count;
-    if (!dispatch(server, submit)) break;
+    const bool is_complete = result == resp_parser::result::command;
+    const auto output_before = replies_.output().size();
+    const bool more = is_complete && dispatch(server, submit);
+    if (unauthenticated) limit_unauthenticated(server, replies_.output().size() - output_before);
+    // Reserving moves the input, into which the arguments of submitted commands point.
+    if (!is_complete && count == 0 && !unauthenticated) reader_.reserve_for_command();
+    count += is_complete ? 1 : 0;
+    if (!more) break;
   }
   return count;
+}
+
+/// Accounts for one step of a client that had no login, and ends the connection beyond the limits.
+/// Input that follows a successful AUTH in the same pipeline does not count.
+void connection::limit_unauthenticated(const server_info& server, std::size_t reply_bytes) {
+  if (!server.requires_login(session_)) {
+    unauthenticated_input_bytes_ = unauthenticated_output_bytes_ = 0;
+    return;
+  }
+  unauthenticated_input_bytes_ += reader_.consumed_bytes();
+  unauthenticated_output_bytes_ += reply_bytes;
+  const auto incomplete = reader_.may_have_command() ? 0 : reader_.unparsed_bytes();
+  if (unauthenticated_input_bytes_ + incomplete <= resp_parser::unauthenticated_bytes_max &&
+      unauthenticated_output_bytes_ < unauthenticated_output_bytes_max)
+    return;
+  state_ = state::protocol_error;
+  reply_error("NOAUTH too much input before a login; connect again and send AUTH first");
+}
+
+void connection::demand_login(const server_info& server) {
+  server.report_denial(understudy::denial::login_required, session_);
+  reject("NOAUTH Authentication required.");
+}
+
+/// Returns false after rejecting a command that the client's rights do not cover.
+bool connection::authorize(const command& spec, const server_info& server) {
+  const auto arguments = reader_.arguments();
+  if (server.users) {
+    const auto error = permission_error(*server.users->find(session_.login), spec, arguments);
+    if (!error.empty()) {
+      server.report_denial(understudy::denial::not_permitted, session_);
+      reject(error);
+      return false;
+    }
+  }
+  if (is_operator_command(spec, arguments)) server.audit(session_, "acl " + to_lower(arguments[1]));
+  return true;
 }
 
 bool connection::dispatch(const server_info& server, const submit_function& submit) {
@@ -67,10 +108,12 @@ bool connection::dispatch(const server_info& server, const submit_function& subm
   bool more = true;
   if (spec == nullptr && is_http_request(arguments[0]))
     state_ = state::protocol_error;
+  else if (server.requires_login(session_) && (spec == nullptr || !needs_no_login(*spec)))
+    demand_login(server);
   else if (spec == nullptr)
     reject(unknown_command_text(arguments));
   else if (spec->accepts_argument_count(arguments.size()))
-    more = dispatch_valid(*spec, server, submit);
+    more = !authorize(*spec, server) || dispatch_valid(*spec, server, submit);
   else if (spec->name == "exec")
     abort_transaction(wrong_arity_text(spec->name));
   else
@@ -100,7 +143,7 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
     // Any later command could overtake a scan.
     if ((spec.flags & (command::full_scan | command::partial_scan)) != 0) return false;
   } else if (spec.name == "exec") {
-    execute_transaction(submit);
+    execute_transaction(server, submit);
   } else {
     return dispatch_local(spec, server);
   }
@@ -118,8 +161,11 @@ bool connection::dispatch_local(const command& spec, const server_info& server) 
   const auto size_before = buffer.size();
   resp_writer writer{buffer, session_.resp3};
   const auto next = execute_local_command(spec, reader_.arguments(), session_, server, writer);
-  if (next == after_reply::close) begin_close();
+  // RESET may have restored the login of a certificate whose user has been removed.
+  if (next == after_reply::close || server.is_revoked(session_)) begin_close();
   if (replies_suppressed()) buffer.resize(size_before);
+  // The limits before a login count only replies that go directly to the output.
+  if (server.requires_login(session_) && busy()) return false;
   return std::tuple{session_.acknowledge, session_.reads} == options_before || !busy();
 }
 
@@ -220,12 +266,20 @@ void connection::add_to_transaction(const command& spec, const server_info& serv
     resp_writer{replies_.buffer_for_immediate_reply(), session_.resp3}.simple("QUEUED");
 }
 
-void connection::execute_transaction(const submit_function& submit) {
+void connection::execute_transaction(const server_info& server, const submit_function& submit) {
   if (!session_.open_transaction) return reply_error("ERR EXEC without MULTI");
   auto executed = std::move(session_.open_transaction);
   executed->watch(std::exchange(session_.watched, {}));
   if (executed->is_aborted())
     return reply_error("EXECABORT Transaction discarded because of previous errors.");
+  // The user may have lost rights since the commands were queued.
+  if (server.users) {
+    const auto error = permission_error(*server.users->find(session_.login), *executed);
+    if (!error.empty()) {
+      server.report_denial(understudy::denial::not_permitted, session_);
+      return reply_error(error);
+    }
+  }
   batch_bytes_ += executed->bytes();
   (void)submit_command({.may_be_large = true, .executed = std::move(executed)}, submit);
 }

@@ -7,8 +7,11 @@
 /// keeps the replies in command order. The commands between MULTI and EXEC wait in the session and
 /// are submitted as one request.
 ///
-/// After QUIT or a protocol error, closing() is true: the caller writes the output and then closes
-/// the socket.
+/// Each command is authorized against the current users, and a transaction is authorized again at
+/// EXEC. Until a required login, the connection takes 16 KiB of input and sends 1 KiB of replies.
+///
+/// After QUIT, a protocol error or the removal of the user, closing() is true: the caller writes
+/// the output and then closes the socket.
 
 #include "apps/kv/frontend/local/local_commands.hpp"
 #include "apps/kv/frontend/protocol/command_reader.hpp"
@@ -31,6 +34,8 @@ class connection {
   static constexpr std::size_t batch_bytes_max = 8u << 20;
   /// The connection processes no command while this many reply bytes are unsent.
   static constexpr std::size_t output_pause_bytes = 1u << 20;
+  /// The connection closes once a client that must still log in has caused this many reply bytes.
+  static constexpr std::size_t unauthenticated_output_bytes_max = 1024;
 
   /// A callback that submits one command to the kv service. `index` is the position of the
   /// command's reply in the reply queue. `executed` is the transaction if the command is EXEC, and
@@ -95,11 +100,14 @@ class connection {
   bool dispatch_watch(const submit_function& submit);
 
   bool batch_full() const;
+  void demand_login(const server_info& server);
+  bool authorize(const command& spec, const server_info& server);
+  void limit_unauthenticated(const server_info& server, std::size_t reply_bytes);
   bool resolve_script(const command& spec, const server_info& server);
   bool submit_command(reply_context context, const submit_function& submit);
   void record_watch_revisions(Reply::Reader reply, resp_writer& writer);
   void add_to_transaction(const command& spec, const server_info& server);
-  void execute_transaction(const submit_function& submit);
+  void execute_transaction(const server_info& server, const submit_function& submit);
   void abort_transaction(std::string_view reason);
   void reject(std::string_view error);
   void reply_error(std::string_view error);
@@ -111,6 +119,9 @@ class connection {
   const command* current_command_ = nullptr;
   std::size_t batch_bytes_ = 0;                  ///< The size of the commands in this batch.
   std::vector<std::string> pending_watch_keys_;  ///< The keys of the WATCH in flight.
+  /// The totals since the connection last had a login.
+  std::size_t unauthenticated_input_bytes_ = 0;
+  std::size_t unauthenticated_output_bytes_ = 0;
   state state_ = state::open;
 };
 

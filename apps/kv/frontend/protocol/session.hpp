@@ -3,6 +3,7 @@
 /// since MULTI, and the newest data version that the client has seen (for session consistency).
 
 #include <understudy/client.hpp>
+#include <understudy/frontend.hpp>
 #include <understudy/options.hpp>
 
 #include "apps/kv/commands/transaction.hpp"
@@ -23,6 +24,7 @@ struct session_settings {
   /// The connection settings whose change can be rejected, as bits of `rejected_settings`.
   enum setting : std::uint8_t { database = 1, acknowledge_mode = 2, read_mode = 4 };
 
+  understudy::login login;
   bool resp3 = false;
   reply_mode replies = reply_mode::all;
   /// The acknowledgement policy for writes, as set by CLIENT ACKNOWLEDGE. With nullopt, the
@@ -48,6 +50,8 @@ struct session : session_settings {
   std::uint64_t id = 0;
   std::string peer;  ///< The client's address, for example "127.0.0.1:50568".
   understudy::time_point connected_at{};
+  /// The login that the client's certificate proves, if any. RESET returns to this login.
+  understudy::login certificate_login;
   std::string name;     ///< The connection name, as set by CLIENT SETNAME.
   std::string library;  ///< The name of the client library, as set by CLIENT SETINFO.
   std::string library_version;
@@ -57,6 +61,9 @@ struct session : session_settings {
   /// The versions that the replies to this client have reflected, if several nodes accept writes
   /// and there is no single log. See outcome::session_token.
   std::string seen_versions;
+
+  /// Returns the user's name. Redis calls the anonymous user "default".
+  std::string user_name() const { return login.user.empty() ? "default" : login.user; }
 
   /// Records that the client has seen the data version of `reply`, so that later reads return no
   /// older data (read-your-writes and monotonic reads).

@@ -1,0 +1,59 @@
+#include "apps/kv/frontend/protocol/permissions.hpp"
+
+#include "apps/kv/commands/command_context.hpp"
+#include "apps/kv/commands/routing.hpp"
+
+namespace kv {
+
+namespace {
+
+using understudy::user_role;
+
+constexpr char key_permission_error[] =
+    "NOPERM this user has no permissions to access one of the keys used as arguments";
+
+}  // namespace
+
+bool needs_no_login(const command& spec) {
+  return spec.name == "auth" || spec.name == "hello" || spec.name == "quit" || spec.name == "reset";
+}
+
+bool is_operator_command(const command& spec, std::span<const std::string_view> arguments) {
+  return spec.name == "acl" &&
+         (equals_ignore_case(arguments[1], "LIST") || equals_ignore_case(arguments[1], "USERS"));
+}
+
+std::string permission_error(const understudy::user& rights, const command& spec,
+                             std::span<const std::string_view> arguments) {
+  if (needs_no_login(spec)) return {};
+  // These commands access no keys, but reveal or change the state of other users' connections.
+  const bool lists_clients = spec.name == "client" && equals_ignore_case(arguments[1], "LIST");
+  const bool clears_scripts = spec.name == "script" && equals_ignore_case(arguments[1], "FLUSH");
+  const bool writes = (spec.flags & command::write) != 0 || clears_scripts;
+  const auto needed = is_operator_command(spec, arguments) ? user_role::operate
+                      : writes                             ? user_role::write
+                                                           : user_role::read;
+  if (rights.allows(needed)) return {};
+  const auto refusal = [&](std::string_view right) {
+    return "NOPERM this user has no permissions to run the '" + std::string{spec.name} +
+           "' command, which needs " + std::string{right};
+  };
+  if (rights.role < needed) return refusal(std::string{"the role "} + name_of(needed));
+  if (spec.first_key != 0)
+    return rights.allows(needed, key_set_of(arguments)) ? "" : key_permission_error;
+  if (spec.run != nullptr || lists_clients || clears_scripts) return refusal("access to all keys");
+  return {};
+}
+
+std::string permission_error(const understudy::user& rights, const transaction& queued) {
+  if (rights.allows(user_role::write)) return {};
+  for (const auto& [key, revision] : queued.watched())
+    if (!rights.allows(user_role::read, key)) return key_permission_error;
+  std::string error;
+  queued.for_each_command([&](std::span<const std::string_view> arguments) {
+    if (error.empty()) error = permission_error(rights, *find_command(arguments[0]), arguments);
+  });
+  return error;
+}
+
+}  // namespace kv

@@ -20,6 +20,9 @@ if(TARGET kv)
   add_dependencies(cluster_leaderless_test kv)
   # Runs the leaderless tests again with coordinator = "client".
   understudy_same_test(cluster_leaderless_clients_test OF cluster_leaderless_test LABEL cluster ENVIRONMENT UNDERSTUDY_COORDINATOR=client)
+  understudy_test(cluster_users_test LABEL cluster
+                  SOURCES users_test.cpp client_tls_test.cpp process_cluster.cpp LINK understudy::live)
+  add_dependencies(cluster_users_test kv)
   understudy_test(cluster_partitions_test LABEL cluster
                   SOURCES partitions_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_partitions_test kv)

@@ -7,7 +7,7 @@ endif()
 set(FUZZ_SECONDS 10 CACHE STRING "How long ctest runs each fuzz target")
 
 set(schema_root ${CMAKE_BINARY_DIR}/schemas)
-set(fuzz_flags -std=c++20 -O1 -g -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all
+set(fuzz_flags -std=c++20 -O1 -g -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all -DTOML_HEADER_ONLY=0
     -I${PROJECT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR}/runtime/include -isystem ${schema_root})
 
 # Compiles ${base}/${source} with the fuzzer flags and appends the object file to the list that
@@ -80,6 +80,10 @@ fuzz_target(resp
             SOURCES tests/fuzz/resp_fuzz.cpp LINK us_kv_frontend
             PRODUCT apps/kv/resp/resp_parser.cpp apps/kv/resp/inline_words.cpp apps/kv/commands/numbers.cpp
             LIBRARIES -lcapnp -lkj)
+fuzz_target(users
+            SOURCES tests/fuzz/users_fuzz.cpp LINK us_runtime
+            PRODUCT runtime/users/user_table.cpp runtime/config/toml_file.cpp runtime/config/toml_reader.cpp
+            LIBRARIES -lcrypto -lfmt -ltomlplusplus)
 fuzz_target(crdt
             SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_crdt
             PRODUCT runtime/crdt/cells.cpp runtime/crdt/entry.cpp runtime/crdt/sibling_store.cpp

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdexcept>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -90,6 +91,24 @@ void network_namespaces::make_switch(const std::string& interface, const std::st
       ip(host, {"addr", "add", subnet6 + number + "/64", "dev", interface, "nodad"});
     ip(host, {"link", "set", interface, "up"});
   }
+  for (const auto& host : hosts_) await_forwarding(host, interface);
+}
+
+/// The kernel reports a new carrier up to a second late, and drops the link's frames until then.
+void network_namespaces::await_forwarding(const std::string& host,
+                                          const std::string& interface) const {
+  const auto shows = [this](const std::string& where, const std::string& device, const char* text) {
+    std::string output;
+    run_command({"ip", "-n", namespace_of(where), "-d", "link", "show", "dev", device}, &output);
+    return output.find(text) != std::string::npos;
+  };
+  for (int attempt = 0; attempt < 3000; ++attempt) {
+    if (shows(host, interface, " state UP ") &&
+        shows("switch", interface + host, " state forwarding "))
+      return;
+    ::poll(nullptr, 0, 10);
+  }
+  throw std::runtime_error{"the switch does not forward the frames of " + host};
 }
 
 void network_namespaces::add_interface(const std::string& host, const std::string& interface,

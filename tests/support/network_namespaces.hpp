@@ -43,6 +43,7 @@ class network_namespaces {
   void set_link_up(const std::string& host, bool up, const std::string& interface = "e0") const;
 
  private:
+  void await_forwarding(const std::string& host, const std::string& interface) const;
   void make_switch(const std::string& interface, const std::string& bridge,
                    const std::string& subnet4, const std::string& subnet6);
 

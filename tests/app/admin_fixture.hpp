@@ -4,7 +4,7 @@
 
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_api.hpp"
-#include "actors/node/admin/gateway.hpp"
+#include "actors/client/gateway.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"
 #include "runtime/net/http/http_client.hpp"

@@ -1,5 +1,6 @@
 // Tests the command line of an application (the counter example) with real processes on loopback:
 // launching and stopping nodes, signals, operator commands, error messages and exit codes.
+#include "runtime/net/free_ports.hpp"
 #include "tests/app/program.hpp"
 
 #include <gmock/gmock.h>
@@ -22,7 +23,7 @@ const std::string counter = COUNTER_PROGRAM;
 struct Cluster : testing::Test {
   test::temporary_directory directory;
   std::string file = directory.path() + "/counter.toml";
-  std::vector<std::uint16_t> ports = test::free_ports(6);
+  std::vector<std::uint16_t> ports = understudy::free_ports(6);
 
   Cluster() { write_config("demo"); }
 

@@ -3,6 +3,7 @@
 #include <understudy/record.hpp>
 
 #include "runtime/live/live_disk.hpp"
+#include "runtime/net/free_ports.hpp"
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
 #include "tests/app/program.hpp"
@@ -127,7 +128,7 @@ class Losses : public testing::Test {
   std::string file_ = directory_.path() + "/counter.toml";
   /// A configuration file whose admin ports have no listener, so that every node is unreachable.
   std::string unreachable_config_ = directory_.path() + "/nobody.toml";
-  std::vector<std::uint16_t> ports_ = test::free_ports(9);
+  std::vector<std::uint16_t> ports_ = understudy::free_ports(9);
   std::map<std::string, std::unique_ptr<test::program>> nodes_;
 };
 

@@ -115,24 +115,6 @@ temporary_directory::~temporary_directory() {
 }
 
 // All sockets stay bound until the function returns, so the kernel cannot assign a port twice.
-std::vector<std::uint16_t> free_ports(std::size_t count) {
-  std::vector<understudy::owned_socket> held;
-  std::vector<std::uint16_t> ports;
-  for (std::size_t i = 0; i < count; ++i) {
-    held.emplace_back(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    sockaddr_in where{};
-    where.sin_family = AF_INET;
-    where.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof where;
-    auto* address = reinterpret_cast<sockaddr*>(&where);
-    if (bind(held.back().get(), address, size) != 0 ||
-        getsockname(held.back().get(), address, &size) != 0)
-      throw std::runtime_error{"bind"};
-    ports.push_back(ntohs(where.sin_port));
-  }
-  return ports;
-}
-
 bool wait_for_process_exit(pid_t pid, milliseconds limit) {
   understudy::owned_socket process{static_cast<int>(syscall(SYS_pidfd_open, pid, 0))};
   return !process || readable(process.get(), limit);

@@ -64,9 +64,6 @@ class temporary_directory {
   std::string path_;
 };
 
-/// Returns `count` distinct loopback ports that were free at the time of the call.
-std::vector<std::uint16_t> free_ports(std::size_t count);
-
 /// Waits for the process `pid` to exit. Returns false on timeout.
 bool wait_for_process_exit(pid_t pid, std::chrono::milliseconds limit = std::chrono::seconds{30});
 

@@ -1,5 +1,6 @@
 // Tests the DNS load balancer `balance` with real processes, queried with dig: health checks,
 // authoritative answers over UDP and TCP, truncation and the SOA serial.
+#include "runtime/net/free_ports.hpp"
 #include "tests/app/program.hpp"
 #include "tests/support/skewed_clock.hpp"
 
@@ -52,7 +53,7 @@ class listener {
 struct Balance : testing::Test {
   test::temporary_directory directory;
   std::string file = directory.path() + "/balance.toml";
-  std::vector<std::uint16_t> ports = test::free_ports(7);
+  std::vector<std::uint16_t> ports = understudy::free_ports(7);
   std::map<std::string, std::unique_ptr<listener>> backends;
 
   std::uint16_t dns_port(unsigned node) const { return ports[node]; }

@@ -1,5 +1,6 @@
 #include "tests/cluster/process_cluster.hpp"
 
+#include "runtime/net/free_ports.hpp"
 #include "tests/support/client_socket.hpp"
 
 #include <algorithm>
@@ -22,26 +23,6 @@
 namespace understudy::test {
 
 namespace {
-
-/// Returns `count` free loopback ports. All sockets stay bound until the end, so the ports differ.
-std::vector<std::uint16_t> free_ports(std::size_t count) {
-  std::vector<int> sockets;
-  std::vector<std::uint16_t> ports;
-  while (ports.size() < count) {
-    const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    sockaddr_in at{};
-    at.sin_family = AF_INET;
-    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof at;
-    if (::bind(fd, reinterpret_cast<sockaddr*>(&at), size) != 0 ||
-        ::getsockname(fd, reinterpret_cast<sockaddr*>(&at), &size) != 0)
-      throw std::runtime_error{"no free port on loopback"};
-    sockets.push_back(fd);
-    ports.push_back(ntohs(at.sin_port));
-  }
-  for (int fd : sockets) ::close(fd);
-  return ports;
-}
 
 std::string kv_program() {
   if (const char* given = std::getenv("UNDERSTUDY_KV")) return given;

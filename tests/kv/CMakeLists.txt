@@ -12,7 +12,7 @@ endif()
 understudy_test(kv_redis_differential_test LABEL unit
   SOURCES differential_cases.cpp frontend_cases.cpp key_cases.cpp raw_client.cpp redis_differential_test.cpp
           redis_process.cpp transaction_cases.cpp value_cases.cpp
-  LINK understudy::kv_service)
+  LINK understudy::kv_service understudy::live)
 find_library(HIREDIS_LIBRARY hiredis REQUIRED)
 understudy_test(kv_redis_frontend_test LABEL unit
   SOURCES frontend_node.cpp fake_replica.cpp idle_clients.cpp raw_client.cpp redis_frontend_load_test.cpp

@@ -1,5 +1,7 @@
 #include "tests/kv/redis_process.hpp"
 
+#include "runtime/net/free_ports.hpp"
+
 #include <spawn.h>
 
 #include <algorithm>
@@ -32,25 +34,12 @@ bool installed(const std::string& program) {
 
 // Returns a port that is currently free. Another program may bind the port first, so start()
 // retries.
-std::uint16_t free_port() {
-  const int socket = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  sockaddr_in at{};
-  at.sin_family = AF_INET;
-  at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof at;
-  const bool bound = ::bind(socket, reinterpret_cast<sockaddr*>(&at), sizeof at) == 0 &&
-                     ::getsockname(socket, reinterpret_cast<sockaddr*>(&at), &size) == 0;
-  ::close(socket);
-  if (!bound) throw std::runtime_error{"no free port"};
-  return ntohs(at.sin_port);
-}
-
 }  // namespace
 
 std::unique_ptr<redis_process> redis_process::start(const std::vector<std::string>& options) {
   if (!installed("redis-server")) return nullptr;
   for (int attempt = 0; attempt < 5; ++attempt) {
-    const auto port = free_port();
+    const auto port = understudy::free_ports(1).front();
     std::vector<std::string> words{
         "redis-server", "--port", std::to_string(port), "--bind", "127.0.0.1", "--save", ""};
     words.insert(words.end(), options.begin(), options.end());

@@ -1,6 +1,7 @@
 // Tests heartbeats over UDP between two nodes in this process. Datagrams from another cluster or
 // from an unknown address must be rejected.
 #include "runtime/net/datagrams/datagram_network.hpp"
+#include "runtime/net/free_ports.hpp"
 #include "tests/live/live_cluster.hpp"
 
 #include <gtest/gtest.h>
@@ -73,7 +74,7 @@ TEST_F(Datagrams, FromAnotherClusterAreRejected) {
 // The configuration file of a test cluster accidentally contains the address of node b.
 TEST_F(Datagrams, FromAnUnknownAddressAreRejectedAndLogged) {
   auto b = start(1, "demo");
-  cluster.nodes[0].address.port = test::free_port();
+  cluster.nodes[0].address.port = understudy::free_ports(1).front();
   auto foreign = start(0, "demo");
   (void)foreign->node()->send(b->node()->id,
                               test::make_heartbeat(foreign->node(), "x", "listener", 1));

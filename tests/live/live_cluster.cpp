@@ -1,5 +1,6 @@
 #include "tests/live/live_cluster.hpp"
 
+#include "runtime/net/free_ports.hpp"
 #include "runtime/net/socket.hpp"
 
 #include <caf/actor_system.hpp>
@@ -55,18 +56,13 @@ class listener_actor final : public node_actor {
 
 }  // namespace
 
-std::uint16_t free_port() {
-  auto s = listen_on({"127.0.0.1", 0}, "test");
-  return bound_port(*s);
-}
-
 cluster_config make_cluster(const std::vector<std::string>& names, const std::string& home) {
   cluster_config cluster;
   cluster.name = "demo";
   for (const auto& name : names) {
     node_config node;
     node.name = name;
-    node.address = {"127.0.0.1", free_port()};
+    node.address = {"127.0.0.1", understudy::free_ports(1).front()};
     node.data = home + "/" + name;
     cluster.nodes.push_back(node);
   }

@@ -70,8 +70,6 @@ class recording_log_sink final : public log_sink {
   std::shared_ptr<event_recorder> to_;
 };
 
-std::uint16_t free_port();
-
 /// Returns the configuration of cluster "demo" with the given node names. Each node gets a free
 /// loopback port and a data directory below `home`.
 cluster_config make_cluster(const std::vector<std::string>& names, const std::string& home);

@@ -4,6 +4,7 @@
 
 #include "actors/node/health/heartbeat_monitor.hpp"
 #include "actors/router/router.hpp"
+#include "runtime/net/free_ports.hpp"
 #include "tests/router/echo_service.hpp"
 
 #include <caf/scoped_actor.hpp>
@@ -113,7 +114,7 @@ class load_actor final : public node_actor {
 };
 
 std::string config_text(const std::string& directory, std::vector<std::uint16_t>& admin) {
-  auto ports = ::test::free_ports(2 * names.size() + 1);
+  auto ports = understudy::free_ports(2 * names.size() + 1);
   admin.assign(ports.end() - static_cast<std::ptrdiff_t>(names.size()), ports.end());
   std::string text = "[cluster]\nname = \"routed\"\n[service.echo]\nreplication = \"none\"\n";
   std::size_t i = 0;

@@ -1,5 +1,6 @@
 // Tests a singleton on three real processes: failover after SIGKILL, followed by a handover on
 // request.
+#include "runtime/net/free_ports.hpp"
 #include "runtime/net/http/http_client.hpp"
 #include "tests/app/program.hpp"
 
@@ -30,7 +31,7 @@ class SingletonOverProcesses : public testing::Test {
  protected:
   ::test::temporary_directory directory;
   std::string file = directory.path() + "/desk.toml";
-  std::vector<std::uint16_t> ports = ::test::free_ports(6);
+  std::vector<std::uint16_t> ports = understudy::free_ports(6);
   std::map<std::string, pid_t> processes;
 
   SingletonOverProcesses() {

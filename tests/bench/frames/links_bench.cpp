@@ -5,6 +5,7 @@
 //
 // The process forks. The child is the echo node b, and the parent is the driver node a.
 #include "runtime/live/live_node.hpp"
+#include "runtime/net/free_ports.hpp"
 #include "runtime/net/socket.hpp"
 #include "tests/bench/frames/frame_actors.hpp"
 
@@ -76,10 +77,6 @@ void run_driver_node(const cluster_config& cluster, std::uint64_t round_trips) {
   }
 }
 
-std::uint16_t free_port() {
-  return bound_port(*listen_on({"127.0.0.1", 0}, "bench"));
-}
-
 }  // namespace
 }  // namespace understudy::bench
 
@@ -96,7 +93,7 @@ int main(int argc, char** argv) {
   for (const char* name : {"a", "b"}) {
     understudy::node_config node;
     node.name = name;
-    node.address = {"127.0.0.1", understudy::bench::free_port()};
+    node.address = {"127.0.0.1", understudy::free_ports(1).front()};
     node.data = std::string{home} + "/" + name;
     cluster.nodes.push_back(node);
   }

@@ -1,5 +1,6 @@
 #include "tests/bench/router/haproxy_load.hpp"
 
+#include "runtime/net/free_ports.hpp"
 #include "runtime/net/http/http_client.hpp"
 
 #include <algorithm>
@@ -60,7 +61,7 @@ void wait_until_ready(std::uint16_t port) {
 
 test::load_result run_haproxy(test::live_backends& backends, proxying mode,
                               const test::load_plan& plan) {
-  const auto port = ::test::free_ports(1).front();
+  const auto port = understudy::free_ports(1).front();
   ::test::temporary_directory directory;
   const auto file = directory.path() + "/haproxy.cfg";
   std::ofstream{file} << config_text(mode, port, backends.admin_ports());

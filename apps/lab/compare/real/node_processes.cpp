@@ -1,5 +1,6 @@
 #include "apps/lab/compare/real/node_processes.hpp"
 
+#include "runtime/net/free_ports.hpp"
 #include "runtime/net/socket.hpp"
 
 #include <algorithm>
@@ -20,20 +21,6 @@ namespace {
 
 constexpr std::uint16_t links_port = 7101, clients_port = 8101;
 constexpr std::size_t output_tail_bytes_max = 4096;
-
-/// Returns `count` distinct ports that were free during the call. Keeps each port bound until all
-/// ports are chosen, so that the kernel cannot return a port twice.
-std::vector<std::uint16_t> free_ports(std::size_t count) {
-  std::vector<owned_socket> held;
-  std::vector<std::uint16_t> ports;
-  while (ports.size() < count) {
-    auto socket = listen_on({"127.0.0.1", 0}, "a port");
-    if (!socket) throw std::runtime_error{socket.error().text};
-    ports.push_back(bound_port(*socket));
-    held.push_back(std::move(*socket));
-  }
-  return ports;
-}
 
 std::string make_temp_directory() {
   std::string name = (std::filesystem::temp_directory_path() / "compare-XXXXXX").string();

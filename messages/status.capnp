@@ -17,6 +17,20 @@ struct NodeStatus {
   clusterId @7 :Text $Json.name("cluster_id");
   # Distinguishes clusters with the same name. Absent until the node has learned the id.
   certificate @8 :Certificate;  # Absent if the node does not use TLS.
+  outboxes @9 :List(Outbox);   # One element for each service with entities.
+  parkedTasks @10 :List(Text) $Json.name("parked_tasks");
+  # The periodic tasks that no longer run, because they crashed two nodes.
+
+  struct Outbox {
+    # The background work in this node's replicas of one service.
+    service @0 :Text;
+    messages @1 :UInt64;       # The undelivered messages and unfinished effects.
+    bytes @2 :UInt64;
+    oldestMillis @3 :UInt64 $Json.name("oldest_ms");  # The age of the oldest of these messages.
+    timers @4 :UInt64;
+    deadLetters @5 :UInt64 $Json.name("dead_letters");
+    blocked @6 :Text;          # Why a delivery by this node is waiting. Absent if none is waiting.
+  }
 
   struct Certificate {
     expires @0 :Text;

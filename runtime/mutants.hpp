@@ -5,7 +5,7 @@
 /// In a normal build, mutant() is the constant false, so the compiler removes the bugs. A build
 /// with -DUNDERSTUDY_MUTANTS=ON enables the bug named in the environment variable
 /// UNDERSTUDY_MUTANT. Each mutant is placed in the code next to the rule that the mutant breaks.
-/// The tests of leader-follower, leader-leader, leaderless or the change log must fail for every
+/// The tests of leader-follower, leader-leader, leaderless, entities or the change log must fail for every
 /// mutant.
 
 namespace understudy {
@@ -152,6 +152,20 @@ enum class bug : unsigned char {
   origin_kept,
   chunk_covers_all_slots,
   counter_reset_ignored,
+  // Durable actors.
+  message_handled_twice,
+  message_erased_undelivered,
+  blocked_message_skipped,
+  delivery_not_on_quorum,
+  uncommitted_message_relayed,
+  restored_sender_ignored,
+  timer_kept_after_firing,
+  timer_fires_early,
+  failed_effect_dropped,
+  outbox_unbounded,
+  crashes_ignored,
+  watch_reads_uncommitted,
+  actor_request_repeated,
   count,
 };
 

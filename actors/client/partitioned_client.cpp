@@ -1,4 +1,4 @@
-#include <understudy/client.hpp>
+#include "actors/client/partitioned_client.hpp"
 
 #include "runtime/crdt/version_vector.hpp"
 #include "runtime/mutants.hpp"

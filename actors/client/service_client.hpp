@@ -29,6 +29,7 @@
 #include "actors/client/pending_batches.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/service/outcome.hpp"  // IWYU pragma: export
 #include "runtime/service/partition.hpp"
 
 #include <caf/actor.hpp>
@@ -46,43 +47,8 @@
 
 namespace understudy {
 
-/// The three possible outcomes of a request.
-enum class outcome_kind {
-  /// The request was executed, and the outcome holds the reply.
-  done,
-  /// The request was certainly not executed. A read-only request that times out is also rejected,
-  /// because the request changed nothing and can be sent again.
-  rejected,
-  /// The request may or may not have been executed, usually after a timeout.
-  unknown
-};
-
-/// The result of one request. The views are valid only during the outcome callback.
-struct outcome {
-  /// Whether the request was executed.
-  outcome_kind kind;
-  /// The machine-readable cause, if the request is rejected or unknown.
-  message::Reason reason = message::Reason::NONE;
-  /// A human-readable explanation, if the request is rejected or unknown.
-  std::string text;
-  /// If done: the reply as a Cap'n Proto stream message, aligned to 8 bytes.
-  std::string_view reply;
-  /// If done: the log index that covers everything the request read or wrote, or 0 if unknown. Pass
-  /// the index as read_policy::min_index to get read-your-writes, on any node.
-  log_index index{};
-  /// If done by a read that is not linearizable: the staleness of the read, or nullopt if unknown.
-  /// The read saw every write that was acknowledged at least this long before the request arrived.
-  std::optional<duration> age = {};
-  /// Identifies the writes that the request saw or made, in leader-leader and leaderless services,
-  /// which do not use `index`. Pass the token as read_policy::min_vector to get read-your-writes.
-  std::string_view session_token = {};
-  /// The new digest of the records that the request changed, like an HTTP ETag. Set only if the
-  /// request was executed with submit_options::if_match.
-  std::uint64_t etag = 0;
-};
-
-/// Submits requests to one group of replicas, with retries, deduplication and timeouts. Use
-/// partitioned_client for a service that may have several partitions.
+/// Submits requests to one group of replicas, with retries, deduplication and timeouts. This class
+/// is a part of partitioned_client. Applications call services through understudy::caller.
 class service_client : public std::enable_shared_from_this<service_client> {
  public:
   /// The settings of a client.

@@ -1,7 +1,8 @@
 @0x9b1d6ef2a0c47358;
-# The output of `status --json`, and the HTTP messages of the `lead` command.
+# The output of `status --json`, and the HTTP messages of the commands `lead` and `dead-letters`.
 
 using Cxx = import "/capnp/c++.capnp";
+using Json = import "/capnp/compat/json.capnp";
 using NodeStatus = import "/messages/status.capnp".NodeStatus;
 $Cxx.namespace("understudy::message");
 
@@ -26,4 +27,19 @@ struct LeaderTransferReply {        # The response to a LeaderTransferRequest.
   outcome @0 :Text;          # done | rejected | unknown
   reason @1 :Text;
   text @2 :Text;             # A human-readable description of the outcome.
+}
+
+struct DeadLetterList {
+  # The fields of GET /api/v1/dead-letters/SERVICE that the command line prints.
+  total @0 :UInt64;
+  deadLetters @1 :List(Letter) $Json.name("dead_letters");
+
+  struct Letter {
+    id @0 :Text;
+    kind @1 :Text;
+    from @2 :Text;
+    to @3 :Text;
+    type @4 :Text;
+    failure @5 :Text;
+  }
 }

@@ -1,13 +1,19 @@
 #include "actors/node/program.hpp"
 
 #include "actors/active_passive/address_follows_leader.hpp"
+#include "actors/client/gateway.hpp"
+#include "actors/entity/actor_gateway.hpp"
+#include "actors/entity/crash_reporter.hpp"
+#include "actors/entity/relay.hpp"
+#include "actors/entity/watch_hub.hpp"
 #include "actors/node/admin/admin_actor.hpp"
-#include "actors/node/admin/gateway.hpp"
+#include "actors/node/entity_setup.hpp"
 #include "actors/node/health/heartbeat_monitor.hpp"
 #include "actors/node/partitions/configured_view.hpp"
 #include "actors/node/partitions/partition_manager.hpp"
 #include "actors/router/router_actor.hpp"
 #include "runtime/cluster/cluster_id_actor.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/data_directory_monitor.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "runtime/supervision/supervisor.hpp"
@@ -98,6 +104,10 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
                                           is_stateless ? router_key(service.name()) : actor_key{},
                                           false, make_partitioning(service, settings.partitions)));
   }
+  for (const auto& service : node->entity_host->services())
+    if (service.has_entities())
+      spec.children.push_back({.name = "relay " + service.name(),
+                               .start = start_with(entities::spawn_relay, node, service.name())});
   for (const auto& singleton : application.singletons)
     spec.children.push_back(singleton_child(node, plan, singleton));
   for (const auto& singleton : application.singletons)
@@ -122,6 +132,25 @@ duration drain_timeout_of(const node_plan& plan) {
   for (const auto& each : plan.config->singletons)
     longest = std::max<duration>(longest, each.drain_timeout + seconds{8});
   return longest;
+}
+
+/// Returns the actors that the program's entities, plain actors and periodic tasks need. These
+/// actors start before the heartbeat monitor, so they are running once a peer sees this node alive.
+std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& plan) {
+  const auto& services = node->entity_host->services();
+  const bool has_entities = std::ranges::any_of(services, &entities::hosted_service::has_entities);
+  std::vector<child_spec> children;
+  if (has_entities || !node->entity_host->tasks().empty())
+    children.push_back(
+        {.name = "crash reporter", .start = start_with(entities::spawn_crash_reporter, node)});
+  if (std::ranges::any_of(plan->application.actors,
+                          [](const app_actor& each) { return each.receiver.has_value(); }))
+    children.push_back(
+        {.name = "actor gateway",
+         .start = start_with(entities::spawn_actor_gateway, node, plan->node_table)});
+  if (has_entities)
+    children.push_back({.name = "watch hub", .start = start_with(entities::spawn_watch_hub, node)});
+  return children;
 }
 
 // Children stop in reverse start order, so frontends and gateways stop before the replicas.
@@ -152,6 +181,8 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
        .drain_timeout = seconds{8}},
       {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
+  const auto early = entity_children(node, plan);
+  spec.children.insert(spec.children.begin() + 1, early.begin(), early.end());
   return spec;
 }
 
@@ -201,6 +232,7 @@ node_program make_program(const app& application, const cluster_config& config,
   const auto reported = reported_services(application, config);
   validate_unique_names(reported);
   validate_services(application);
+  validate_entities(application, config);
   if (reported.size() > callable_services(application).size() && !make_vip_manager)
     throw std::invalid_argument{
         "a service has virtual addresses, but this program has no vip_manager_factory"};
@@ -219,6 +251,7 @@ node_program make_program(const app& application, const cluster_config& config,
   return [shared](caf::actor_system& system, const node_ptr& node) {
     node->views->publish(configured_view(*node->view(), *shared.config));
     auto plan = std::make_shared<node_plan>(shared);
+    plan->application = attach_entities(shared.application, *shared.config, *node);
     plan->node_table = std::make_shared<node_status_table>();
     return spawn_supervisor(system, node, root_spec(node, plan)).root;
   };

@@ -25,6 +25,7 @@ singleton_instance::singleton_instance(caf::actor_config& config, singleton_cont
 void singleton_instance::on_exit() {
   node_actor::on_exit();
   handlers_.clear();
+  transport_.reset();
 }
 
 caf::behavior singleton_instance::serve_requests(std::vector<request_handler> handlers,

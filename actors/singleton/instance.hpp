@@ -14,7 +14,9 @@
 /// first finish its work, for at most singleton_config::drain_timeout.
 
 #include <understudy/actor.hpp>
+#include <understudy/caller.hpp>
 
+#include "actors/client/actor_transport.hpp"
 #include "actors/singleton/pending_request.hpp"
 
 #include <capnp/schema.h>
@@ -114,7 +116,9 @@ request_handler on_deferred_request(F f) {
 }
 
 /// The base class of singleton instances. Dispatches requests and tasks while the lease is valid.
-class singleton_instance : public node_actor {
+/// An instance calls entities, services and plain actors with the functions of `caller`, whose
+/// callbacks also run only while the lease is valid.
+class singleton_instance : public node_actor, public caller {
  public:
   /// Creates an instance. `context` is the value that was passed to singleton::factory.
   singleton_instance(caf::actor_config& config, singleton_context context);
@@ -141,8 +145,11 @@ class singleton_instance : public node_actor {
   void handle_request(const pending_request& request);
   const request_handler* find_handler(std::uint64_t type) const;
 
+  detail::call_transport& transport() final { return *transport_; }
+
   singleton_context context_;
   std::vector<request_handler> handlers_;
+  std::optional<actor_transport> transport_{std::in_place, *this};
 };
 
 /// A singleton instance with a user-defined `State`, like CAF's `stateful_actor`. The state is not

@@ -2,50 +2,44 @@
 
 #include <understudy/actor.hpp>
 
+#include "actors/client/actor_transport.hpp"
+#include "actors/client/partitioned_client.hpp"
 #include "runtime/simulation/sim_node.hpp"
 
 #include <caf/actor_system.hpp>
 
-#include <cstring>
+#include <map>
 #include <unordered_map>
 #include <utility>
 
 namespace understudy {
-
-void detail::call_state::complete(const understudy::outcome& result) {
-  outcome = result.kind;
-  reason = result.reason;
-  error_message = result.text;
-  index = result.index;
-  age = result.age;
-  session_token = result.session_token;
-  if (result.kind == outcome_kind::done) {
-    reply = kj::heapArray<capnp::word>(result.reply.size() / sizeof(capnp::word));
-    std::memcpy(reply.begin(), result.reply.data(), reply.asBytes().size());
-    reader = std::make_unique<capnp::FlatArrayMessageReader>(reply);
-  }
-  if (on_complete) std::exchange(on_complete, nullptr)();
-}
 
 /// The state that the simulated_client shares with its actor. The actor terminates when the node
 /// goes down.
 struct simulated_client::connection {
   std::shared_ptr<partitioned_client> client;  ///< Null once the actor has terminated.
   std::unordered_map<std::uint64_t, std::shared_ptr<detail::call_state>> pending;
+  std::optional<actor_transport> transport;
+  /// The pending calls that went through `transport`, by a number of their own.
+  std::map<std::uint64_t, std::shared_ptr<detail::call_state>> addressed;
+  std::uint64_t addressed_count = 0;
   bool submitting = false;
   /// The rejections that were reported during submit(), before the sequence numbers were in
   /// `pending`.
   std::vector<std::pair<request_sequence, understudy::outcome>> early_rejections;
 
   void complete(request_sequence sequence, const understudy::outcome& result) {
-    if (auto call = pending.extract(sequence.value)) return call.mapped()->complete(result);
+    if (auto call = pending.extract(sequence.value))
+      return call.mapped()->complete(call_outcome::copy_of(result));
     if (submitting) early_rejections.emplace_back(sequence, result);
   }
   void on_disconnect() {
     client.reset();
-    for (auto& [sequence, call] : std::exchange(pending, {}))
-      call->complete(
-          {outcome_kind::unknown, message::Reason::NONE, "the client's node went down", {}});
+    transport.reset();
+    const call_outcome lost{outcome_kind::unknown, message::Reason::NONE,
+                            "the client's node went down"};
+    for (auto& [sequence, call] : std::exchange(pending, {})) call->complete(lost);
+    for (auto& [number, call] : std::exchange(addressed, {})) call->complete(lost);
   }
 };
 
@@ -72,6 +66,7 @@ class client_actor final : public node_actor {
   caf::behavior make_behavior() override {
     const auto key = actor_key_of(name_);
     register_as(key);
+    connection_->transport.emplace(*this);
     connection_->client =
         partitioned_client::make(shared_node(), handle(), key, options_, partitions_,
                                  [shared_connection = std::weak_ptr{connection_}](
@@ -101,11 +96,13 @@ simulated_client::simulated_client(sim::node& host, std::string service, unsigne
     : node_(host), service_(std::move(service)), client_index_(client_index), target_(target) {}
 
 simulated_client::~simulated_client() {
-  if (connection_) connection_->pending.clear();
+  if (!connection_) return;
+  connection_->pending.clear();
+  connection_->addressed.clear();
 }
 
 std::size_t simulated_client::pending_count() const {
-  return connection_ ? connection_->pending.size() : 0;
+  return connection_ ? connection_->pending.size() + connection_->addressed.size() : 0;
 }
 
 void simulated_client::connect() {
@@ -122,15 +119,45 @@ void simulated_client::connect() {
   });
 }
 
+std::shared_ptr<detail::call_state> simulated_client::make_call() {
+  auto made = std::make_shared<detail::call_state>([&host = node_](detail::call_state& awaited) {
+    // Only a paused node takes longer than the request timeout.
+    if (!host.run_until([&] { return awaited.is_complete(); }, std::chrono::minutes{1}))
+      throw std::runtime_error{"the call at " + host.name() + " has no outcome after one minute"};
+  });
+  if (!node_.running())
+    made->complete({outcome_kind::rejected, message::Reason::NONE, node_.name() + " is down"});
+  return made;
+}
+
+std::shared_ptr<detail::call_state> simulated_client::start_call(detail::call_request request) {
+  auto started = make_call();
+  if (!node_.running()) return started;
+  connect();
+  const auto number = ++connection_->addressed_count;
+  connection_->addressed.emplace(number, started);
+  node_.call([&] {
+    const auto inner = connection_->transport->start_call(std::move(request));
+    inner->set_callback([weak = std::weak_ptr{connection_}, number, &ended = *inner] {
+      if (const auto open = weak.lock())
+        if (const auto found = open->addressed.extract(number))
+          found.mapped()->complete(ended.result());
+    });
+  });
+  return started;
+}
+
+void simulated_client::start_watch(std::shared_ptr<detail::watch_state> watch) {
+  if (!node_.running())
+    throw std::invalid_argument{"cannot watch from " + node_.name() + ", which is down"};
+  connect();
+  node_.call([&] { connection_->transport->start_watch(std::move(watch)); });
+}
+
 std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
     std::span<const request_builder> builders, const submit_options& options) {
   std::vector<std::shared_ptr<detail::call_state>> calls(builders.size());
-  for (auto& each : calls) {
-    each = std::make_shared<detail::call_state>();
-    if (!node_.running())
-      each->complete(
-          {outcome_kind::rejected, message::Reason::NONE, node_.name() + " is down", {}});
-  }
+  for (auto& each : calls) each = make_call();
   if (!node_.running() || builders.empty()) return calls;
   connect();
   node_.call([&] {

@@ -5,6 +5,9 @@
 #include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/singleton/keys.hpp"
+#include "actors/testkit/message_checker.hpp"
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/stored_record.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
@@ -55,7 +58,61 @@ partitioning first_service_partitioning(const app& application, std::uint32_t pa
                                       : make_partitioning(application.services.front(), partitions);
 }
 
+/// Runs one attempt of an effect on the probe `target`.
+void run_on_probe(detail::probe_state& target, const detail::handler_info& handler,
+                  detail::invocation& run) {
+  std::optional<std::string> rejection;
+  const auto attempt = std::make_shared<detail::probed_message>(
+      handler.request, run.body, std::string{run.key},
+      [&](bool is_done, const std::string& content) {
+        if (is_done)
+          run.reply.getRoot<capnp::AnyPointer>().set(
+              *entities::stored_record<capnp::AnyPointer>{content});
+        else
+          rejection = content;
+      });
+  const auto close = kj::defer([&] { attempt->close(); });
+  run.reply.initRoot<message::Empty>();
+  target.receive(attempt);
+  if (rejection) throw rejected{*rejection};
+}
+
 }  // namespace
+
+/// The test's probes and the message checker, which all nodes share.
+struct simulated_cluster::instruments {
+  detail::probe_table probes;
+  message_checker messages;
+
+  /// Returns a factory whose programs report to `self`.
+  static app_factory attach(const std::shared_ptr<instruments>& self, const app_factory& factory) {
+    return [self, factory] {
+      auto application = factory();
+      bool has_receivers = false;
+      for (auto& each : application.services)
+        for (auto& receiver : detail::service_access::receivers(each)) {
+          has_receivers = true;
+          if (receiver.kind == detail::receiver_kind::effect) intercept(self, receiver);
+        }
+      if (has_receivers)
+        application.on_commit = [self,
+                                 own_hook = application.on_commit](const commit_event& event) {
+          self->messages.observe(event);
+          if (own_hook) own_hook(event);
+        };
+      return application;
+    };
+  }
+
+  static void intercept(const std::shared_ptr<instruments>& self, detail::receiver_info& effect) {
+    for (auto& handler : effect.handlers)
+      handler.run = [self, class_id = effect.class_id,
+                     original = handler](detail::invocation& run) {
+        auto* target = self->probes.find_effect(class_id);
+        return target == nullptr ? original.run(run) : run_on_probe(*target, original, run);
+      };
+  }
+};
 
 cluster_config simulated_config(const std::string& service, const cluster_options& options) {
   cluster_config config;
@@ -76,6 +133,7 @@ cluster_config simulated_config(const std::string& service, const cluster_option
          .client_coordinated = options.clients_coordinate,
          .witnesses = witnesses_of(options)});
   config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 256u << 10;
+  if (options.configure) options.configure(config);
   return config;
 }
 
@@ -97,7 +155,7 @@ simulated_cluster::simulated_cluster(cluster_options options, std::function<serv
     : simulated_cluster(std::move(options), single_service_app(std::move(factory))) {}
 
 simulated_cluster::simulated_cluster(cluster_options options, const app_factory& factory)
-    : simulated_cluster(std::move(options), factory, factory()) {}
+    : simulated_cluster(std::move(options), factory, factory(), std::make_shared<instruments>()) {}
 
 simulated_cluster::simulated_cluster(cluster_options options, const service& shared_service)
     : simulated_cluster(std::move(options), app{shared_service.name(), {shared_service}, {}}) {}
@@ -106,11 +164,14 @@ simulated_cluster::simulated_cluster(cluster_options options, const app& applica
     : simulated_cluster(std::move(options), shared_app_factory(application)) {}
 
 simulated_cluster::simulated_cluster(cluster_options options, const app_factory& factory,
-                                     const app& first)
-    : simulated_cluster(
-          options,
-          per_start_program(factory, first, simulated_config(first_service(first), options)),
-          first_service(first), first_service_partitioning(first, options.partitions)) {
+                                     const app& first, std::shared_ptr<instruments> attached)
+    : simulated_cluster(options,
+                        per_start_program(instruments::attach(attached, factory), first,
+                                          simulated_config(first_service(first), options)),
+                        first_service(first),
+                        first_service_partitioning(first, options.partitions)) {
+  instruments_ = std::move(attached);
+  sim_.add_check("messages", [this] { return instruments_->messages.violation(); });
   targets_.emplace();
   for (const auto& each : first.services) targets_->emplace(each.name(), actor_key{});
   for (const auto& each : first.singletons) targets_->emplace(each.name, singleton_key(each.name));
@@ -185,6 +246,45 @@ simulated_client& simulated_cluster::client_for(std::string_view name, std::stri
     client = std::make_unique<simulated_client>(sim_.node(node), std::string{name}, client_index,
                                                 target);
   return *client;
+}
+
+std::shared_ptr<detail::probe_state> simulated_cluster::probe_at(
+    const detail::call_address& address) {
+  if (!instruments_)
+    throw std::logic_error{"a probe needs a cluster that runs an app or a service"};
+  const auto& found = instruments_->probes.at({address.receiver_class});
+  found->wait_until = [this](const auto& done) { (void)advance_until(done, 10s); };
+  return found;
+}
+
+std::uint64_t simulated_cluster::dead_letter_count() const {
+  std::uint64_t highest = 0;
+  for (const auto& name : sim_.nodes()) {
+    const auto& context = sim_.node(name).context();
+    if (!context || !context->entity_host) continue;
+    std::uint64_t count = 0;
+    for (const auto& each : context->entity_host->services())
+      count += each.index.status().dead_letters;
+    highest = std::max(highest, count);
+  }
+  return highest;
+}
+
+/// Describes the first outbox of a member that is not empty, or returns an empty string.
+std::string simulated_cluster::describe_pending_messages() const {
+  for (const auto& name : members()) {
+    const auto& context = sim_.node(name).context();
+    if (!context || !context->entity_host) continue;
+    for (const auto& each : context->entity_host->services()) {
+      const auto total = each.index.status();
+      if (total.is_rebuilding) return name + " is still indexing the records of " + each.name();
+      if (total.messages > 0)
+        return "the outbox of " + each.name() + " on " + name + " holds " +
+               std::to_string(total.messages) + " messages" +
+               (total.blocked.empty() ? "" : ": " + total.blocked);
+    }
+  }
+  return {};
 }
 
 bool simulated_cluster::advance_until(const std::function<bool()>& done, duration limit) {
@@ -352,6 +452,14 @@ void simulated_cluster::run_liveness_phase(duration limit) {
   sim_.heal_all();
   const auto deadline = now() + limit;
   if (!wait_for_leader(limit)) sim_.fail("all faults are healed, but there is no leader");
+  await_agreement(deadline);
+  if (describe_pending_messages().empty()) return;
+  if (!advance_until([this] { return describe_pending_messages().empty(); }, deadline - now()))
+    sim_.fail("all faults are healed, but " + describe_pending_messages());
+  await_agreement(deadline);
+}
+
+void simulated_cluster::await_agreement(duration deadline) {
   // Under load, the replicas of a partition agree only briefly, and at different times for each
   // partition. Each partition therefore has to agree only once.
   std::vector<std::uint32_t> pending;

@@ -1,3 +1,4 @@
+#include "actors/node/entity_setup.hpp"
 #include "actors/node/program.hpp"
 #include "apps/cli/command_parser.hpp"
 #include "apps/cli/commands/commands.hpp"
@@ -18,6 +19,7 @@ struct cli_options {
   certs_options certs;
   users_options users;
   lead_options lead;
+  dead_letters_options dead_letters;
   call_options call;
   std::vector<std::string> call_args;
 };
@@ -40,23 +42,19 @@ config_schema config_language_of(const app& application) {
   return language;
 }
 
-// Splits the positional arguments of `call`, which are "TYPE JSON" or "SERVICE TYPE JSON".
-void parse_call_args(cli_options& cli) {
-  auto& args = cli.call_args;
-  if (args.size() == 3) {
-    cli.call.service = args.front();
-    args.erase(args.begin());
-  }
-  cli.call.type = args[0];
-  cli.call.json = args[1];
-}
-
 std::string call_help_text(const app& application) {
   std::string text = "Requests of this program:\n";
-  for (const auto& service : callable_services(application))
+  for (const auto& service : callable_services(application)) {
     for (const auto& request : service.requests())
       if (!request.is_internal)
         text += "  " + service.name() + " " + request.request.getShortDisplayName().cStr() + "\n";
+    for (const auto& receiver : service.receivers()) {
+      const auto address = "  " + service.name() + " " + receiver.name + " KEY";
+      if (receiver.public_state) text += address + "   (prints the state)\n";
+      for (const auto& handler : receiver.handlers)
+        if (handler.is_public) text += address + " " + handler.name() + "\n";
+    }
+  }
   return text;
 }
 
@@ -121,6 +119,22 @@ void add_members_command(command_parser& parser, cli_options& cli) {
       "1.");
 }
 
+void add_dead_letters_command(command_parser& parser, dead_letters_options& options) {
+  auto* command =
+      parser.add_command("dead-letters", "List, replay or discard the messages that have failed");
+  command->add_option("ACTION", options.action, "list, replay, discard or resume")
+      ->check(CLI::IsMember({"list", "replay", "discard", "resume"}))
+      ->capture_default_str();
+  command->add_option("ID", options.ids, "The dead letters to replay or discard");
+  command->add_flag("--all", options.all, "Replay or discard all dead letters");
+  command->add_option("-s,--service", options.service, "The service (default: all with entities)");
+  command->add_flag("--json", options.json, "Print JSON, including the messages");
+  command->footer(
+      "A replay runs the handler on the entity's current state. If the handler fails again, the "
+      "dead\n"
+      "letter stays. `resume` restarts the periodic tasks that were parked after two crashes.");
+}
+
 void add_commands(command_parser& parser, cli_options& cli, const app& application) {
   parser.add_run_command("Run nodes in this process", cli.run);
 
@@ -137,6 +151,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   parser.add_users_command(cli.users);
   add_losses_command(parser, cli);
   add_members_command(parser, cli);
+  add_dead_letters_command(parser, cli.dead_letters);
 
   auto* lead = parser.add_command("lead", "Transfer leadership to another node");
   lead->add_option("-n,--node", cli.lead.node, "The node that should become the leader")
@@ -161,7 +176,10 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
                    "Lets the contacted node serve a read-only request, with a maximum staleness "
                    "(such as 50ms or 2s) or with any staleness (local); "
                    "default: linearizable");
-  call->add_option("REQUEST", cli.call_args, "[SERVICE] TYPE JSON")->required()->expected(2, 3);
+  call->add_option("REQUEST", cli.call_args,
+                   "[SERVICE] ENTITY KEY [REQUEST [JSON]], or [SERVICE] TYPE JSON")
+      ->required()
+      ->expected(2, 5);
   call->footer(call_help_text(application));
 }
 
@@ -176,6 +194,7 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   if (parser.is_selected("users")) return run_users_command(cli.users, load);
   auto config = load();
   if (!config) return usage_error(config.error().text);
+  validate_entities(application, *config);
   if (parser.is_selected("run")) {
     cli.run.log = parser.logging(severity::info);
     return run_nodes(make_app, *config, cli.run);
@@ -188,8 +207,9 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   if (parser.is_selected("status")) return show_status(*config, cli.status);
   if (parser.is_selected("members")) return run_members_command(*config, cli.members);
   if (parser.is_selected("lead")) return transfer_leadership(*config, cli.lead);
-  parse_call_args(cli);
-  return call_service(application, *config, cli.call);
+  if (parser.is_selected("dead-letters"))
+    return run_dead_letters_command(application, *config, cli.dead_letters);
+  return call_service(application, *config, cli.call, cli.call_args);
 }
 
 }  // namespace

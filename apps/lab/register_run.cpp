@@ -122,7 +122,7 @@ void register_run::read(std::uint32_t client, const std::string& key) {
   connection(client)
       .call<message::Read, message::Register>(
           [&](message::Read::Builder request) { request.setKey(key); })
-      .then([this, client, op_index](const understudy::simulated_call<message::Register>& call) {
+      .then([this, client, op_index](const understudy::call_result<message::Register>& call) {
         checkers::completion result;
         if (call.done() && call.reply().getWritten())
           result.output = std::int64_t{call.reply().getValue()};
@@ -138,7 +138,7 @@ void register_run::write(std::uint32_t client, const std::string& key) {
         request.setKey(key);
         request.setValue(value);
       })
-      .then([this, client, op_index](const understudy::simulated_call<message::Register>& call) {
+      .then([this, client, op_index](const understudy::call_result<message::Register>& call) {
         record_completion(client, op_index, *call.outcome(), {});
       });
 }
@@ -156,7 +156,7 @@ void register_run::cas(std::uint32_t client, const std::string& key) {
         request.setExpected(expected);
         request.setValue(value);
       })
-      .then([this, client, op_index](const understudy::simulated_call<message::CasReply>& call) {
+      .then([this, client, op_index](const understudy::call_result<message::CasReply>& call) {
         checkers::completion result;
         if (call.done() && !call.reply().getMatched()) result.outcome = operation_outcome::failed;
         record_completion(client, op_index, *call.outcome(), std::move(result));

@@ -9,6 +9,7 @@
 #include <condition_variable>
 #include <ctime>
 #include <deque>
+#include <map>
 #include <mutex>
 #include <system_error>
 #include <thread>
@@ -150,18 +151,49 @@ class live_executor::worker {
   std::jthread thread_;
 };
 
+/// Holds the completions of running jobs, so that a job's thread owns no actor handle. Such a thread
+/// may therefore outlive the actor system.
+class live_executor::blocking_jobs {
+ public:
+  std::uint64_t add(queued_job completion) {
+    const std::lock_guard lock{mutex_};
+    if (!closed_) completions_.emplace(++last_id_, std::move(completion));
+    return closed_ ? 0 : last_id_;
+  }
+  void complete(std::uint64_t id) {
+    const std::lock_guard lock{mutex_};
+    if (auto found = completions_.extract(id)) post_completion(std::move(found.mapped()));
+  }
+  void close() {
+    std::map<std::uint64_t, queued_job> abandoned;
+    const std::lock_guard lock{mutex_};
+    closed_ = true;
+    abandoned.swap(completions_);
+  }
+
+ private:
+  std::mutex mutex_;
+  std::map<std::uint64_t, queued_job> completions_;
+  std::uint64_t last_id_ = 0;
+  bool closed_ = false;
+};
+
 live_executor::live_executor(std::chrono::nanoseconds inline_backoff,
                              std::chrono::nanoseconds starvation_timeout)
     : inline_backoff_(inline_backoff),
       starvation_timeout_(starvation_timeout),
-      fallback_worker_(std::make_shared<worker>(lane::bulk)) {
+      fallback_worker_(std::make_shared<worker>(lane::bulk)),
+      blocking_jobs_(std::make_shared<blocking_jobs>()) {
   for (std::size_t i = 0; i < workers_.size(); ++i)
     workers_[i] = std::make_unique<worker>(static_cast<lane>(i));
 }
 
-live_executor::~live_executor() = default;
+live_executor::~live_executor() {
+  blocking_jobs_->close();
+}
 
 void live_executor::finish() {
+  blocking_jobs_->close();
   for (auto& each : workers_) each->finish();
   fallback_worker_->finish();  // Finishes last, because the idle lane may hand over jobs.
 }
@@ -187,6 +219,19 @@ void live_executor::run_steps(std::function<bool()> step, caf::actor receiver, t
     run_and_complete({[] {}, remaining_steps.receiver, remaining_steps.on_done});
   };
   run(lane::idle, std::move(job), {}, {});
+}
+
+void live_executor::run_blocking(std::function<void()> job, caf::actor receiver, task on_done) {
+  const auto id = blocking_jobs_->add({nullptr, std::move(receiver), std::move(on_done)});
+  if (id == 0) return;
+  try {
+    std::thread{[jobs = blocking_jobs_, id, job = std::move(job)] {
+      job();
+      jobs->complete(id);
+    }}.detach();
+  } catch (const std::system_error&) {
+    blocking_jobs_->complete(id);  // The thread limit is reached.
+  }
 }
 
 bool live_executor::is_busy() const {

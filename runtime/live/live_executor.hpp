@@ -46,6 +46,8 @@ class live_executor final : public executor {
   /// on the calling thread, all jobs are queued for the next `inline_backoff`.
   void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver,
                       task on_done) override;
+  /// Runs `job` on a detached thread. After finish(), the job's completion is not reported.
+  void run_blocking(std::function<void()> job, caf::actor receiver, task on_done) override;
   /// Returns true while try_run_inline() is running a job on its caller's thread.
   bool is_running_inline() const { return running_inline_.load(std::memory_order_relaxed); }
   /// Finishes the queued jobs and stops accepting new jobs. Must not be called from a job.
@@ -53,6 +55,7 @@ class live_executor final : public executor {
 
  private:
   class worker;
+  class blocking_jobs;
   bool is_busy() const;
 
   std::chrono::nanoseconds inline_backoff_;
@@ -62,6 +65,8 @@ class live_executor final : public executor {
   std::shared_ptr<worker> fallback_worker_;
   /// One worker thread with its job queue for each value of `lane`.
   std::array<std::unique_ptr<worker>, lane_count> workers_;
+  /// The completions of the run_blocking() jobs that are still running.
+  std::shared_ptr<blocking_jobs> blocking_jobs_;
   /// The steady clock time, in nanoseconds, until which try_run_inline() queues jobs instead of
   /// running them on the caller's thread.
   std::atomic<std::int64_t> inline_disabled_until_{0};

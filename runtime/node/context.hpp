@@ -31,6 +31,9 @@ namespace understudy {
 
 class certificate_store;
 class user_directory;
+namespace entities {
+class entity_host;
+}
 
 /// The interfaces through which a node accesses time, randomness and I/O. A live node uses the
 /// operating system. The simulator substitutes deterministic implementations that inject faults.
@@ -89,6 +92,9 @@ struct node_context {
   /// The users that may log in, and the rights of anonymous clients. Null if the node does not
   /// restrict its clients.
   std::shared_ptr<const user_directory> users;
+  /// The program's entities, effects and plain actors on this node. The program sets this member
+  /// once, before any actor starts. Null if the node runs no `app`.
+  mutable std::shared_ptr<entities::entity_host> entity_host;
 
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }

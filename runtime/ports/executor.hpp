@@ -46,6 +46,13 @@ class executor {
         },
         std::move(receiver), std::move(on_done));
   }
+  /// Runs `job` on a thread of its own, and then runs `on_done` in the context of `receiver`. The
+  /// job may block for any time, for example in a call to another system, and does not delay the
+  /// node's shutdown. `job` must not throw and must be safe to repeat: the simulator runs some jobs
+  /// twice. If no thread can be started, `on_done` runs without the job.
+  virtual void run_blocking(std::function<void()> job, caf::actor receiver, task on_done) {
+    run(lane::idle, std::move(job), std::move(receiver), std::move(on_done));
+  }
   /// Runs a short job that does not wait for a device, such as a small write to the page cache. If
   /// the queue `job_lane` is idle, the job may run on the calling thread before this function
   /// returns. Otherwise the job is queued as by run(). In both cases, `on_done` is sent to

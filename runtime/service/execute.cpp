@@ -107,8 +107,12 @@ rejection rejection_from_exception() {
     throw;
   } catch (const kj::Exception& e) {
     return {message::Reason::MALFORMED, e.getDescription().cStr()};
+  } catch (const overload_error& e) {
+    return {message::Reason::OVERLOADED, e.what()};
   } catch (const std::exception& e) {
     return {message::Reason::FAILED, e.what()};
+  } catch (...) {
+    return {message::Reason::FAILED, "the handler threw an exception of an unknown type"};
   }
 }
 

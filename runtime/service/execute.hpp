@@ -30,6 +30,11 @@ struct rejection {
   std::string text;
 };
 
+/// Makes execute() reject a request as overloaded, so that the client retries later.
+struct overload_error : rejected {
+  using rejected::rejected;
+};
+
 struct execution_result {
   std::string reply;  ///< The reply as a Cap'n Proto stream message; empty if `error` is set.
   std::optional<rejection> error = {};

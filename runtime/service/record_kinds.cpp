@@ -31,8 +31,25 @@ void record_kinds::set_name(capnp::StructSchema type, std::string name) {
   entry.has_name = true;
 }
 
+void record_kinds::add_name(capnp::StructSchema type, std::string name) {
+  const auto first = find_or_add(type);
+  if (!first.has_name) return set_name(type, std::move(name));
+  kinds_.push_back({.type = type, .name = std::move(name), .has_name = true, .merge = first.merge});
+}
+
+void record_kinds::set_merge(capnp::StructSchema type, const record_merger& function) {
+  (void)find_or_add(type);
+  for (auto& each : kinds_)
+    if (each.type == type) each.merge = function;
+}
+
+std::string kind_prefix(std::string_view name) {
+  std::string prefix{name_delimiter};
+  return prefix.append(name) + name_delimiter;
+}
+
 std::string record_kinds::kind::prefix() const {
-  return name.empty() ? std::string{} : name_delimiter + name + name_delimiter;
+  return name.empty() ? std::string{} : kind_prefix(name);
 }
 
 std::string record_kinds::validate() const {

@@ -22,6 +22,9 @@ namespace understudy {
 /// Merges the concurrent versions of a record, given newest first, into one serialized record.
 using record_merger = std::function<std::string(const std::vector<std::string_view>& versions)>;
 
+/// Returns the prefix of the stored keys in the key namespace `name`, which must not be empty.
+std::string kind_prefix(std::string_view name);
+
 /// The registry of one service's record types, with their key prefixes and merge functions.
 class record_kinds {
  public:
@@ -44,9 +47,10 @@ class record_kinds {
   /// Gives `type` the key namespace `name`. With an empty name the keys stay unprefixed, and the
   /// handlers must ensure that the keys never collide with the keys of another unprefixed kind.
   void set_name(capnp::StructSchema type, std::string name);
-  void set_merge(capnp::StructSchema type, record_merger function) {
-    find_or_add(type).merge = std::move(function);
-  }
+  /// Gives `type` the key namespace `name`, in addition to any namespace that `type` already has.
+  /// Several entity types can so share one state type.
+  void add_name(capnp::StructSchema type, std::string name);
+  void set_merge(capnp::StructSchema type, const record_merger& function);
   const std::vector<kind>& all() const { return kinds_; }
   /// Calls `f(record_view&)` with a view of `base` that contains only the records whose Cap'n Proto
   /// type id is `type`.

@@ -1,7 +1,11 @@
 #include <understudy/service.hpp>
 
+#include "runtime/entity/hidden_keys.hpp"
+
 #include <mutex>
 #include <set>
+
+#include "messages/entity.capnp.h"
 
 namespace understudy {
 
@@ -12,6 +16,18 @@ const char* service::intern_label(const std::string& subject) const {
   static auto& labels = *new std::set<std::string>;
   std::lock_guard lock{mutex};
   return labels.insert(subject + " of " + name_).first->c_str();
+}
+
+service& service::add_receiver(detail::receiver_info receiver) {
+  for (auto& handler : receiver.handlers)
+    handler.label = intern_label(handler.name() + " to " + receiver.name);
+  if (receiver.kind == detail::receiver_kind::entity) {
+    // A named kind for the hidden records also hides these records from record-level handlers.
+    kinds_->set_name(capnp::Schema::from<message::StoredMessage>(), entities::hidden_kind);
+    kinds_->add_name(receiver.state, receiver.name);
+  }
+  receivers_.push_back(std::move(receiver));
+  return *this;
 }
 
 const service::request_type* service::find(std::uint64_t type) const {
@@ -43,7 +59,8 @@ std::string service::validate() const {
       return "service " + name_ + " has two requests named " + std::string{name} +
              ", but JSON calls identify a request by name: rename one";
   }
-  const auto error = kinds_->validate();
+  auto error = detail::validate_receivers(receivers_);
+  if (error.empty()) error = kinds_->validate();
   return error.empty() ? error : "service " + name_ + ": " + error;
 }
 
@@ -58,7 +75,8 @@ request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader reque
 
 std::uint32_t service::owning_partition(std::string_view stored_key,
                                         std::uint32_t partitions) const {
-  const auto key = kinds_->parse_key(stored_key).key;
+  const auto [kind_name, key] = kinds_->parse_key(stored_key);
+  if (kind_name == entities::hidden_kind) return entities::partition_of_hidden_key(key);
   return partition_of(partition_key_ != nullptr ? partition_key_(key) : key, partitions);
 }
 

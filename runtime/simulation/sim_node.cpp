@@ -209,6 +209,10 @@ void node::call(const std::function<void()>& f) {
   run_iteration(f);
 }
 
+bool node::run_until(const std::function<bool()>& done, duration limit) {
+  return world_.run_until(done, limit);
+}
+
 void node::run_iteration(const std::function<void()>& f) {
   auto process = incarnation_;
   world_.run_iteration(*process, f);

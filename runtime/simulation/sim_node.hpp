@@ -121,6 +121,9 @@ class node {
   /// Runs `f` in the node's context and then runs the actors until all actors are idle. Tests use
   /// this function to send messages to the node's actors.
   void call(const std::function<void()>& f);
+  /// Runs the whole simulation until `done()` returns true. See simulation::run_until().
+  [[nodiscard]] bool run_until(const std::function<bool()>& done, duration limit);
+
   /// Returns the node's disk, for fault injection and inspection.
   disk_image& disk() { return *disk_; }
   /// Returns the node's clock, for fault injection and inspection.

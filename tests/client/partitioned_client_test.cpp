@@ -2,7 +2,7 @@
 // replicas. Covers the routing of requests to partitions and the outcome of requests that all
 // partitions execute.
 #include <understudy/actor.hpp>
-#include <understudy/client.hpp>
+#include "actors/client/partitioned_client.hpp"
 #include <understudy/record.hpp>
 
 #include "tests/support/manual_node.hpp"

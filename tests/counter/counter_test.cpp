@@ -49,7 +49,7 @@ TEST(Counter, CountsEveryAcknowledgedRequestOnce) {
       [](const understudy::cluster_options& how) {
         understudy::simulated_cluster cluster{how, counter_service};
         std::int64_t submitted = 0;
-        std::vector<understudy::simulated_call<Total>> calls;
+        std::vector<understudy::call_result<Total>> calls;
         cluster.run_every(50ms, [&] {
           const auto& at = cluster.nodes()[calls.size() % cluster.nodes().size()];
           calls.push_back(cluster.client_at(at).call<Add, Total>(add(1)));

@@ -63,7 +63,7 @@ TEST(BankPage, MovesMoneyWithinPartitionAndCountsAcrossPartitions) {
       {.nodes = 3, .seed = understudy::test_seed(), .partitions = 8}, bank_service};
   ASSERT_TRUE(cluster.wait_for_leader());
   auto& client = cluster.client_at("a");
-  std::vector<understudy::simulated_call<Total>> paid;
+  std::vector<understudy::call_result<Total>> paid;
   for (const auto* name : {"ann", "bob", "cyd"})
     paid.push_back(client.call<Pay, Total>(pay(name, 10)));
   cluster.advance(1s);

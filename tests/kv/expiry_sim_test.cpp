@@ -20,7 +20,7 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 using words = std::vector<std::string>;
-using answer = understudy::simulated_call<Reply>;
+using answer = understudy::call_result<Reply>;
 
 answer send(understudy::simulated_cluster& cluster, std::string_view at, const words& arguments,
             unsigned client = 0, const understudy::submit_options& options = {}) {

@@ -1,6 +1,6 @@
 // Tests the HTTP gateway with a fake kv replica. Like the Redis frontend, the gateway splits a
 // command over all keys into many bounded requests.
-#include "actors/node/admin/gateway.hpp"
+#include "actors/client/gateway.hpp"
 #include "apps/kv/commands/command_context.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"

@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using words = std::vector<std::string>;
-using reply = understudy::simulated_call<Reply>;
+using reply = understudy::call_result<Reply>;
 
 constexpr int stable_key_count = 6000;
 

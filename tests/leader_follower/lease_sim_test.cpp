@@ -20,11 +20,11 @@ class Lease : public testing::Test {
     cluster->sim().run_for(300ms);
     leader_name = cluster->leader();
   }
-  simulated_call<Register> read(const std::string& at, const std::string& key = "list") {
+  call_result<Register> read(const std::string& at, const std::string& key = "list") {
     return cluster->cluster().client_at(at).call<Read, Register>(
         [&](Read::Builder what) { what.setKey(key); });
   }
-  simulated_call<Register> append(const std::string& at) {
+  call_result<Register> append(const std::string& at) {
     return cluster->cluster().client_at(at).call<AppendOnce, Register>(
         [](auto what) { what.setKey("list"); });
   }

@@ -3,7 +3,7 @@
 /// each outcome in a history.
 
 #include <understudy/actor.hpp>
-#include <understudy/client.hpp>
+#include "actors/client/partitioned_client.hpp"
 
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/simulation/simulation.hpp"

@@ -25,7 +25,7 @@ class Reads : public testing::Test {
     for (const auto& name : cluster.sim().nodes())
       if (name != cluster.leader()) (one.empty() ? one : other) = name;
   }
-  simulated_call<Register> append(const std::string& at, std::uint64_t item) {
+  call_result<Register> append(const std::string& at, std::uint64_t item) {
     return cluster.cluster().client_at(at).call<AppendOnce, Register>([item](auto what) {
       what.setKey("list");
       what.setItem(item);
@@ -36,11 +36,11 @@ class Reads : public testing::Test {
     cluster.sim().run_for(1s);
     ASSERT_TRUE(call.done()) << call.error_message();
   }
-  simulated_call<Register> read(const std::string& at, const read_policy& how) {
+  call_result<Register> read(const std::string& at, const read_policy& how) {
     return cluster.cluster().client_at(at).call<Read, Register>(
         [](Read::Builder what) { what.setKey("list"); }, {.reads = how});
   }
-  std::size_t length(const simulated_call<Register>& call) {
+  std::size_t length(const call_result<Register>& call) {
     return call.done() ? call.reply().getItems().size() : 0;
   }
 

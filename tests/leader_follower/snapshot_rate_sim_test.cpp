@@ -48,7 +48,7 @@ class SnapshotRate : public testing::Test {
     ASSERT_TRUE(sim().run_until([&] { return reached(point) >= times; }, limit))
         << to_string(point) << " was reached " << reached(point) << " times";
   }
-  simulated_call<Register> append(unsigned list) {
+  call_result<Register> append(unsigned list) {
     return cluster->cluster().client_at(cluster->leader()).call<AppendOnce, Register>([&](auto to) {
       to.setKey(std::string(1000, 'k') + std::to_string(list));
     });

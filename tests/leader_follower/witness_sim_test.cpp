@@ -32,7 +32,7 @@ class Witness : public testing::Test {
     cluster.start_clients();
     cluster.sim().run_for(1s);
   }
-  simulated_call<Register> read(const std::string& at, const read_policy& how) {
+  call_result<Register> read(const std::string& at, const read_policy& how) {
     return cluster.cluster().client_at(at).call<Read, Register>(
         [](Read::Builder what) { what.setKey("list"); }, {.reads = how});
   }
@@ -192,7 +192,7 @@ TEST_F(Witness, ForwardsReads) {
 TEST_F(Witness, DoesNotServeReadReceivedBeforeLearningItsRole) {
   append_one();
   cluster.sim().node("c").restart_empty();
-  std::vector<simulated_call<Register>> all;
+  std::vector<call_result<Register>> all;
   for (int i = 0; i < 500; ++i) {
     all.push_back(read("c", {.mode = read_policy::kind::bounded, .staleness = 15ms}));
     cluster.sim().run_for(1ms);

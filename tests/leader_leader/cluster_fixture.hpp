@@ -34,7 +34,7 @@ inline bool all_lead(simulated_cluster& cluster, duration limit = std::chrono::s
       limit);
 }
 
-inline simulated_call<counter::Total> add(simulated_cluster& cluster, const std::string& node,
+inline call_result<counter::Total> add(simulated_cluster& cluster, const std::string& node,
                                           const std::string& name, std::int64_t amount = 1,
                                           const submit_options& what = {}) {
   return cluster.client_at(node).call<counter::Add, counter::Total>(
@@ -122,12 +122,12 @@ class writers {
  private:
   struct one {
     std::string name;
-    simulated_call<counter::Total> call;
+    call_result<counter::Total> call;
   };
   simulated_cluster& cluster_;
   std::string padding_;
   std::vector<one> calls_;
-  std::vector<simulated_call<counter::Total>> shared_;  ///< Increments of the shared counter.
+  std::vector<call_result<counter::Total>> shared_;  ///< Increments of the shared counter.
   bool over_ = false;
 };
 

@@ -68,7 +68,7 @@ class ExpiryMerging : public testing::Test {
     auto list = request.initArguments(static_cast<unsigned>(command.size()));
     for (unsigned i = 0; i < list.size(); ++i) list.set(i, bytes_of_word(command[i]));
   }
-  std::string await(simulated_call<kv::Reply> call) {
+  std::string await(call_result<kv::Reply> call) {
     (void)cluster_.advance_until([&] { return call.completed(); }, 10s);
     if (!call.done()) return call.error_message();
     const auto reply = call.reply().isArray() ? call.reply().getArray()[0] : call.reply();

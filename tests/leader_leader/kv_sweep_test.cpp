@@ -53,7 +53,7 @@ class disorder {
 
   simulated_cluster& cluster_;
   std::mt19937_64 random_;
-  std::vector<simulated_call<kv::Reply>> calls_;
+  std::vector<call_result<kv::Reply>> calls_;
   bool over_ = false;
 };
 

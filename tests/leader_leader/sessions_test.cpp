@@ -16,7 +16,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-simulated_call<counter::Total> get(simulated_cluster& cluster, const std::string& node,
+call_result<counter::Total> get(simulated_cluster& cluster, const std::string& node,
                                    const std::string& name, const read_policy& how) {
   return cluster.client_at(node).call<counter::Get, counter::Total>(
       [&](counter::Get::Builder to) { to.setName(name); }, {.reads = how});

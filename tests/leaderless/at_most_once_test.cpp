@@ -9,7 +9,7 @@ namespace {
 using namespace std::chrono_literals;
 
 /// Submits a kv command with `options` at `node`, and waits for the outcome.
-simulated_call<kv::Reply> run_with(simulated_cluster& cluster, const std::string& node,
+call_result<kv::Reply> run_with(simulated_cluster& cluster, const std::string& node,
                                    const std::vector<std::string>& words,
                                    const submit_options& options) {
   return finish(cluster, cluster.client_at(node).call_any<kv::Reply>(command_of(words), options));

@@ -23,7 +23,7 @@
 
 namespace understudy::leaderless {
 
-using counter_call = simulated_call<counter::Total>;
+using counter_call = call_result<counter::Total>;
 
 /// The request options for R = W = 1.
 inline const submit_options one_replica{.acknowledge = acknowledgement::async,
@@ -88,7 +88,7 @@ inline bool was_logged(simulated_cluster& cluster, const std::string& text) {
 
 /// Waits for the outcome of `call`, and returns `call`.
 template <class Reply>
-simulated_call<Reply> finish(simulated_cluster& cluster, simulated_call<Reply> call) {
+call_result<Reply> finish(simulated_cluster& cluster, call_result<Reply> call) {
   EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, std::chrono::seconds{10}));
   return call;
 }
@@ -141,7 +141,7 @@ inline std::int64_t get(simulated_cluster& cluster, const std::string& node,
 
 /// Waits for `call`, and returns the outcome as "done", "rejected: TEXT" or "unknown: TEXT".
 template <class Reply>
-std::string outcome_of(simulated_cluster& cluster, const simulated_call<Reply>& call) {
+std::string outcome_of(simulated_cluster& cluster, const call_result<Reply>& call) {
   if (finish(cluster, call).done()) return "done";
   return (call.outcome() == outcome_kind::rejected ? "rejected: " : "unknown: ") +
          call.error_message();

@@ -122,7 +122,7 @@ TEST(LeaderlessSweep, ReadsMatchTheOutcomesOfWritesAlsoWhenDisksAreLost) {
 
 /// Expects that every key with an acknowledged SET exists.
 void expect_keys_to_exist(simulated_cluster& cluster,
-                          const std::map<std::string, simulated_call<kv::Reply>>& sets) {
+                          const std::map<std::string, call_result<kv::Reply>>& sets) {
   std::vector<std::string> command{"EXISTS"};
   for (const auto& [key, call] : sets)
     if (call.done()) command.push_back(key);
@@ -134,8 +134,8 @@ void expect_keys_to_exist(simulated_cluster& cluster,
 /// the SET, however often the pipeline is retried.
 void check_pipelines(const cluster_options& options) {
   simulated_cluster cluster{options, kv::make_service};
-  std::map<std::string, simulated_call<kv::Reply>> sets;
-  std::vector<simulated_call<kv::Reply>> earlier_commands;
+  std::map<std::string, call_result<kv::Reply>> sets;
+  std::vector<call_result<kv::Reply>> earlier_commands;
   run_under_faults(cluster, [&](const std::string& node) {
     const auto key = std::to_string(sets.size());
     const auto calls = cluster.client_at(node).pipeline<kv::Reply>(
@@ -161,7 +161,7 @@ void check_expiry(const cluster_options& options) {
       make_cluster(options, kv::make_service,
                    options.seed % 2 == 1 ? acknowledgement::async : acknowledgement::quorum);
   cluster.node(cluster.nodes()[options.seed % 3]).clock().jump(48h);
-  std::map<std::string, simulated_call<kv::Reply>> sets;
+  std::map<std::string, call_result<kv::Reply>> sets;
   run_under_faults(cluster, [&](const std::string& node) {
     const auto key = std::to_string(sets.size());
     sets.emplace(key, begin_command(cluster, node, {"SET", key, "1", "EX", "3600"}));

@@ -71,7 +71,7 @@ inline bool contains(const id_list& ids, write_id id) {
 struct operation {
   write_id id;       ///< Negative for a delete.
   std::string node;  ///< The client's node.
-  simulated_call<counter::Get> call;
+  call_result<counter::Get> call;
 };
 
 struct record_history {
@@ -137,7 +137,7 @@ class runner {
   }
 
  private:
-  simulated_call<counter::Get> submit(const std::string& node, const std::string& name,
+  call_result<counter::Get> submit(const std::string& node, const std::string& name,
                                       write_id id) {
     return cluster_.client_at(node).call<counter::Add, counter::Get>([&](auto add) {
       add.setName(name);

@@ -82,7 +82,7 @@ class observed_cluster {
 
   mirror& mirror_at(const std::string& node) { return (*mirrors_)[node]; }
 
-  simulated_call<counter::Total> start_add(const std::string& node, const std::string& name) {
+  call_result<counter::Total> start_add(const std::string& node, const std::string& name) {
     return cluster.client_at(node).call<counter::Add, counter::Total>([&](auto request) {
       request.setName(name);
       request.setAmount(1);
@@ -286,7 +286,7 @@ TEST_P(ReplicaInterface, AnExportDuringWritesHoldsTheStateOfOneMoment) {
   constexpr int counters = 40;
   constexpr std::size_t name_bytes = 30'000;
   run.fill("a", counters, name_bytes);
-  std::optional<simulated_call<counter::Total>> call;
+  std::optional<call_result<counter::Total>> call;
   int writes = 0;
   bool writing = true;
   run.cluster.run_every(100us, [&] {

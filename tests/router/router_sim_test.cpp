@@ -194,7 +194,7 @@ TEST(RouterActor, SendsEachOutcomeToItsClient) {
                             [count] { return echo_service("", count); }};
   simulated_client first{cluster.node("a"), "echo", 0, router_key("echo")};
   simulated_client second{cluster.node("a"), "echo", 1, router_key("echo")};
-  std::vector<simulated_call<Echoed>> calls;
+  std::vector<call_result<Echoed>> calls;
   for (std::uint64_t i = 0; i < 10; ++i)
     calls.push_back((i % 2 == 0 ? first : second).call<Charge, Echoed>([i](Charge::Builder charge) {
       charge.setNumber(i);

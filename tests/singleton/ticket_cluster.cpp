@@ -191,14 +191,14 @@ simulated_client& ticket_cluster::client_at(const std::string& node) {
   return *client;
 }
 
-simulated_call<Ticket> ticket_cluster::take_ticket(const std::string& node) {
+call_result<Ticket> ticket_cluster::take_ticket(const std::string& node) {
   const auto request = requests_.size();
   requests_.push_back(client_at(node).call<Take, Ticket>(
       [&](Take::Builder take_ticket) { take_ticket.setRequest(request); }));
   return requests_.back();
 }
 
-simulated_call<Ticket> ticket_cluster::take_ticket_later(const std::string& node,
+call_result<Ticket> ticket_cluster::take_ticket_later(const std::string& node,
                                                          std::chrono::milliseconds after) {
   const auto request = requests_.size();
   requests_.push_back(client_at(node).call<TakeLater, Ticket>([&](TakeLater::Builder take_ticket) {

@@ -88,13 +88,13 @@ class ticket_cluster {
   void request_handover();
   simulated_client& client_at(const std::string& node);
   /// Requests a ticket through `node`. The request's id is the request's index in `requests()`.
-  simulated_call<Ticket> take_ticket(const std::string& node);
-  simulated_call<Ticket> take_ticket_later(const std::string& node,
+  call_result<Ticket> take_ticket(const std::string& node);
+  call_result<Ticket> take_ticket_later(const std::string& node,
                                            std::chrono::milliseconds after);
   /// Sends a request from each node every `interval` until `stop_load()` is called.
   void load(duration interval);
   void stop_load() { loading_ = false; }
-  const std::deque<simulated_call<Ticket>>& requests() const { return requests_; }
+  const std::deque<call_result<Ticket>>& requests() const { return requests_; }
   /// Checks that every request has an outcome that agrees with the recorded executions. Returns a
   /// description of the first violation, or an empty string.
   std::string check_outcomes() const;
@@ -107,7 +107,7 @@ class ticket_cluster {
   singleton_config settings_;
   simulation sim_;
   std::map<std::string, std::unique_ptr<simulated_client>> clients_;
-  std::deque<simulated_call<Ticket>> requests_;
+  std::deque<call_result<Ticket>> requests_;
   bool loading_ = false;
 };
 

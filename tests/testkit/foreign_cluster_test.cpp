@@ -97,7 +97,7 @@ TEST(ForeignCluster, CausesNoLostWritesUnderRandomFaults) {
     recipe.weights[fault_kind::foreign_cluster] = recipe.weights[fault_kind::change_address] = 8;
     if (!options.plan) options.plan = fault_plan{{}, options.fault_duration, recipe};
     simulated_cluster cluster{options, counter_service()};
-    std::vector<simulated_call<Total>> calls;
+    std::vector<call_result<Total>> calls;
     cluster.run_every(50ms, [&] {
       const auto& at = cluster.nodes()[calls.size() % cluster.nodes().size()];
       calls.push_back(cluster.client_at(at).call<Add, Total>(one_visitor));

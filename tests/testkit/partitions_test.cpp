@@ -57,7 +57,7 @@ class adding_load {
           to.setName(name);
           to.setAmount(1);
         })
-        .then([&counts](const simulated_call<Total>& call) {
+        .then([&counts](const call_result<Total>& call) {
           --counts.open;
           if (call.done()) ++counts.done;
           if (call.outcome() == outcome_kind::unknown) ++counts.unknown;

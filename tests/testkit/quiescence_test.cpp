@@ -41,7 +41,7 @@ class QuiescentGroups : public testing::Test {
       if (auto name = std::to_string(i); partition_of(name, partition_count) == partition)
         return name;
   }
-  simulated_call<Total> add(const std::string& at, std::uint32_t partition,
+  call_result<Total> add(const std::string& at, std::uint32_t partition,
                             const submit_options& options = {}) {
     return cluster_.client_at(at).call<Add, Total>(
         [&](Add::Builder add) {
@@ -50,7 +50,7 @@ class QuiescentGroups : public testing::Test {
         },
         options);
   }
-  simulated_call<Total> get(const std::string& at, std::uint32_t partition) {
+  call_result<Total> get(const std::string& at, std::uint32_t partition) {
     return cluster_.client_at(at).call<Get, Total>(
         [&](Get::Builder get) { get.setName(name_in(partition)); });
   }

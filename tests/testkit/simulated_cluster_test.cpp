@@ -79,7 +79,7 @@ TEST(SimulatedClient, ProvidesTheReplyOnceACallIsDone) {
   EXPECT_THROW((void)first.reply(), std::logic_error);
   EXPECT_EQ(client.pending_count(), 1u);
   std::int64_t callback_result = 0;
-  first.then([&](const simulated_call<Total>& call) { callback_result = call.reply().getValue(); });
+  first.then([&](const call_result<Total>& call) { callback_result = call.reply().getValue(); });
   ASSERT_TRUE(cluster.advance_until([&] { return first.completed(); }, 5s));
   EXPECT_TRUE(first.done());
   EXPECT_EQ(first.reply().getValue(), 1);

@@ -26,13 +26,13 @@ inline simulated_client::request_builder command_of(std::vector<std::string> wor
 }
 
 /// Submits a command through the client at `node` without advancing time.
-inline simulated_call<kv::Reply> begin_command(simulated_cluster& cluster, const std::string& node,
+inline call_result<kv::Reply> begin_command(simulated_cluster& cluster, const std::string& node,
                                                const std::vector<std::string>& words) {
   return cluster.client_at(node).call_any<kv::Reply>(command_of(words));
 }
 
 /// Returns the reply as text, or the error message if the call is not done.
-inline std::string reply_of(const simulated_call<kv::Reply>& call) {
+inline std::string reply_of(const call_result<kv::Reply>& call) {
   if (!call.done()) return call.error_message();
   const auto reply = call.reply();
   if (reply.isOk()) return "OK";

@@ -10,6 +10,8 @@
 
 #include <understudy/commit_hook.hpp>
 #include <understudy/config.hpp>
+#include <understudy/entity.hpp>
+#include <understudy/plain_actor.hpp>
 #include <understudy/service.hpp>
 #include <understudy/singleton.hpp>
 
@@ -26,15 +28,6 @@
 
 namespace understudy {
 
-/// A user-defined actor that runs on every node, such as a background job or a client of several
-/// services. The node's supervisor starts the actor after the services and stops the actor first.
-struct app_actor {
-  /// The name of the actor in the supervisor's log messages.
-  std::string name;
-  /// Spawns the actor. If the function throws, the supervisor calls the function again later.
-  std::function<caf::actor(caf::actor_system&, const node_ptr&)> start;
-};
-
 /// The parts of a program. Every node of a cluster runs the same parts.
 struct app {
   /// The name of the program in `--help` and in error messages.
@@ -45,7 +38,7 @@ struct app {
   std::vector<frontend> frontends = {};
   /// The cluster singletons, each configured by a table `[singleton.NAME]`.
   std::vector<singleton> singletons = {};
-  /// The actors that run on every node.
+  /// The actors that run on every node. See `<understudy/plain_actor.hpp>`.
   std::vector<app_actor> actors = {};
   /// The names of additional top-level tables that the configuration file may contain.
   std::vector<std::string> config_tables = {};

@@ -3,7 +3,7 @@
 ///
 /// A `frontend` tells the framework how to start the actor. The actor is usually a CAF broker that
 /// derives from `counted_broker` and accepts connections on a socket from `listen_on()`. The broker
-/// submits requests through a `partitioned_client` (`<understudy/client.hpp>`). `is_loading()` and
+/// submits requests in batches through a `partitioned_client`. `is_loading()` and
 /// `watch_nodes` report the state of the local replicas and of the other nodes, and
 /// `pooled_string` is a buffer for large input.
 ///
@@ -15,6 +15,8 @@
 
 #include <understudy/actor.hpp>
 
+#include "actors/client/partitioned_client.hpp"  // IWYU pragma: export
+#include "actors/client/service_client.hpp"  // IWYU pragma: export
 #include "actors/client/replica_loading.hpp"  // IWYU pragma: export
 #include "actors/node/frontend.hpp"           // IWYU pragma: export
 #include "messages/memory.hpp"                // IWYU pragma: export

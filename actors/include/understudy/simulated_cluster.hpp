@@ -3,13 +3,11 @@
 /// time.
 ///
 /// @code
-///   understudy::simulated_cluster cluster{{.nodes = 3, .seed = understudy::test_seed()},
-///                                         counter_service};
+///   understudy::simulated_cluster cluster{{.nodes = 3, .seed = understudy::test_seed()}, house};
 ///   ASSERT_TRUE(cluster.wait_for_leader());
 ///   cluster.network().isolate({cluster.leader()});
-///   auto add = cluster.client_at("b").call<Add, Total>([](Add::Builder request) { ... });
-///   cluster.advance(5s);
-///   EXPECT_TRUE(add.done());
+///   auto bid = cluster.client_at("b").call<Bid>(understudy::ref<auction>{"lot-0"}, ...);
+///   EXPECT_TRUE(bid.wait().done());
 /// @endcode
 ///
 /// The nodes run the same actors, supervisors and configuration as understudy::main(). Only the
@@ -17,11 +15,13 @@
 /// entire run.
 ///
 /// After every event, the simulator checks the invariants of each store and role, and the
-/// invariants across replicas (see cluster_invariants). A violation throws simulation_failure with
-/// the seed and the last lines of the simulation's event log (the timeline). All durations in this
-/// header are virtual time.
+/// invariants across replicas (see cluster_invariants). The simulator also checks that messages
+/// between leader-follower entities are handled exactly once and in order, and runs a quarter of
+/// all effects twice. A violation throws simulation_failure with the seed and the last lines of the
+/// simulation's event log (the timeline). All durations in this header are virtual time.
 
 #include <understudy/app.hpp>
+#include <understudy/probe.hpp>
 
 #include "actors/testkit/cluster_invariants.hpp"
 #include "actors/testkit/simulated_client.hpp"        // IWYU pragma: export
@@ -87,6 +87,9 @@ struct cluster_options {
   /// The election priorities by node name; the default is 1. The run fails if a node with priority
   /// 0 campaigns or leads.
   std::map<std::string, unsigned> priorities = {};
+  /// Changes the configuration of the nodes, for example to add a service_config for a further
+  /// service. Without such an entry, a further service has one leader-follower partition.
+  std::function<void(cluster_config&)> configure = {};
 };
 
 /// Returns the fault plan of `options`: the explicit plan if set, otherwise the plan generated from
@@ -145,6 +148,19 @@ class simulated_cluster {
   /// @throws std::invalid_argument if the application has no such service or singleton.
   simulated_client& client_for(std::string_view name, std::string_view node,
                                unsigned client_index = 0);
+
+  /// Replaces the effect `of` by a probe on all nodes, from now on. The probe receives every
+  /// attempt, including the deliberate repeats, and accepts each attempt unless probe::on()
+  /// responds.
+  /// @throws std::logic_error if the cluster was not created from an application or a service.
+  template <class T>
+  understudy::probe<T> probe(const ref<T>& of) {
+    static_assert(T::kind_of_receiver == detail::receiver_kind::effect,
+                  "in a cluster, a probe replaces an effect; use read() or watch() for an entity");
+    return understudy::probe<T>{probe_at({typeid(T).name(), of.key()})};
+  }
+  /// Returns the number of dead letters in all services, as seen by the node with the most.
+  std::uint64_t dead_letter_count() const;
 
   /// Returns the virtual time since the start of the run.
   duration now() const { return sim_.now(); }
@@ -206,12 +222,19 @@ class simulated_cluster {
   void run_safety_phase();
   /// Tests liveness: heals all faults, restarts all nodes, and waits for the cluster to converge.
   /// Within `limit`, each partition must have a leader, and at some moment its replicas must agree
-  /// and hold every entry that was ever committed.
+  /// and hold every entry that was ever committed. At some moment, all messages between entities
+  /// must be delivered and all effects finished. Pending timers do not count.
   /// @throws simulation_failure if the cluster does not converge within `limit`.
   void run_liveness_phase(duration limit = std::chrono::seconds{20});
 
  private:
-  simulated_cluster(cluster_options options, const app_factory& factory, const app& first);
+  struct instruments;
+
+  simulated_cluster(cluster_options options, const app_factory& factory, const app& first,
+                    std::shared_ptr<instruments> attached);
+  std::shared_ptr<detail::probe_state> probe_at(const detail::call_address& address);
+  void await_agreement(duration deadline);
+  std::string describe_pending_messages() const;
   std::vector<std::pair<std::string, const inspectable*>> replicas(std::uint32_t partition) const;
   bool violates_zero_priority(const std::string& name, const inspectable& replica) const;
   bool may_lose_disk(const std::string& name) const;
@@ -222,6 +245,7 @@ class simulated_cluster {
   std::string describe_divergence(std::uint32_t partition) const;
   bool is_caught_up(std::uint32_t partition) const;
 
+  std::shared_ptr<instruments> instruments_;  ///< Null if the cluster runs a `node_program`.
   std::string service_;
   /// Maps the name of each service and singleton to the key of the actor that receives its
   /// requests. An empty key stands for the service's replica. The whole map is nullopt if the

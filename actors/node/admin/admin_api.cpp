@@ -3,6 +3,7 @@
 #include <understudy/version.hpp>
 
 #include "actors/active_passive/roles.hpp"
+#include "actors/entity/crash_reporter.hpp"
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
@@ -28,6 +29,7 @@ using std::chrono::milliseconds;
 constexpr std::string_view services_path = "/api/v1/services/";
 constexpr std::string_view singletons_path = "/api/v1/singletons/";
 constexpr std::string_view leaders_path = "/api/v1/leaders/";
+constexpr std::string_view dead_letters_path = "/api/v1/dead-letters/";
 constexpr milliseconds status_timeout{2000};
 
 std::optional<std::uint64_t> parse_uint64(std::string_view text) {
@@ -114,11 +116,19 @@ std::string ready_body(const std::string& full_services) {
   return "{\"status\":\"ready\"" + warning + "}";
 }
 
-/// Returns true for POST /api/v1/services/SERVICE/TYPE, unless the request changes the members.
+/// Returns true for a call, read or watch below /api/v1/services/SERVICE/. These requests are
+/// authorized by their keys.
 bool is_service_request(const http_request& request) {
   const auto& path = request.path;
-  return request.method == "POST" && path.starts_with(services_path) &&
-         path.rfind('/') == path.find('/', services_path.size()) && !path.ends_with("/members");
+  if (!path.starts_with(services_path)) return false;
+  const auto slash = path.find('/', services_path.size());
+  return slash != std::string::npos && path.substr(slash) != "/members";
+}
+
+bool accepts_event_stream(const http_request& request) {
+  const auto accept = request.headers.find("Accept");
+  return accept != request.headers.end() &&
+         accept->second.find("text/event-stream") != std::string::npos;
 }
 
 }  // namespace
@@ -144,13 +154,17 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 
 void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
-  // handle_call() authorizes a service request by its keys. All other routes get the default rule.
-  if (!is_service_request(request))
-    if (const auto refusal = http_access{*node_, request}.check_by_default(request))
-      return reply.send(*refusal);
+  const http_access access{*node_, request};
+  if (is_service_request(request)) return handle_call(std::move(request), access, reply);
+  // A client needs the description before its first call, even if it may access only some keys.
+  const bool is_description = request.method == "GET" && request.path == "/api/v1/services";
+  if (!is_description || access.rights()->role < user_role::read)
+    if (const auto refusal = access.check_by_default(request)) return reply.send(*refusal);
   if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
-  if (request.method == "POST" && request.path.starts_with(services_path))
-    return handle_call(std::move(request), reply);
+  if (is_description) return reply.send({200, describe_services(services_, service_configs_)});
+  if (request.path.starts_with(dead_letters_path))
+    return handle_dead_letters(
+        node_, std::string_view{request.path}.substr(dead_letters_path.size()), request, reply);
   reply.run_on_worker([this, request = std::move(request), reply] {
     return request.method == "GET" ? handle_get(request, reply) : handle_post(request, reply);
   });
@@ -184,6 +198,21 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
 
 void admin_api::handle_post(const http_request& request, const http_reply& reply) const {
   const std::string_view path = request.path;
+  if (path.starts_with(services_path)) {
+    const auto target = path.substr(services_path.size());
+    const std::string name{target.substr(0, target.find('/'))};
+    if (name == target)
+      return reply.send(error_response(
+          404, "the path of a request is " + std::string{services_path} + "SERVICE/TYPE"));
+    if (find_service(name) == nullptr)
+      return reply.send(error_response(404, "there is no service " + name));
+    return handle_members_change(name, request, reply);
+  }
+  if (path == "/api/v1/tasks/resume") {
+    understudy::post(node_->registry->find(entities::crash_reporter_key()),
+                     entities::resume_parked_tasks{});
+    return reply.send({202, "{\"status\":\"accepted\"}"});
+  }
   if (path.starts_with(singletons_path))
     return reply.send(handle_singleton_handover(path.substr(singletons_path.size())));
   if (path.starts_with(leaders_path))
@@ -249,27 +278,49 @@ result<std::optional<std::uint32_t>> admin_api::parse_partition(const std::strin
   return std::optional{static_cast<std::uint32_t>(*selected)};
 }
 
-void admin_api::handle_call(http_request request, const http_reply& reply) const {
-  const auto target = std::string_view{request.path}.substr(services_path.size());
+void admin_api::handle_call(http_request request, const http_access& access,
+                            const http_reply& reply) const {
   const auto reject = [&](int status, const std::string& reason) {
     reply.send(error_response(status, reason));
   };
-  auto slash = target.find('/');
-  if (slash == std::string_view::npos)
-    return reject(404, "the path of a request is " + std::string{services_path} + "SERVICE/TYPE");
-  auto name = std::string{target.substr(0, slash)};
-  auto type_name = target.substr(slash + 1);
-  const auto* target_service = find_service(name);
-  if (target_service == nullptr) return reject(404, "there is no service " + name);
-  if (type_name == "members")
-    return reply.run_on_worker([this, name, request = std::move(request), reply] {
-      handle_members_change(name, request, reply);
-    });
-  const auto* type = target_service->find(type_name);
-  if (type == nullptr || type->is_internal)
-    return reject(404, "service " + name + " has no request " + std::string{type_name});
-  if (const auto error = validate_query(request, {"acknowledge", "reads", "after"}); !error.empty())
-    return reject(400, error);
+  if (access.rights()->role < user_role::read) return reply.send(access.refuse("the role read"));
+  const auto path = std::string_view{request.path}.substr(services_path.size());
+  const std::string name{path.substr(0, path.find('/'))};
+  const auto rest = path.substr(name.size() + 1);
+  const auto* owner = find_service(name);
+  if (owner == nullptr) return reject(404, "there is no service " + name);
+  if (rest.find('/') == std::string_view::npos) {
+    if (std::ranges::count(owner->receivers(), rest, &detail::receiver_info::name) > 0)
+      return reject(
+          404, "the path of an entity is " + std::string{services_path} + "SERVICE/ENTITY/KEY");
+    if (request.method != "POST") return reject(405, "send requests with POST and a JSON body");
+    const auto* type = owner->find(rest);
+    if (type == nullptr || type->is_internal)
+      return reject(404, "service " + name + " has no request " + std::string{rest});
+    if (const auto error = validate_query(request, {"acknowledge", "reads", "after"});
+        !error.empty())
+      return reject(400, error);
+    return execute_call(name, type, std::move(request), access, reply);
+  }
+  const auto target = resolve_entity(*owner, rest, request);
+  if (!target)
+    return reject(target.error().code == errc::not_found ? 404 : 400, target.error().text);
+  const bool is_watch = request.method == "GET" && accepts_event_stream(request);
+  const auto error = is_watch ? validate_query(request, {"key"})
+                              : validate_query(request, {"acknowledge", "reads", "after", "key"});
+  if (!error.empty()) return reject(400, error);
+  if (!is_watch) return execute_call(name, *target, std::move(request), access, reply);
+  if (!access.allows(user_role::read, (*target).key))
+    return reply.send(access.refuse("access to the entity's key"));
+  stream_entity(*node_, name, *target, access, reply);
+}
+
+void admin_api::execute_call(const std::string& name, const call_target& target,
+                             http_request request, const http_access& access,
+                             const http_reply& reply) const {
+  const auto reject = [&](int status, const std::string& reason) {
+    reply.send(error_response(status, reason));
+  };
   auto options = parse_submit_options(request);
   if (!options) return reject(400, options.error().text);
   if (*options != submit_options{} && !is_replicated(name))
@@ -285,10 +336,11 @@ void admin_api::handle_call(http_request request, const http_reply& reply) const
                            ", so another leader may have a newer write; omit this parameter");
   if (settings != nullptr && settings->replication == replication_pattern::leaderless)
     adapt_to_leaderless(*options, settings->reads);
-  const http_access access{*node_, request};
+  if (const auto* entity = std::get_if<entity_target>(&target))
+    options->read_only |= entity->handler == nullptr || entity->handler->is_read_only;
   if (!access.restrict_to_role(*options, is_replicated(name)))
     return reply.send(access.refuse("the role write"));
-  calls_.execute(name, *type, std::move(request.body), *options, access, reply);
+  calls_.execute(name, target, std::move(request.body), *options, access, reply);
 }
 
 void admin_api::handle_members_change(const std::string& name, const http_request& request,

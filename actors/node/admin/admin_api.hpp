@@ -46,8 +46,12 @@ class admin_api {
   void handle_get(const http_request& request, const http_reply& reply) const;
   void handle_post(const http_request& request, const http_reply& reply) const;
   void handle_health(const http_reply& reply) const;
-  /// Handles a request whose path ends with SERVICE/TYPE or SERVICE/members.
-  void handle_call(http_request request, const http_reply& reply) const;
+  /// Handles a request whose path ends with SERVICE/TYPE or SERVICE/ENTITY/KEY[/REQUEST].
+  void handle_call(http_request request, const http_access& access, const http_reply& reply) const;
+  /// Applies the request's options and the client's role, and submits the call to the service
+  /// `name`.
+  void execute_call(const std::string& name, const call_target& target, http_request request,
+                    const http_access& access, const http_reply& reply) const;
   void handle_members_change(const std::string& name, const http_request& request,
                              const http_reply& reply) const;
   /// Starts the handover of a singleton that runs on this node. `target` is the path suffix

@@ -1,11 +1,14 @@
 #include "actors/node/admin/call_batcher.hpp"
 
+#include "actors/client/gateway.hpp"
 #include "actors/node/admin/admin_responses.hpp"
-#include "actors/node/admin/gateway.hpp"
 #include "actors/node/admin/json.hpp"
 #include "runtime/caf/post.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 
 #include <capnp/dynamic.h>
+
+#include "messages/entity.capnp.h"
 
 namespace understudy {
 
@@ -35,13 +38,45 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
     case outcome_kind::done: break;
   }
   capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
+  if (reader.getRoot<capnp::AnyPointer>().isNull())  // Only the read of an entity has no reply.
+    return {404, R"({"error":"the entity does not exist","exists":false})", "application/json",
+            headers_of(outcome)};
   return {.body = to_json(reader.getRoot<capnp::DynamicStruct>(reply)),
           .headers = headers_of(outcome)};
 }
 
-/// Returns the records that the request `body` accesses, or an empty set if the type does not say.
-key_set declared_keys(const service::request_type& type, capnp::MessageBuilder& body) {
-  return type.keys_of ? type.keys_of(body.getRoot<capnp::AnyPointer>().asReader()) : key_set{};
+struct parsed_call {
+  std::uint64_t type;
+  std::shared_ptr<capnp::MessageBuilder> body;
+  capnp::StructSchema reply;
+};
+
+result<parsed_call> parse_call(const service::request_type* type, std::string_view json) {
+  auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
+  if (const auto parsed = request_from_json(json, *type, *body); !parsed) return parsed.error();
+  return parsed_call{type->id, std::move(body), type->reply};
+}
+
+/// An empty body stands for a request whose fields all have their default values.
+result<parsed_call> parse_call(const entity_target& target, std::string_view json) {
+  const auto invoke = capnp::typeId<message::Invoke>();
+  const auto* handler = target.handler;
+  if (handler == nullptr)
+    return parsed_call{invoke, entities::make_invoke(target.entity->name, target.key),
+                       target.entity->state};
+  auto body = entities::make_invoke(target.entity->name, target.key, handler->type());
+  const auto request =
+      body->getRoot<message::Invoke>().getBody().initAs<capnp::DynamicStruct>(handler->request);
+  if (const auto parsed = from_json(json.empty() ? "{}" : json, request); !parsed)
+    return parsed.error();
+  return parsed_call{invoke, std::move(body), handler->reply};
+}
+
+/// Returns the records that a call accesses, or an empty set if the request type does not say.
+key_set declared_keys(const call_target& target, capnp::MessageBuilder& body) {
+  if (const auto* entity = std::get_if<entity_target>(&target)) return {.keys = {entity->key}};
+  const auto& keys_of = std::get<0>(target)->keys_of;
+  return keys_of ? keys_of(body.getRoot<capnp::AnyPointer>().asReader()) : key_set{};
 }
 
 /// Returns the response for a request whose outcome never arrives.
@@ -63,19 +98,18 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       : node_(std::move(node)), service_(std::move(service)) {}
 
   /// Adds a request, or responds with an error if `json` is invalid or `access` is insufficient.
-  void add(const service::request_type& type, std::string_view json, const submit_options& options,
+  void add(const call_target& target, std::string_view json, const submit_options& options,
            const http_access& access, const http_reply& reply) {
-    auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
-    if (const auto parsed = request_from_json(json, type, *body); !parsed)
-      return reply.send(error_response(400, parsed.error().text));
+    auto parsed = std::visit([json](const auto& each) { return parse_call(each, json); }, target);
+    if (!parsed) return reply.send(error_response(400, parsed.error().text));
     const auto rights = access.rights();
     const auto needed = options.read_only ? user_role::read : user_role::write;
-    if (!rights->allows(needed) && !rights->allows(needed, declared_keys(type, *body)))
+    if (!rights->allows(needed) && !rights->allows(needed, declared_keys(target, *parsed->body)))
       return reply.send(access.refuse("access to all keys that the request may touch"));
     reply.set_fallback(node_->timing.request_timeout + event_loop_grace,
                        fallback_response(options));
-    requests_.push_back({type.id, std::move(body), nullptr, options});
-    calls_.push_back({reply, type.reply, {}});
+    requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options});
+    calls_.push_back({reply, parsed->reply, {}});
     if (rights->role < user_role::write) calls_.back().reader = access;
   }
 
@@ -133,24 +167,24 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   std::vector<call> completed_;  ///< The calls whose outcome waits for send_completed().
 };
 
-void call_batcher::execute(const std::string& service_name, const service::request_type& type,
+void call_batcher::execute(const std::string& service_name, const call_target& target,
                            std::string json, const submit_options& options,
                            const http_access& access, const http_reply& reply) {
   if (json.size() > small_message_bytes_max)
-    return reply.run_on_worker([alone = std::make_shared<batch>(node_, service_name), &type,
+    return reply.run_on_worker([alone = std::make_shared<batch>(node_, service_name), target,
                                 json = std::move(json), options, access, reply] {
-      alone->add(type, json, options, access, reply);
+      alone->add(target, json, options, access, reply);
       alone->submit();
     });
   auto& open = open_batches_[service_name];
-  if (const auto joined = open.lock()) return joined->add(type, json, options, access, reply);
+  if (const auto joined = open.lock()) return joined->add(target, json, options, access, reply);
   const auto started = std::make_shared<batch>(node_, service_name);
   open = started;
   reply.run_on_socket_thread([&open, started] {
     open.reset();
     started->submit();
   });
-  started->add(type, json, options, access, reply);
+  started->add(target, json, options, access, reply);
 }
 
 }  // namespace understudy

@@ -10,6 +10,7 @@
 #include <understudy/options.hpp>
 #include <understudy/service.hpp>
 
+#include "actors/node/admin/entity_api.hpp"
 #include "actors/node/admin/http_access.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
@@ -17,17 +18,22 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <variant>
 
 namespace understudy {
+
+/// The receiver of an HTTP call: a record-level handler, or an entity. The request types must
+/// outlive the HTTP server.
+using call_target = std::variant<const service::request_type*, entity_target>;
 
 class call_batcher {
  public:
   explicit call_batcher(node_ptr node) : node_(std::move(node)) {}
 
   /// Executes the request `json` and responds through `reply`. Call only on the socket thread.
-  /// `type` must outlive the HTTP server. The request is refused unless `access` covers the keys
+  /// The request is refused unless `access` covers the keys
   /// that the request declares. For a client that may not write, `options.read_only` must be set.
-  void execute(const std::string& service_name, const service::request_type& type, std::string json,
+  void execute(const std::string& service_name, const call_target& target, std::string json,
                const submit_options& options, const http_access& access, const http_reply& reply);
 
  private:

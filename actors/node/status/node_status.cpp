@@ -2,6 +2,7 @@
 
 #include "actors/node/admin/admin_api.hpp"
 #include "actors/node/admin/json.hpp"
+#include "actors/node/entity_setup.hpp"
 #include "actors/node/status/partition_status.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 
@@ -108,6 +109,7 @@ std::string node_status_json(const node_context& node, const node_view& view,
   }
   fill_services(status, view, services, node.name, per_partition);
   if (node.certificates) fill_certificate(status.initCertificate(), node);
+  add_entity_status(node, status);
   if (extension) extension(node, status);
   return to_json(status.asReader());
 }

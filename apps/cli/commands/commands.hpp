@@ -26,7 +26,9 @@ inline int print_response(const http_response& response) {
 struct call_options {
   std::string node;     ///< The node to contact. Empty selects the first reachable node.
   std::string service;  ///< May be empty if the program has only one service.
-  std::string type;
+  std::string entity;   ///< The entity type. Empty for a record-level request.
+  std::string key;
+  std::string type;  ///< Empty to read an entity.
   std::string json;
   /// The policy for when a write is acknowledged to the client. Empty selects the service's
   /// configured policy.
@@ -34,6 +36,14 @@ struct call_options {
   /// The consistency of a read, as text for parse_read_policy(). Empty selects the service's
   /// configured policy.
   std::string reads;
+};
+
+struct dead_letters_options {
+  std::string action = "list";  ///< One of list, replay, discard and resume.
+  std::string service;          ///< Empty selects all services with entities.
+  std::vector<std::string> ids;
+  bool all = false;
+  bool json = false;
 };
 
 struct status_options {
@@ -102,7 +112,14 @@ int run_members_command(const cluster_config& config, const members_options& opt
 /// leader.
 int transfer_leadership(const cluster_config& config, lead_options options);
 
-/// Sends one JSON request to a service and prints the reply.
-int call_service(const app& application, const cluster_config& config, const call_options& options);
+/// Sends one JSON request to a service or an entity, or reads an entity, and prints the reply.
+/// `words` are the positional arguments of `call`.
+int call_service(const app& application, const cluster_config& config, call_options options,
+                 std::vector<std::string> words);
+
+/// Lists, replays or discards dead letters, or resumes the parked periodic tasks. Returns
+/// exit_failed if any of these steps has failed.
+int run_dead_letters_command(const app& application, const cluster_config& config,
+                             const dead_letters_options& options);
 
 }  // namespace understudy

@@ -2,8 +2,10 @@
 
 #include "actors/node/admin/json.hpp"
 #include "actors/replica/partition_files.hpp"
+#include "messages/text.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/live/live_disk.hpp"
+#include "runtime/net/http/entity_path.hpp"
 
 #include <capnp/dynamic.h>
 #include <capnp/serialize.h>
@@ -11,6 +13,8 @@
 #include <kj/exception.h>
 
 #include <algorithm>
+
+#include "messages/entity.capnp.h"
 
 namespace understudy {
 
@@ -23,9 +27,9 @@ status load_journal(loss_list& list, const service& definition, live_disk& disk,
       disk, directory,
       {[&](loss lost) {
          const auto key = lost.key;
-         const auto* type = definition.find(lost.type);
-         found.emplace(key,
-                       listed_loss{disk.directory() + "/" + directory, std::move(lost), {}, type});
+         found.emplace(
+             key,
+             listed_loss{disk.directory() + "/" + directory, std::move(lost), {}, &definition});
        },
        [&](const loss_update& mark) {
          auto it = found.find(mark.key);
@@ -49,6 +53,19 @@ status load_journal(loss_list& list, const service& definition, live_disk& disk,
   if (!conflicts->empty())
     list.write_conflicts.push_back({definition.name(), std::move(*conflicts)});
   return done{};
+}
+
+lost_request decode_entity_call(const service& owner, message::Invoke::Reader call) {
+  const std::string name = call.getEntity();
+  const auto entity = std::ranges::find(owner.receivers(), name, &detail::receiver_info::name);
+  const auto* handler = entity == owner.receivers().end() ? nullptr : entity->find(call.getType());
+  if (handler == nullptr) return {fmt::format("@{:#x}", call.getType())};
+  lost_request decoded{handler->name(),
+                       to_json(call.getBody().getAs<capnp::DynamicStruct>(handler->request))};
+  if (handler->is_public)
+    decoded.replay = make_entity_request(owner.name(), name, std::string{text_of(call.getKey())},
+                                         decoded.name, decoded.json);
+  return decoded;
 }
 
 }  // namespace
@@ -83,14 +100,26 @@ status load_losses(loss_list& list, const app& application, const std::string& d
   return done{};
 }
 
-std::string request_json(const listed_loss& entry) {
-  if (entry.type == nullptr || entry.record.body.empty()) return {};
+lost_request decode_request(const listed_loss& entry) {
+  const auto& lost = entry.record;
+  if (lost.type == capnp::typeId<message::OutboxRequest>()) return {"messages or timers"};
+  const auto* type = entry.owner->find(lost.type);
+  lost_request decoded{type != nullptr  ? type->request.getShortDisplayName().cStr()
+                       : lost.type == 0 ? "-"
+                                        : fmt::format("@{:#x}", lost.type)};
+  if (lost.body.empty()) return decoded;
   try {
-    capnp::FlatArrayMessageReader body{as_words(entry.record.body)};
-    return to_json(body.getRoot<capnp::DynamicStruct>(entry.type->request));
-  } catch (const kj::Exception&) {
-    return {};
+    capnp::FlatArrayMessageReader body{as_words(lost.body)};
+    if (lost.type == capnp::typeId<message::Invoke>())
+      return decode_entity_call(*entry.owner, body.getRoot<message::Invoke>());
+    if (type == nullptr) return decoded;
+    decoded.json = to_json(body.getRoot<capnp::DynamicStruct>(type->request));
+    if (!type->is_internal)
+      decoded.replay = {"POST", "/api/v1/services/" + lost.service + "/" + decoded.name,
+                        decoded.json};
+  } catch (const kj::Exception&) {  // The body does not match the schema.
   }
+  return decoded;
 }
 
 }  // namespace understudy

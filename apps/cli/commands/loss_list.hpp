@@ -5,10 +5,12 @@
 
 #include <understudy/app.hpp>
 
+#include "runtime/net/http/message.hpp"
 #include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,9 +20,8 @@ struct listed_loss {
   std::string directory;  ///< The directory of the journal that records this lost write.
   loss record;
   loss_state state = loss_state::LOST;
-  /// The type of the lost request. Null if the program lacks the request type or the loss journal
-  /// did not store the request.
-  const service::request_type* type = nullptr;
+  /// The service of the lost request.
+  const service* owner = nullptr;
   /// The keys of `record`, formatted by record_kinds::display_key().
   std::vector<std::string> display_keys = {};
 
@@ -50,8 +51,13 @@ status load_losses(loss_list& list, const app& application, const std::string& d
 /// Formats the first four keys that the lost write modified, for text output.
 std::string format_keys(const listed_loss& entry);
 
-/// Returns the lost request as JSON, for display or replay. Returns an empty string if the program
-/// cannot decode the request.
-std::string request_json(const listed_loss& entry);
+/// A lost request in the form in which a client would send it.
+struct lost_request {
+  std::string name;       ///< For example "Add". "-" if the journal did not store the request.
+  std::string json = {};  ///< Empty if the program cannot decode the request.
+  /// The request that replays the write. Absent if only the program itself can send the request.
+  std::optional<http_request> replay = {};
+};
+lost_request decode_request(const listed_loss& entry);
 
 }  // namespace understudy

@@ -19,24 +19,19 @@ std::string format_time(std::int64_t wall_ms) {
   return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(seconds));
 }
 
-std::string request_name(const listed_loss& entry) {
-  if (entry.type != nullptr) return entry.type->request.getShortDisplayName().cStr();
-  return entry.record.type == 0 ? "-" : fmt::format("@{:#x}", entry.record.type);
-}
-
 std::string json_of(const listed_loss& entry) {
   capnp::MallocMessageBuilder arena;
   auto encoded = arena.initRoot<message::Loss>();
   fill(encoded, entry.record);
   encoded.disownBody();
-  const auto body = request_json(entry);
+  const auto body = decode_request(entry).json;
   std::string keys;
   for (const auto& key : entry.display_keys)
     keys.append(keys.empty() ? "" : ",").append(to_json(key));
   return fmt::format(
       "{{\"state\":{},\"copy\":{},\"request\":{{\"type\":{},\"body\":{}}},\"keys\":[{}],\"loss\":{}"
       "}}",
-      to_json(to_string(entry.state)), entry.is_copy(), to_json(request_name(entry)),
+      to_json(to_string(entry.state)), entry.is_copy(), to_json(decode_request(entry).name),
       body.empty() ? "null" : body, keys,
       to_json(capnp::DynamicStruct::Reader{encoded.asReader()}));
 }
@@ -83,7 +78,7 @@ void print_table(const loss_list& list) {
                format_time(lost.lost_at_ms), group_name(lost.service, lost.partition),
                to_string(lost.kind), to_string(entry.state), lost.key.epoch.value,
                lost.key.index.value, lost.origin_node, lost.node, entry.is_copy() ? " (copy)" : "",
-               request_name(entry), format_keys(entry), lost.reason);
+               decode_request(entry).name, format_keys(entry), lost.reason);
     if (is_lost(entry.state))
       ++(lost.kind == loss_kind::ACKNOWLEDGED ? acknowledged : unacknowledged);
     if (entry.state == loss_state::UNCERTAIN && lost.kind == loss_kind::ACKNOWLEDGED) ++uncertain;

@@ -140,13 +140,13 @@ replay_outcome outcome_of(const http_response& response) {
 /// for an unconditional write.
 replay_outcome submit(const listed_loss& entry, std::uint64_t if_match,
                       const cluster_config& config) {
-  const auto body = request_json(entry);
-  if (body.empty()) return {loss_state::REPLAY_REJECTED, "this program has no such request"};
-  if (entry.type->is_internal)
+  const auto decoded = decode_request(entry);
+  if (decoded.json.empty())
+    return {loss_state::REPLAY_REJECTED, "this program has no such request"};
+  if (!decoded.replay)
     return {loss_state::REPLAY_REJECTED,
             "the request is internal: only the program's own actors can send it"};
-  const std::string type = entry.type->request.getShortDisplayName().cStr();
-  http_request request{"POST", "/api/v1/services/" + entry.record.service + "/" + type, body};
+  auto request = *decoded.replay;
   // If the replay records are lost or rolled back, the idempotency key still lets the group detect
   // a recent duplicate.
   request.headers["Idempotency-Key"] =

@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <map>
 #include <set>
 
 namespace understudy {
@@ -168,6 +169,30 @@ void print_losses(cluster_status::Reader cluster) {
             status.getLostWritesUnacknowledged());
 }
 
+/// Prints the background work of each service as the node with the oldest message sees it, and
+/// every obstacle that any node reports.
+void print_outboxes(cluster_status::Reader cluster) {
+  std::map<std::string, message::NodeStatus::Outbox::Reader> worst;
+  std::set<std::string> obstacles;
+  for (auto node : cluster.getNodes()) {
+    for (auto outbox : node.getStatus().getOutboxes()) {
+      auto& shown = worst.try_emplace(outbox.getService(), outbox).first->second;
+      if (outbox.getOldestMillis() > shown.getOldestMillis()) shown = outbox;
+      if (outbox.hasBlocked())
+        obstacles.insert(fmt::format("messages of {} are waiting: {}", outbox.getService().cStr(),
+                                     outbox.getBlocked().cStr()));
+    }
+    for (auto parked : node.getStatus().getParkedTasks())
+      obstacles.insert(fmt::format(
+          "{} is parked after two crashes; fix it, then run dead-letters resume", parked.cStr()));
+  }
+  for (const auto& [name, outbox] : worst)
+    fmt::print("{}: {} messages in the outbox (oldest {} ms), {} timers, {} dead letters\n", name,
+               outbox.getMessages(), outbox.getOldestMillis(), outbox.getTimers(),
+               outbox.getDeadLetters());
+  for (const auto& each : obstacles) fmt::print("{}\n", each);
+}
+
 /// Prints the foreign nodes: nodes of another cluster that use the name or address of a node of
 /// this cluster.
 void print_foreign_nodes(cluster_status::Reader cluster) {
@@ -236,6 +261,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   print_certificate_warnings(cluster);
   print_addresses(cluster);
   print_losses(cluster);
+  print_outboxes(cluster);
   print_backends(cluster);
 }
 

@@ -1,6 +1,8 @@
 #pragma once
-/// The API for defining a service: handlers for typed requests that read and write typed records.
-/// The configuration file, not the service, selects replication and failover.
+/// The API for defining a service. Most services consist of entities (see `<understudy/entity.hpp>`
+/// and service::add()). This header also has the record-level API underneath: handlers for typed
+/// requests that read and write typed records. The configuration file, not the service, selects
+/// replication and failover.
 ///
 /// @code
 ///   understudy::service s{"counter"};
@@ -30,6 +32,7 @@
 
 #include <understudy/record.hpp>
 
+#include "runtime/entity/receiver_info.hpp"
 #include "runtime/service/handler_traits.hpp"
 #include "runtime/service/key.hpp"      // IWYU pragma: export
 #include "runtime/service/key_set.hpp"  // IWYU pragma: export
@@ -88,6 +91,21 @@ class service {
   /// Returns the name of the service.
   const std::string& name() const { return name_; }
 
+  /// Registers the entity class or effect class `T`. Requires `<understudy/entity.hpp>`.
+  /// @param name the name in HTTP paths and stored keys, which must never change. Allowed are
+  ///   lowercase letters, digits, '-' and '_'.
+  /// @param args for an effect, the constructor arguments. Each attempt constructs a new object
+  ///   from copies of the arguments.
+  template <class T, class... Args>
+  service& add(std::string name, Args... args);
+  /// Sets how many bytes of messages one partition may hold for one receiving partition or effect.
+  /// Beyond the limit, requests that send to that destination are rejected as overloaded. The
+  /// default is 64 MiB.
+  service& outbox_limit(std::size_t bytes) {
+    outbox_bytes_max_ = bytes;
+    return *this;
+  }
+
   /// Registers the handler for requests of type `Request` that access exactly one record. A service
   /// has at most one handler per request type.
   /// @param key_of a function `key_of(Request::Reader)` that returns the record's key as Text, Data
@@ -131,7 +149,7 @@ class service {
       has_captures_ |= detail::has_captures<Handler>;
       using first = typename shape::first;
       if constexpr (std::is_same_v<first, typename Request::Reader>)
-        add<Request, Reply>(
+        add_request<Request, Reply>(
             [handler](record_view&, auto request, auto reply) { handler(request, reply); });
       else if constexpr (detail::check_records_handler<Handler, Request, Reply>())
         on_view<Request, Reply, first>([handler](record_view& view, auto request, auto reply) {
@@ -149,7 +167,7 @@ class service {
   template <class Request, class Reply, class Run>
   service& on_raw(Run run) {
     has_captures_ |= detail::has_captures<Run>;
-    return add<Request, Reply>(run);
+    return add_request<Request, Reply>(run);
   }
 
   /// Gives the records of type `T` their own key namespace, so that records of different types can
@@ -344,10 +362,17 @@ class service {
   /// A program with an invalid service does not start.
   /// @returns a description of the first problem, or an empty string if the service is valid.
   std::string validate() const;
+  /// @internal Returns the entity types and effects, in the order of registration.
+  const std::vector<detail::receiver_info>& receivers() const { return receivers_; }
+  /// @internal Returns the limit that outbox_limit() has set.
+  std::size_t outbox_bytes_max() const { return outbox_bytes_max_; }
   /// Returns true if any handler captures variables and so may hold state outside the records.
   bool has_captures() const { return has_captures_; }
 
  private:
+  friend struct detail::service_access;
+
+  service& add_receiver(detail::receiver_info receiver);
   static std::string key_text(capnp::Text::Reader text) { return {text.begin(), text.size()}; }
   static std::string key_text(capnp::Data::Reader data) {
     return {reinterpret_cast<const char*>(data.begin()), data.size()};
@@ -360,14 +385,14 @@ class service {
   service& on_view(Run run) {
     using type = typename Records::type;
     kinds_->mark_used(capnp::Schema::from<type>());
-    return add<Request, Reply>([run, kinds = kinds_](record_view& view, auto request, auto reply) {
+    return add_request<Request, Reply>([run, kinds = kinds_](record_view& view, auto request, auto reply) {
       kinds->with_view(view, capnp::typeId<type>(),
                        [&](record_view& kind_records) { run(kind_records, request, reply); });
     });
   }
 
   template <class Request, class Reply, class Run>
-  service& add(Run run) {
+  service& add_request(Run run) {
     requests_.push_back(
         {capnp::typeId<Request>(), capnp::Schema::from<Request>(), capnp::Schema::from<Reply>(),
          [run](record_view& view, capnp::AnyPointer::Reader request, capnp::MessageBuilder& reply) {
@@ -381,11 +406,24 @@ class service {
   std::string name_;
   std::vector<request_type> requests_;
   std::vector<periodic_task> periodic_tasks_;
+  std::vector<detail::receiver_info> receivers_;
+  std::size_t outbox_bytes_max_ = 64u << 20;
   partition_key_function partition_key_ = nullptr;
   bool has_captures_ = false;
   /// The service's record types with their key prefixes and merge functions. Shared with the
   /// handlers, which may outlive the service object.
   std::shared_ptr<record_kinds> kinds_ = std::make_shared<record_kinds>();
+};
+
+/// @internal Lets the framework extend a node's copy of a service with built-in requests, and wrap
+///   the service's handlers.
+struct detail::service_access {
+  /// @internal Returns the request types of `target`.
+  static auto& requests(service& target) { return target.requests_; }
+  /// @internal Returns the periodic tasks of `target`.
+  static auto& periodic_tasks(service& target) { return target.periodic_tasks_; }
+  /// @internal Returns the entity types and effects of `target`.
+  static auto& receivers(service& target) { return target.receivers_; }
 };
 
 /// The information that a client needs to route the requests of a service to partitions.

@@ -170,8 +170,8 @@ class http_connection_table {
  public:
   /// The phases of a connection. At a limit, `reading` connections are closed before `responding`
   /// connections. An idle connection counts as `reading`, or as `unauthenticated` if the client
-  /// must still log in.
-  enum phase { unauthenticated, reading, responding, waiting, closed };
+  /// must still log in. `streaming` connections have a limit of their own.
+  enum phase { unauthenticated, reading, responding, waiting, streaming, closed };
   struct entry {
     kj::Own<kj::PromiseFulfiller<void>> closer;  ///< Closes the connection when fulfilled.
     phase state = reading;
@@ -180,8 +180,10 @@ class http_connection_table {
   using handle = std::list<entry>::iterator;
 
   http_connection_table() {
-    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0)
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
       connections_max_ = std::min<std::size_t>(connections_max_, files.rlim_cur / 4);
+      streams_max_ = std::min<std::size_t>(streams_max_, files.rlim_cur / 4);
+    }
   }
 
   handle add(kj::Own<kj::PromiseFulfiller<void>> closer, phase state) {
@@ -200,10 +202,11 @@ class http_connection_table {
     move(connection, state, bytes);
     if (size() > connections_max_ && count(unauthenticated) > connections_max_ / 4)
       close(entries_[unauthenticated].begin());
-    for (const auto candidates : {reading, unauthenticated, responding})
+    for (const auto candidates : {reading, unauthenticated, responding, streaming})
       for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
-        const bool too_many = size() > connections_max_;
-        if (!too_many && bytes_[reading] + bytes_[responding] + bytes_[waiting] <= bytes_max)
+        const bool too_many = candidates != streaming && size() > connections_max_;
+        if (!too_many &&
+            bytes_[reading] + bytes_[responding] + bytes_[waiting] + bytes_[streaming] <= bytes_max)
           return;
         const auto oldest = at++;
         if (oldest != connection && (too_many || oldest->bytes > 0)) close(oldest);
@@ -224,8 +227,10 @@ class http_connection_table {
            bytes_[waiting] + request.body.size() < bytes_max / 2;
   }
 
+  bool admits_stream() const { return count(streaming) < streams_max_; }
+
   std::size_t count(phase state) const { return entries_[state].size(); }
-  /// Returns the number of open connections.
+  /// Returns the number of open connections, without the streams.
   std::size_t size() const {
     return count(unauthenticated) + count(reading) + count(responding) + count(waiting);
   }
@@ -248,8 +253,9 @@ class http_connection_table {
   }
 
   std::size_t connections_max_ = 1024;
-  std::array<std::list<entry>, 5> entries_;  ///< By phase, the least recently active first.
-  std::array<std::size_t, 5> bytes_{};       ///< By phase.
+  std::size_t streams_max_ = 10'000;
+  std::array<std::list<entry>, 6> entries_;  ///< By phase, the least recently active first.
+  std::array<std::size_t, 6> bytes_{};       ///< By phase.
 };
 
 /// Returns true for the paths that are served under any host name. These paths reveal nothing that
@@ -470,6 +476,9 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   kj::Promise<void> send_stream(const http_response& head, Response& out) {
     if (channel_.filter().is_http_1_0())
       return channel_.fail(http_error(505, "a streamed response requires HTTP/1.1"));
+    if (!table_.admits_stream())
+      return channel_.fail(http_error(503, "too many streams are open at this node"));
+    table_.update(entry_, table_.streaming, 0);
     channel_.end_after_request();
     auto body = send_head(head, out, nullptr);
     if (is_head_) return kj::READY_NOW;
@@ -496,7 +505,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     if (state == phase::streaming && chunks.size() >= http_reply::stream_buffer_bytes &&
         exchange_->on_stream_state)
       exchange_->on_stream_state(http_stream_state::open);
-    table_.update(entry_, table_.responding, chunks.size());
+    table_.update(entry_, table_.streaming, chunks.size());
     return send_data(body, std::move(chunks)).then(kj::mv(send_more));
   }
 
@@ -552,7 +561,9 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
       table_.close_reading(table_.size());
       settings_.mailbox->run_posted();
       timer_.afterDelay(kj::MILLISECONDS).wait(io_.waitScope);
-    } while (table_.count(table_.waiting) + table_.count(table_.responding) > 0 &&
+    } while (table_.count(table_.waiting) + table_.count(table_.responding) +
+                     table_.count(table_.streaming) >
+                 0 &&
              timer_.now() < deadline);
   }
 

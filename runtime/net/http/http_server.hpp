@@ -10,6 +10,8 @@
 ///   and at most 128 MiB of bodies. Beyond a limit, the server closes the least recently active
 ///   connection. Connections that are sending a response are closed last, and connections that wait
 ///   for a handler are never closed.
+/// - Streamed responses do not count as connections. The server keeps at most 10,000 of them, or a
+///   quarter of the limit on open files. Further streams get status 503.
 /// - While half of either limit is used by requests that wait for a handler, further POST requests
 ///   get status 503.
 ///

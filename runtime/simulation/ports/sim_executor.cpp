@@ -53,6 +53,18 @@ void executor_port::try_run_inline(understudy::lane target_lane, std::function<v
   post(receiver, std::move(callback));
 }
 
+void executor_port::run_blocking(std::function<void()> work, caf::actor receiver, task callback) {
+  if (!incarnation_->alive) return;
+  const auto delay = [this] { return random_.between(duration{microseconds{500}}, duration{microseconds{20'000}}); };
+  const auto schedule = [&](duration after, task step) {
+    incarnation_->sim->schedule_timer(*incarnation_, after, receiver, std::move(step));
+  };
+  auto elapsed = delay();
+  schedule(elapsed, task{work});
+  if (random_.bernoulli(0.25)) schedule(elapsed += delay(), task{work});
+  schedule(elapsed + delay(), std::move(callback));
+}
+
 void executor_port::start_job(std::size_t lane_index) {
   auto length = random_.between(service_times[lane_index].min, service_times[lane_index].max);
   if (random_.bernoulli(slow_probability)) length *= slow_factor;

@@ -30,6 +30,8 @@ class executor_port final : public understudy::executor {
   /// idle and the disk does not hang. Otherwise queues the job, as run() does.
   void try_run_inline(understudy::lane target_lane, std::function<void()> job, caf::actor receiver,
                       task callback) override;
+  /// Runs `job` after a random delay, and a second time with probability 0.25.
+  void run_blocking(std::function<void()> job, caf::actor receiver, task callback) override;
 
   // Executes and completes the oldest disk job in the job queue `lane_index`. If the disk hangs,
   // suspends the queue until resume_parked() instead.

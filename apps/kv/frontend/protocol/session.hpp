@@ -2,7 +2,6 @@
 /// The state that a Redis client has built up on one connection: settings, names, the transaction
 /// since MULTI, and the newest data version that the client has seen (for session consistency).
 
-#include <understudy/client.hpp>
 #include <understudy/frontend.hpp>
 #include <understudy/options.hpp>
 

@@ -48,7 +48,7 @@ class simulated_transport final : public client_transport {
             std::function<void(const node_reply&)> callback) override;
 
  private:
-  using call = simulated_call<capnp::AnyPointer>;
+  using call = call_result<capnp::AnyPointer>;
   using reply_callback = std::function<void(const node_reply&)>;
 
   /// Handles the arrival of `request` at `node`.

@@ -1,6 +1,6 @@
 #pragma once
-/// The actor that submits requests to one service on behalf of the HTTP threads, which are not
-/// actors.
+/// The actor that submits requests to one service on behalf of the node's HTTP threads and of the
+/// actors that use a gateway_client.
 ///
 /// Each node runs one gateway per service, registered under gateway_key(). Any thread may send
 /// execute_batch to the gateway. The gateway submits the requests through a partitioned_client,
@@ -9,7 +9,7 @@
 /// unknown. On a graceful shutdown, the gateway rejects new requests, and waits up to one second
 /// for the outcomes of the submitted requests.
 
-#include <understudy/client.hpp>
+#include "actors/client/partitioned_client.hpp"
 #include <understudy/service.hpp>
 
 #include <caf/fwd.hpp>
@@ -21,18 +21,6 @@
 #include <vector>
 
 namespace understudy {
-
-/// A copy of understudy::outcome that owns the reply bytes.
-struct call_outcome {
-  outcome_kind kind = outcome_kind::unknown;
-  message::Reason reason = message::Reason::NONE;
-  std::string text;
-  std::string reply;  ///< The reply in Cap'n Proto stream format, if `kind` is `done`.
-  log_index index;    ///< See understudy::outcome::index.
-  std::optional<duration> age;
-  std::string session_token = {};
-  std::uint64_t etag = 0;
-};
 
 struct execute_request {
   std::uint64_t type = 0;
@@ -51,7 +39,7 @@ struct execute_batch {
 
 actor_key gateway_key(const std::string& service);
 
-/// Spawns the actor that submits the HTTP threads' requests to `service`. The parameters `target`
+/// Spawns the actor that submits the node's requests to `service`. The parameters `target`
 /// and `final_rejections` set the fields of the same names in service_client::options.
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
                          actor_key target = {}, bool final_rejections = false,

@@ -1,4 +1,4 @@
-#include "actors/node/admin/gateway.hpp"
+#include "actors/client/gateway.hpp"
 
 #include <understudy/actor.hpp>
 
@@ -76,12 +76,7 @@ class gateway final : public node_actor {
   void execute(const execute_batch& batch) {
     if (is_stopping()) {
       for (const auto& request : batch.requests)
-        request.callback({outcome_kind::rejected,
-                          message::Reason::STOPPING,
-                          "the node is shutting down",
-                          {},
-                          {},
-                          {}});
+        request.callback({outcome_kind::rejected, message::Reason::STOPPING, "the node is shutting down"});
       return;
     }
     std::vector<const execute_request*> group;
@@ -125,14 +120,7 @@ class gateway final : public node_actor {
   }
 
   void on_outcome(request_sequence sequence, const outcome& o) {
-    call_outcome owned{o.kind,
-                       o.reason,
-                       o.text,
-                       std::string{o.reply},
-                       o.index,
-                       o.age,
-                       std::string{o.session_token},
-                       o.etag};
+    auto owned = call_outcome::copy_of(o);
     if (const auto handler = handlers_.extract(sequence)) return handler.mapped()(std::move(owned));
     early_outcomes_.emplace_back(sequence, std::move(owned));
   }

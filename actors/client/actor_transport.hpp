@@ -1,0 +1,50 @@
+#pragma once
+/// Carries the calls and watches of an understudy::caller that lives inside an actor. Calls to
+/// entities, services and singletons go to the node's gateways, calls to plain actors go to the
+/// node's actor gateway, and watches go to the node's watch hub. Callbacks run in the host's
+/// context.
+
+#include "runtime/entity/call_transport.hpp"
+
+#include <memory>
+#include <vector>
+
+namespace understudy {
+
+class gateway_client;
+class node_actor;
+
+/// Asks the node's actor gateway to send a request to the plain actor `actor` on the node `node`.
+struct call_actor {
+  std::string node;
+  std::string actor;
+  std::uint64_t type = 0;
+  std::shared_ptr<capnp::MessageBuilder> body;
+  std::function<void(call_outcome)> callback;  ///< Runs in the actor gateway's context.
+};
+
+inline actor_key actor_gateway_key() {
+  return actor_key_of("actor gateway");
+}
+
+class actor_transport final : public detail::call_transport {
+ public:
+  /// `host` must own this object, and must run tasks. `waiter` implements call_result::wait().
+  explicit actor_transport(node_actor& host, std::function<void(detail::call_state&)> waiter = {});
+  /// Ends the watches.
+  ~actor_transport() override;
+
+  std::shared_ptr<detail::call_state> start_call(detail::call_request request) override;
+  void start_watch(std::shared_ptr<detail::watch_state> watch) override;
+
+ private:
+  void route(detail::call_request request, std::function<void(call_outcome)> callback);
+
+  node_actor& host_;
+  std::function<void(detail::call_state&)> waiter_;
+  std::unique_ptr<gateway_client> gateways_;
+  /// The subscriptions hold weak references, and close when this object is destroyed.
+  std::shared_ptr<const bool> lifetime_ = std::make_shared<bool>();
+};
+
+}  // namespace understudy

@@ -1,0 +1,63 @@
+#include "actors/client/gateway_client.hpp"
+
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+class outcome_forwarder {
+ public:
+  outcome_forwarder(caf::actor_addr host, outcome_handler handler)
+      : host_(std::move(host)), handler_(std::move(handler)) {}
+  outcome_forwarder(const outcome_forwarder&) = delete;
+  ~outcome_forwarder() {
+    forward({outcome_kind::unknown, message::Reason::STOPPING,
+             "the node stopped serving before the request had an outcome"});
+  }
+
+  void forward(call_outcome result) {
+    if (!handler_) return;
+    post(caf::actor_cast<caf::actor>(host_),
+         task{[handler = std::exchange(handler_, nullptr), owned = std::move(result)]() mutable {
+           handler(std::move(owned));
+         }});
+  }
+
+ private:
+  caf::actor_addr host_;  ///< A weak reference, so that a pending request keeps no actor alive.
+  outcome_handler handler_;
+};
+
+}  // namespace
+
+outcome_handler deliver_in(node_actor& host, outcome_handler handler) {
+  return [forwarder = std::make_shared<outcome_forwarder>(host.address(), std::move(handler))](
+             call_outcome result) { forwarder->forward(std::move(result)); };
+}
+
+void gateway_client::submit(const std::string& name, execute_request request) {
+  auto& waiting = queues_[name];
+  if (waiting.requests.empty()) {
+    waiting.deadline = host_.now() + host_.node().timing.request_timeout;
+    host_.defer([this, name] { flush(name); });
+  }
+  waiting.requests.push_back(std::move(request));
+}
+
+void gateway_client::flush(const std::string& name) {
+  const auto receiver = host_.node().registry->find(gateway_key(name));
+  if (!receiver && host_.now() < queues_.at(name).deadline)
+    return host_.after(std::chrono::milliseconds{10}, [this, name] { flush(name); });
+  auto requests = std::move(queues_.extract(name).mapped().requests);
+  for (auto& each : requests)
+    if (receiver)
+      each.callback = deliver_in(host_, std::move(each.callback));
+    else
+      each.callback(
+          {outcome_kind::rejected, message::Reason::UNREACHABLE,
+           "no service or singleton named " + name + " is running on " + host_.node().name});
+  if (receiver) post(receiver, execute_batch{std::move(requests)});
+}
+
+}  // namespace understudy

@@ -1,0 +1,46 @@
+#pragma once
+/// Lets an actor submit requests to any service or singleton through the gateways of the actor's
+/// node. The host actor needs no frame handlers for this client, and must only run tasks.
+///
+/// The requests of one step of the host travel to a gateway together, and so share batches. Each
+/// request gets exactly one outcome, in the host's context, unless the host terminates first.
+
+#include <understudy/actor.hpp>
+
+#include "actors/client/gateway.hpp"
+
+#include <map>
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+using outcome_handler = std::function<void(call_outcome)>;
+
+/// Returns a function that any thread can call to run `handler` in the actor `host`. If the last
+/// copy of the function is destroyed without a call, `handler` receives the outcome unknown.
+outcome_handler deliver_in(node_actor& host, outcome_handler handler);
+
+class gateway_client {
+ public:
+  /// `host` must own this object.
+  explicit gateway_client(node_actor& host) : host_(host) {}
+
+  /// Submits `request` to the service or singleton `name`. Consecutive requests with equal options
+  /// execute in order if they address one partition. Waits up to the request timeout for a gateway
+  /// that is not running.
+  void submit(const std::string& name, execute_request request);
+
+ private:
+  struct queue {
+    std::vector<execute_request> requests;
+    time_point deadline;
+  };
+
+  void flush(const std::string& name);
+
+  node_actor& host_;
+  std::map<std::string, queue> queues_;  ///< The unsent requests by service.
+};
+
+}  // namespace understudy

@@ -1,0 +1,81 @@
+// The CAF actor that runs the object of one plain actor.
+
+#include <understudy/plain_actor.hpp>
+#include <understudy/service.hpp>
+
+#include "actors/client/actor_transport.hpp"
+#include "actors/entity/actor_gateway.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy::detail {
+
+class actor_host final : public node_actor {
+ public:
+  actor_host(caf::actor_config& config, node_ptr context, receiver_info receiver,
+             std::shared_ptr<understudy::actor> object, call_transport* transport)
+      : node_actor(config, std::move(context)),
+        receiver_(std::move(receiver)),
+        object_(std::move(object)) {
+    object_->self_ = this;
+    object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
+  }
+
+  const char* name() const override { return receiver_.name.c_str(); }
+
+  caf::behavior make_behavior() override {
+    register_as(entities::plain_actor_key(receiver_.name));
+    object_->start();
+    return serve(
+        {}, {[this](const entities::actor_delivery& delivery) { run_handler(delivery.request); }});
+  }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    object_.reset();
+    transport_.reset();
+  }
+
+ private:
+  void run_handler(const frame& f) {
+    using entities::actor_reply_kind;
+    opened_frame opened{f};
+    const auto request = opened.body<message::ActorRequest>();
+    const auto* handler = receiver_.find(request.getType());
+    if (handler == nullptr)
+      return reply_to_actor_request(
+          node(), f, actor_reply_kind::undelivered,
+          receiver_.name + " on " + node().name + " has no handler for the request");
+    const deferred_reply complete = [context = shared_node(), f](bool is_done,
+                                                                 const std::string& content) {
+      reply_to_actor_request(
+          *context, f, is_done ? actor_reply_kind::reply : actor_reply_kind::rejection, content);
+    };
+    small_message_builder reply;
+    invocation run{.key = {},
+                   .body = request.getBody(),
+                   .reply = reply,
+                   .actor = object_.get(),
+                   .complete = complete};
+    try {
+      handler->run(run);
+      if (run.complete) complete(true, to_bytes(reply));
+    } catch (const rejected& e) {
+      complete(false, e.what());
+    }
+  }
+
+  receiver_info receiver_;
+  std::optional<actor_transport> transport_;
+  std::shared_ptr<understudy::actor> object_;
+};
+
+caf::actor spawn_plain_actor(caf::actor_system& system, const node_ptr& node,
+                             const receiver_info& receiver, std::shared_ptr<actor> object,
+                             call_transport* transport) {
+  return system.spawn<actor_host>(node, receiver, std::move(object), transport);
+}
+
+}  // namespace understudy::detail

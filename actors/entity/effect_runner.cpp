@@ -1,0 +1,198 @@
+#include "actors/entity/effect_runner.hpp"
+
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/invocation.hpp"
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::entities {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr duration effect_backoff_min = 100ms;
+constexpr duration effect_backoff_max = 60s;
+/// How long the index hides an active effect. If the relay restarts, the effect then reappears.
+constexpr duration effect_lease = 5s;
+
+std::int64_t monotonic_ms(time_point time) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(time.time_since_epoch()).count();
+}
+
+}  // namespace
+
+/// One run of an effect's handler. The effect's thread owns this object until the run has ended.
+struct effect_runner::attempt {
+  enum class result_kind { retry, done, rejected, crashed };
+
+  std::string record;  ///< The serialized StoredMessage.
+  const detail::handler_info* handler = nullptr;
+  result_kind result = result_kind::retry;
+  /// The serialized reply, or the text of the failure.
+  std::string content = "no thread could be started";
+
+  void run(const entity_host& host, work_id work) try {
+    const stored_message pending{record};
+    const stored_record<capnp::AnyPointer> body{pending->getBody()};
+    capnp::MallocMessageBuilder reply{64};
+    detail::invocation call{pending->getEffectId().cStr(), 0, *body, reply};
+    const work_scope scope{host.crashes(), work};
+    handler->run(call);
+    if (size_in_bytes(reply) > host.message_bytes_max())
+      throw rejected{"the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes"};
+    conclude(result_kind::done, to_bytes(reply));
+  } catch (const rejected& e) {
+    conclude(result_kind::rejected, e.what());
+  } catch (const std::exception& e) {
+    conclude(result_kind::retry, e.what());
+  } catch (...) {
+    conclude(result_kind::retry, "the handler threw an exception of an unknown type");
+  }
+
+  void conclude(result_kind kind, std::string text) {
+    result = kind;
+    content = std::move(text);
+  }
+};
+
+const detail::receiver_info* effect_runner::find_effect(const std::string& destination) const {
+  const auto slash = destination.find('/');
+  const auto* service = relay_.node().entity_host->find_service(destination.substr(0, slash));
+  const auto* found = service == nullptr ? nullptr : service->find(destination.substr(slash + 1));
+  return found != nullptr && found->kind == detail::receiver_kind::effect ? found : nullptr;
+}
+
+std::optional<time_point> effect_runner::start_due(std::uint32_t partition) {
+  const auto now_ms = monotonic_ms(relay_.now());
+  std::vector<std::string> names;
+  std::optional<std::int64_t> next_ms;
+  owner_.index.with(partition, [&](partition_work& work) {
+    for (auto& [destination, queue] : work.effects) {
+      const auto* info = find_effect(destination);
+      const auto limit = info == nullptr ? 1 : info->concurrency;
+      auto& count = active_counts_[destination];
+      for (auto& name : queue.due(now_ms, limit - count)) {
+        queue.postpone(name, now_ms + effect_lease / 1ms);
+        if (!active_.emplace(partition, name).second) continue;
+        ++count;
+        names.push_back(std::move(name));
+      }
+      if (count < limit)
+        next_ms = std::min(next_ms.value_or(INT64_MAX), std::max(now_ms, *queue.next_wake_ms()));
+    }
+  });
+  if (!names.empty()) fetch(partition, names);
+  if (!next_ms) return std::nullopt;
+  return time_point{std::chrono::milliseconds{*next_ms}};
+}
+
+/// Reads the records through the replication protocol, so a deposed leader starts no more effects.
+void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string>& names) {
+  client_.fetch(
+      partition,
+      [&](auto request) {
+        auto listed = request.initFetchEffects(static_cast<unsigned>(names.size()));
+        for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of(names[i]));
+      },
+      [this, partition, names](const outbox_reply* reply) {
+        for (unsigned i = 0; i < names.size(); ++i) {
+          const effect_id id{partition, names[i]};
+          if (reply == nullptr)
+            release(id, effect_backoff_min);
+          else if (i >= (*reply)->getRecords().size())
+            release(id, {});  // The batch was full.
+          else if (const auto record = text_of((*reply)->getRecords()[i]); record.empty())
+            release(id, effect_lease);  // Another node has finished the effect.
+          else
+            run(id, std::string{record});
+        }
+      });
+}
+
+void effect_runner::run(const effect_id& id, std::string record) {
+  const auto& host = relay_.node().entity_host;
+  const std::string destination{effect_destination(id.second)};
+  const auto* info = find_effect(destination);
+  const auto started = std::make_shared<attempt>(attempt{std::move(record)});
+  if (info != nullptr)
+    started->handler = info->find(stored_message { started->record } -> getType());
+  if (started->handler == nullptr) {
+    client_.report_blocked(
+        "the effect " + destination +
+            " has no handler for a pending message; finish the upgrade, or restore the handler",
+        effect_lease);
+    return release(id, effect_lease);
+  }
+  const auto work = effect_work(owner_, id.first, id.second);
+  switch (host->crashes().verdict(work)) {
+    case crash_verdict::wait: return release(id, 1s);
+    case crash_verdict::park:
+      started->result = attempt::result_kind::crashed;
+      return finish(id, started);
+    case crash_verdict::run: break;
+  }
+  relay_.node().ports.executor->run_blocking(
+      [started, host, work] { started->run(*host, work); }, relay_.handle(),
+      task{[this, id, started] { on_attempt(id, started); }});
+}
+
+void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  if (ended->result != attempt::result_kind::retry || mutant(bug::failed_effect_dropped))
+    return finish(id, ended);
+  const auto doublings = std::min(failures_[id]++, 10u);
+  const auto ceiling = std::min(effect_backoff_min * (1 << doublings), effect_backoff_max);
+  // Jitter spreads the retries of effects that failed together.
+  const auto delay =
+      ceiling -
+      ceiling / 1024 * static_cast<std::int64_t>(relay_.node().ports.random->next() % 256);
+  client_.report_blocked("the effect " + std::string{effect_destination(id.second)} +
+                             " failed and will be retried: " + ended->content.substr(0, 200),
+                         delay);
+  release(id, delay);
+}
+
+void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  client_.submit(
+      id.first,
+      [&](auto request) {
+        auto result = request.initFinishEffect();
+        result.setKey(data_of(id.second));
+        result.setHasCrashed(ended->result == attempt::result_kind::crashed);
+        if (ended->result != attempt::result_kind::done)
+          return result.setFailure(ended->content.substr(0, 4096));
+        result.setReply(data_of(ended->content));
+        result.setReplyType(ended->handler->reply.getProto().getId());
+      },
+      [this, id, ended](const outbox_reply* reply) {
+        if (reply == nullptr && is_pending(id))
+          return relay_.after(effect_backoff_min, [this, id, ended] { finish(id, ended); });
+        failures_.erase(id);
+        release(id, effect_lease);
+      });
+}
+
+void effect_runner::release(const effect_id& id, duration delay) {
+  active_.erase(id);
+  --active_counts_.find(effect_destination(id.second))->second;
+  owner_.index.with(id.first, [&](partition_work& work) {
+    if (const auto queue = work.effects.find(effect_destination(id.second));
+        queue != work.effects.end())
+      queue->second.postpone(id.second, monotonic_ms(relay_.now() + delay));
+  });
+  wake_();
+}
+
+bool effect_runner::is_pending(const effect_id& id) const {
+  return owner_.index.with(id.first, [&](const partition_work& work) {
+    const auto queue = work.effects.find(effect_destination(id.second));
+    return queue != work.effects.end() && queue->second.contains(id.second);
+  });
+}
+
+void effect_runner::prune() {
+  std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
+}
+
+}  // namespace understudy::entities

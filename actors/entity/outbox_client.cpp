@@ -1,0 +1,73 @@
+#include "actors/entity/outbox_client.hpp"
+
+#include "runtime/mutants.hpp"
+
+#include <memory>
+#include <utility>
+
+namespace understudy::entities {
+
+void outbox_client::submit(std::uint32_t partition, const request_filler& fill,
+                           reply_handler on_reply) {
+  submit_options options;
+  if (!owner_.is_multi_writer && !mutant(bug::uncommitted_message_relayed))
+    options.acknowledge = acknowledgement::quorum;
+  submit_to(owner_.name(), partition, options, fill, std::move(on_reply));
+}
+
+void outbox_client::fetch(std::uint32_t partition, const request_filler& fill,
+                          reply_handler on_reply) {
+  if (!owner_.is_multi_writer) return submit(partition, fill, std::move(on_reply));
+  // The replies of one batch arrive in order. A missing barrier counts as a failure.
+  const auto is_durable = std::make_shared<bool>(false);
+  submit(
+      partition, [](auto request) { request.setBarrier(); },
+      [is_durable](const outbox_reply* reply) { *is_durable = reply != nullptr; });
+  submit(partition, fill, [is_durable, on_reply = std::move(on_reply)](const outbox_reply* reply) {
+    on_reply(*is_durable ? reply : nullptr);
+  });
+}
+
+void outbox_client::submit_to(const std::string& service, std::uint32_t partition,
+                              const submit_options& options, const request_filler& fill,
+                              reply_handler on_reply) {
+  auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
+  auto request = body->initRoot<message::OutboxRequest>();
+  request.setPartition(partition);
+  fill(request);
+  auto on_outcome = [this, on_reply = std::move(on_reply),
+                     group = service + '/' + std::to_string(partition),
+                     is_scan = request.isRebuildIndex()](const call_outcome& result) {
+    if (result.kind != outcome_kind::done) {
+      if (!is_scan && result.reason != message::Reason::STOPPING)
+        report_blocked(group + ": " + result.text, {});
+      return on_reply(nullptr);
+    }
+    const outbox_reply reply{result.reply};
+    for (const auto event : reply->getEvents())
+      relay_.node().ports.log->write(severity::event, event.cStr());
+    if (reply->hasBlocked()) report_blocked(reply->getBlocked(), {});
+    on_reply(&reply);
+  };
+  gateways_.submit(service, {capnp::typeId<message::OutboxRequest>(), std::move(body),
+                             std::move(on_outcome), options});
+}
+
+void outbox_client::report_blocked(const std::string& reason, duration retry_delay) {
+  constexpr std::size_t reasons_max = 16;
+  if (!blocked_until_.contains(reason)) {
+    if (blocked_until_.size() == reasons_max) return;
+    relay_.node().ports.log->write(severity::event,
+                                   "messages of " + owner_.name() + " are waiting: " + reason);
+    owner_.index.set_blocked(reason);
+  }
+  blocked_until_[reason] =
+      relay_.now() + retry_delay + relay_.node().timing.request_timeout + std::chrono::seconds{2};
+}
+
+void outbox_client::expire_blocked() {
+  std::erase_if(blocked_until_, [this](const auto& each) { return each.second <= relay_.now(); });
+  owner_.index.set_blocked(blocked_until_.empty() ? "" : blocked_until_.begin()->first);
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,318 @@
+#include "actors/entity/relay.hpp"
+
+#include "actors/entity/effect_runner.hpp"
+#include "runtime/cluster/node_status.hpp"
+#include "runtime/mutants.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <set>
+
+namespace understudy::entities {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The minimum time between two passes over the work. Under load, messages collect during this time
+/// and share log entries.
+constexpr duration relay_pass_interval = 5ms;
+constexpr duration relay_retry_delay = 100ms;
+/// The time until the next attempt of a message or timer that must wait for an upgrade or a crash.
+constexpr duration relay_blocked_delay = 1s;
+constexpr std::size_t timers_per_request_max = 512;
+
+/// One step that is in flight, or that waits for its retry.
+struct relay_step {
+  bool is_running = false;
+  time_point not_before{};
+};
+
+struct channel_progress : relay_step {
+  /// The last message that the receiver has handled and that the sender may still store.
+  std::optional<std::pair<std::int64_t, std::uint64_t>> delivered;
+};
+
+struct partition_progress {
+  bool is_leader = false;
+  std::uint64_t generation = 0;  ///< The reset of the replica at the last WatchLeader.
+  /// How far the partition's clock, by which timers are due, is ahead of this node's estimate.
+  std::int64_t clock_lead_ms = 0;
+  relay_step scan;
+  relay_step timers;
+  std::map<std::string, channel_progress> channels;
+};
+
+class relay final : public node_actor {
+ public:
+  relay(caf::actor_config& config, node_ptr context, const std::string& service)
+      : node_actor(config, std::move(context)),
+        owner_(*node().entity_host->find_service(service)),
+        partitions_(owner_.partitions) {}
+
+  const char* name() const override { return "relay"; }
+
+  caf::behavior make_behavior() override {
+    register_as(relay_key(owner_.name()));
+    for (std::uint32_t i = 0; i < owner_.partitions; ++i) partition_by_replica_[replica_of(i)] = i;
+    if (owner_.is_multi_writer) post(node().registry->find(monitor_key()), watch_nodes{handle()});
+    tick();
+    return serve(dispatch_table{{on<message::LeaderChanged>([this](auto notice,
+                                                                   const understudy::sender& from) {
+                   if (const auto found = partition_by_replica_.find(from.actor);
+                       found != partition_by_replica_.end())
+                     partitions_[found->second].is_leader = notice.getLeader() == node().id.value;
+                   wake_at(now());
+                 })}},
+                 {[this](const wake_relay&) { wake_at(now()); },
+                  [this](const node_status_changed& change) {
+                    is_alive_[change.node] = change.state == node_state::alive;
+                    wake_at(now());
+                  }});
+  }
+
+ private:
+  // -- Scheduling
+
+  /// Schedules a pass at `time`, or as soon afterwards as the minimum interval allows.
+  void wake_at(time_point time) {
+    time = std::max(time, last_pass_ + relay_pass_interval);
+    if (next_pass_ && *next_pass_ <= time) return;
+    next_pass_ = time;
+    after(time - now(), [this, time] {
+      if (next_pass_ == time) pass();
+    });
+  }
+
+  /// Starts all work that is ready.
+  void pass() {
+    next_pass_.reset();
+    last_pass_ = now();
+    owner_.is_relay_waking = false;
+    ++first_partition_;  // Rotates, so that the partitions share the slots for effects.
+    for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
+      const auto partition = (first_partition_ + i) % owner_.partitions;
+      rebuild_index(partition);
+      if (!owner_.index.with(partition, [](auto& work) { return work.has_pending_work(); }) ||
+          !is_driver(partition))
+        continue;
+      start_channels(partition);
+      fire_timers(partition);
+      if (const auto next = effects_.start_due(partition)) wake_at(*next);
+    }
+  }
+
+  /// Returns true if `step` may start now, and marks the step as running. Otherwise arranges a pass
+  /// for the time at which the step may start.
+  bool try_start(relay_step& step) {
+    if (step.is_running) return false;
+    if (now() < step.not_before) wake_at(step.not_before);
+    return step.is_running = now() >= step.not_before;
+  }
+
+  void end(relay_step& step, duration retry_delay) {
+    step = {false, now() + retry_delay};
+    wake_at(step.not_before);
+  }
+
+  /// Runs once per second. The pass also follows a wall clock that has jumped.
+  void tick() {
+    for (std::uint32_t i = 0; i < owner_.partitions; ++i)
+      owner_.index.with(i, [&](const partition_work& work) {
+        // A replica that restarts loses its subscribers.
+        if (work.has_pending_work()) watch_leader(i);
+        std::erase_if(partitions_[i].channels, [&](const auto& each) {
+          return !each.second.is_running && !work.channels.contains(each.first);
+        });
+      });
+    client_.expire_blocked();
+    effects_.prune();
+    update_metrics();
+    wake_at(now());
+    after(1s, [this] { tick(); });
+  }
+
+  // -- Leadership
+
+  actor_key replica_of(std::uint32_t partition) const {
+    return replica_key(owner_.name(), {partition, owner_.partitions});
+  }
+
+  void watch_leader(std::uint32_t partition) {
+    if (!owner_.is_multi_writer)
+      (void)send_frame<message::WatchLeader>(
+          {node().id, replica_of(partition)}, {}, [](auto) {}, 4);
+  }
+
+  bool is_driver(std::uint32_t partition) {
+    if (!owner_.is_multi_writer) return partitions_[partition].is_leader;
+    for (const auto replica : node().view()->replicas_of(owner_.name(), partition))
+      if (replica == node().id || is_alive_[replica]) return replica == node().id;
+    return false;
+  }
+
+  /// Continues the scan that rebuilds the work index after a reset of the local replica.
+  void rebuild_index(std::uint32_t partition) {
+    auto& progress = partitions_[partition];
+    const auto [generation, needs_scan] = owner_.index.with(partition, [](auto& work) {
+      return std::pair{work.generation, work.scan_cursor.has_value()};
+    });
+    if (std::exchange(progress.generation, generation) != generation) watch_leader(partition);
+    if (!needs_scan || !try_start(progress.scan)) return;
+    client_.submit_to(
+        owner_.name(), partition, {.reads = {read_policy::kind::local}, .read_only = true},
+        [this](auto request) { request.setRebuildIndex(node().entity_host->incarnation()); },
+        [this, partition](const outbox_reply* reply) {
+          end(partitions_[partition].scan, reply ? 0ms : relay_retry_delay);
+          if (reply) rebuild_index(partition);
+        });
+  }
+
+  // -- Messages
+
+  void start_channels(std::uint32_t partition) {
+    std::vector<std::string> names;
+    owner_.index.with(partition, [&](const partition_work& work) {
+      for (const auto& [channel, backlog] : work.channels) names.push_back(channel);
+    });
+    for (const auto& channel : names)
+      if (try_start(partitions_[partition].channels[channel])) fetch_messages(partition, channel);
+  }
+
+  /// Erases the delivered messages and fetches the next ones. Both requests share a batch. If only
+  /// the first fails, the receiver gets duplicates and ignores them.
+  void fetch_messages(std::uint32_t partition, const std::string& channel) {
+    const auto delivered = std::exchange(partitions_[partition].channels.at(channel).delivered, {});
+    if (delivered || owner_.is_multi_writer)
+      client_.submit(
+          partition,
+          [&](auto request) {
+            auto acknowledge = request.initAcknowledge();
+            acknowledge.setChannel(channel);
+            if (!delivered) return;
+            acknowledge.getThrough().setCreatedMillis(delivered->first);
+            acknowledge.getThrough().setNumber(delivered->second);
+          },
+          [](const outbox_reply*) {});
+    client_.fetch(
+        partition, [&](auto request) { request.setFetchMessages(channel); },
+        [this, partition, channel](const outbox_reply* reply) {
+          if (reply != nullptr && (*reply)->getRecords().size() > 0)
+            return deliver(partition, channel, (*reply)->getRecords());
+          end(partitions_[partition].channels.at(channel), reply ? 0ms : relay_retry_delay);
+        });
+  }
+
+  void deliver(std::uint32_t partition, const std::string& channel,
+               capnp::List<capnp::Data>::Reader messages) {
+    const auto to = channel_name::parse(channel);
+    const stored_message last{messages[messages.size() - 1]};
+    if (mutant(bug::message_erased_undelivered))
+      partitions_[partition].channels.at(channel).delivered = {last->getCreatedMillis(),
+                                                               last->getNumber()};
+    submit_options options;
+    if (!mutant(bug::delivery_not_on_quorum)) options.acknowledge = acknowledgement::quorum;
+    client_.submit_to(
+        to.service, to.partition, options,
+        [&](auto request) {
+          auto delivery = request.initDeliver();
+          delivery.setSource(channel_name{owner_.name(), partition, to.writer}.text());
+          delivery.setMessages(messages);
+        },
+        [this, partition, channel](const outbox_reply* reply) {
+          auto& progress = partitions_[partition].channels.at(channel);
+          if (reply == nullptr) return end(progress, relay_retry_delay);
+          if (const auto through = (*reply)->getThrough(); through.getNumber() > 0)
+            progress.delivered = {through.getCreatedMillis(), through.getNumber()};
+          end(progress, (*reply)->hasBlocked() ? relay_blocked_delay : 0ms);
+        });
+  }
+
+  // -- Timers
+
+  /// Fires the timers that are due by this node's estimate of the partition's clock. The partition
+  /// checks each timer against its own clock, and its reply corrects the estimate.
+  void fire_timers(std::uint32_t partition) {
+    auto& progress = partitions_[partition];
+    const auto local_ms = node().cluster_time_ms();
+    std::vector<std::string> names;
+    owner_.index.with(partition, [&](partition_work& work) {
+      progress.clock_lead_ms =
+          std::max(progress.clock_lead_ms, std::exchange(work.latest_timer_set_ms, 0) - local_ms);
+      const auto next_ms = work.timers.next_wake_ms();
+      if (!next_ms) return;
+      const auto now_ms = local_ms + progress.clock_lead_ms;
+      if (*next_ms <= now_ms && try_start(progress.timers))
+        names = work.timers.due(now_ms, timers_per_request_max);
+      else if (*next_ms > now_ms && *next_ms <= now_ms + 1000)  // Later timers wait for tick().
+        wake_at(now() + std::chrono::milliseconds{*next_ms - now_ms});
+    });
+    if (names.empty()) return;
+    client_.submit(
+        partition,
+        [&](auto request) {
+          auto listed = request.initFireTimers(static_cast<unsigned>(names.size()));
+          for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of(names[i]));
+        },
+        [this, partition, local_ms](const outbox_reply* reply) {
+          end(partitions_[partition].timers, reply ? 0ms : relay_retry_delay);
+          if (reply != nullptr) on_timers_fired(partition, **reply, local_ms);
+        });
+  }
+
+  /// `sent_ms` is the node's time at which the request was sent.
+  void on_timers_fired(std::uint32_t partition, message::OutboxReply::Reader reply,
+                       std::int64_t sent_ms) {
+    // The partition read its clock between the request and the reply.
+    auto& lead_ms = partitions_[partition].clock_lead_ms;
+    lead_ms = std::min(std::max(lead_ms, reply.getNowMillis() - node().cluster_time_ms()),
+                       reply.getNowMillis() - sent_ms);
+    owner_.index.with(partition, [&](partition_work& work) {
+      for (const auto waiting : reply.getRecords())
+        work.timers.postpone(text_of(waiting), reply.getNowMillis() + relay_blocked_delay / 1ms);
+    });
+  }
+
+  void update_metrics() {
+    const auto total = owner_.index.status();
+    const auto set = [&](const char* metric, const char* help, auto value) {
+      node()
+          .metrics->make_gauge(metric, help, {{"service", owner_.name()}})
+          .set(static_cast<double>(value));
+    };
+    set("understudy_outbox_messages", "Undelivered messages and unfinished effects",
+        total.messages);
+    set("understudy_outbox_bytes", "Size of the undelivered messages and unfinished effects",
+        total.bytes);
+    set("understudy_outbox_oldest_seconds",
+        "Age of the oldest undelivered message or unfinished effect",
+        static_cast<double>(total.age_ms(node().cluster_time_ms())) / 1000);
+    set("understudy_timers", "Pending timers of entities", total.timers);
+    set("understudy_dead_letters", "Messages that failed and wait for an operator",
+        total.dead_letters);
+  }
+
+  const hosted_service& owner_;
+  std::vector<partition_progress> partitions_;
+  outbox_client client_{*this, owner_};
+  effect_runner effects_{*this, owner_, client_, [this] { wake_at(now()); }};
+  std::map<actor_key, std::uint32_t> partition_by_replica_;
+  std::map<node_id, bool> is_alive_;
+  std::optional<time_point> next_pass_;
+  time_point last_pass_ = now() - relay_pass_interval;
+  std::uint32_t first_partition_ = 0;
+};
+
+}  // namespace
+
+actor_key relay_key(const std::string& service) {
+  return actor_key_of("relay/" + service);
+}
+
+caf::actor spawn_relay(caf::actor_system& system, const node_ptr& node,
+                       const std::string& service) {
+  return system.spawn<relay>(node, service);
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,35 @@
+#pragma once
+/// The actor that drives the background work of one service: delivers the messages of the outboxes,
+/// fires timers, and starts effects (effect_runner.hpp).
+///
+/// Every node runs a relay for each service with entities. A relay works on the partitions that its
+/// node leads. With leader-leader and leaderless replication, the first reachable replica takes
+/// that part. This choice only avoids wasted work: the relay keeps no durable state, and every step
+/// is an OutboxRequest that is safe to repeat and safe to send from a deposed leader.
+///
+/// A channel has at most one batch in flight, so messages stay in order:
+///
+///   1. sender:   acknowledge the previous batch, and fetch the oldest messages
+///   2. receiver: deliver, which handles the new messages and advances the inbox in one log entry
+///
+/// Step 1 returns only committed messages, and step 2 waits for a quorum, whatever acknowledgement
+/// level the services have. Otherwise a failover could undo a message that has left, or undo the
+/// handling of a message that the sender has erased.
+///
+/// Receives: wake_relay, LeaderChanged, node_status_changed. Sends: WatchLeader, and requests
+/// through the node's gateways.
+
+#include <understudy/actor.hpp>
+
+#include <string>
+
+namespace understudy::entities {
+
+/// Tells the relay that the service's work index has new work.
+struct wake_relay {};
+
+actor_key relay_key(const std::string& service);
+
+caf::actor spawn_relay(caf::actor_system& system, const node_ptr& node, const std::string& service);
+
+}  // namespace understudy::entities

@@ -1,0 +1,117 @@
+#pragma once
+/// Unit tests for one entity or one plain actor, without a cluster. Time is virtual, and every
+/// other receiver is a probe. Link with `understudy::testkit`.
+///
+/// @code
+///   understudy::alone<auction> lot{"lot-0"};
+///   lot.call<Open>([](auto open) { open.setLastsMs(1000); });
+///   lot.advance(1s);
+///   auto pay = lot.probe(understudy::ref<account>{"ann"}).expect<Pay>();
+///   pay.reject("not enough money");
+///   EXPECT_EQ(lot.read().getPhase(), Phase::UNSOLD);
+/// @endcode
+
+#include <understudy/entity.hpp>
+#include <understudy/plain_actor.hpp>
+#include <understudy/probe.hpp>
+
+#include "actors/testkit/actor_harness.hpp"
+#include "actors/testkit/entity_harness.hpp"
+
+namespace understudy {
+
+/// Runs one receiver of the class `T` in a test. The specialization for plain actors follows.
+///
+/// This primary template runs an entity. Messages to the entity itself are delivered at once. Where
+/// a cluster would store a dead letter, the running function throws std::runtime_error.
+template <class T, detail::receiver_kind Kind = T::kind_of_receiver>
+class alone {
+  static_assert(Kind == detail::receiver_kind::entity,
+                "alone<T> runs an entity or a plain actor, not an effect");
+
+ public:
+  /// Creates the entity `key`, which does not exist yet. The time starts at 2026-01-01T00:00:00Z.
+  explicit alone(std::string key)
+      : harness_(detail::describe_entity<T>(detail::class_name(typeid(T).name())), std::move(key)) {
+  }
+
+  /// Runs the handler for a `Request` from `requests` or `messages`, which `fill(Request::Builder)`
+  /// writes.
+  /// @returns the completed call, which is rejected if the handler has thrown.
+  template <class Request, class Fill = detail::no_fill>
+  call_result<detail::reply_of<T, Request>> call(Fill fill = {}) {
+    static_assert(detail::receives<T, Request>,
+                  "the entity does not list this request in `requests` or `messages`");
+    capnp::MallocMessageBuilder body{64};
+    fill(body.initRoot<Request>());
+    return call_result<detail::reply_of<T, Request>>{
+        harness_.call(capnp::typeId<Request>(), body.getRoot<capnp::AnyPointer>().asReader())};
+  }
+  /// Advances the time by `length`, and fires each timer at exactly its due time.
+  void advance(std::chrono::milliseconds length) { harness_.advance(length); }
+  /// Returns the probe that receives the entity's messages to `to`.
+  template <class To>
+  understudy::probe<To> probe(const ref<To>& to) {
+    return understudy::probe<To>{harness_.probes().at({typeid(To).name(), to.key()})};
+  }
+
+  /// Returns a copy of the current state, or the default values if the entity does not exist. The
+  /// Reader is valid while this object exists.
+  typename T::state_type::Reader read() {
+    return harness_.state().template getAs<typename T::state_type>();
+  }
+  /// Returns true if the entity has a state.
+  bool exists() { return !harness_.state().isNull(); }
+  /// Returns the time that handlers see, in milliseconds since the Unix epoch.
+  std::int64_t now_ms() const { return harness_.now_ms(); }
+  /// Returns the number of pending timers.
+  std::size_t timer_count() const { return harness_.timer_count(); }
+
+ private:
+  detail::entity_harness harness_;
+};
+
+/// Runs one plain actor on a simulated node. If the actor terminates, the running function throws
+/// std::runtime_error. A caller::read() of the actor arrives at the entity's probe as a `no_reply`
+/// message, to which `expect<no_reply, State>().reply(...)` responds.
+template <class T>
+class alone<T, detail::receiver_kind::actor> {
+ public:
+  /// Constructs the actor from `args` on the node with the name `node`, and runs its start().
+  template <class... Args>
+  explicit alone(std::string node, Args... args)
+      : object_(std::make_shared<T>(std::move(args)...)),
+        harness_(detail::describe_actor<T>(detail::class_name(typeid(T).name())), object_,
+                 std::move(node)) {}
+
+  /// Runs the handler for a `Request`, which `fill(Request::Builder)` writes.
+  /// @returns the call, which is complete unless the handler replies later.
+  template <class Request, class Fill = detail::no_fill>
+  call_result<detail::reply_of<T, Request>> call(Fill fill = {}) {
+    static_assert(detail::receives<T, Request>,
+                  "the actor does not list this request in `requests`");
+    auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
+    fill(body->template initRoot<Request>());
+    return call_result<detail::reply_of<T, Request>>{harness_.call(capnp::typeId<Request>(), body)};
+  }
+  /// Advances virtual time by `length`, and runs the actor's timers.
+  void advance(duration length) { harness_.advance(length); }
+  /// Returns the probe that receives the actor's calls to `to`, and that feeds its watches of `to`.
+  template <class To>
+  understudy::probe<To> probe(const ref<To>& to) {
+    return understudy::probe<To>{harness_.probes().at({typeid(To).name(), to.key()})};
+  }
+  /// Returns the probe that receives the actor's calls to a service or singleton. Name the reply
+  /// type when using this probe, as in `expect<Request, Reply>()`.
+  understudy::probe<service_ref> probe(const service_ref& to) {
+    return understudy::probe<service_ref>{harness_.probes().at({nullptr, to.name})};
+  }
+  /// Accesses the members of the actor's object.
+  T* operator->() { return object_.get(); }
+
+ private:
+  std::shared_ptr<T> object_;
+  detail::actor_harness harness_;
+};
+
+}  // namespace understudy

@@ -1,0 +1,89 @@
+#pragma once
+/// Test probes, as in Akka's TestKit: a probe stands behind a `ref`, records the messages that the
+/// code under test sends there, and lets the test respond. Get a probe from `alone::probe()` or
+/// `simulated_cluster::probe()`. Link with `understudy::testkit`.
+
+#include <understudy/caller.hpp>
+
+#include "actors/testkit/probe_state.hpp"
+
+#include <memory>
+#include <stdexcept>
+#include <string>
+
+namespace understudy {
+
+/// One message that a probe has received. All copies refer to the same message.
+template <class Message, class Reply>
+class probed {
+ public:
+  /// @internal Wraps `message`.
+  explicit probed(std::shared_ptr<detail::probed_message> message) : message_(std::move(message)) {}
+
+  /// Returns the message. The Reader is valid while any copy of this object exists.
+  typename Message::Reader request() const { return message_->body().template getAs<Message>(); }
+  /// Returns the value that effect::id() has for this message.
+  const std::string& id() const { return message_->id(); }
+  /// Accepts the message with the reply that `fill(Reply::Builder)` writes. In `alone`, the sender
+  /// handles the response before this function returns.
+  /// @throws std::logic_error if the message already has a response.
+  template <class Fill = detail::no_fill>
+  void reply(Fill fill = {}) const {
+    capnp::MallocMessageBuilder built{64};
+    fill(built.initRoot<Reply>());
+    message_->respond(true, to_bytes(built));
+  }
+  /// Rejects the message, as if the receiver had thrown `rejected{text}`. See reply().
+  void reject(const std::string& text) const { message_->respond(false, text); }
+
+ private:
+  std::shared_ptr<detail::probed_message> message_;
+};
+
+/// A stand-in for one receiver of the class `T`. All copies refer to the same probe.
+template <class T>
+class probe {
+ public:
+  /// @internal Wraps `state`.
+  explicit probe(std::shared_ptr<detail::probe_state> state) : state_(std::move(state)) {}
+
+  /// Removes and returns the oldest received message. In a simulated cluster, first advances
+  /// virtual time by up to 10 s until a message has arrived.
+  /// @throws std::runtime_error if there is no message, or if the oldest message has another type.
+  template <class Message, class Reply = detail::reply_of<T, Message>>
+  probed<Message, Reply> expect() const {
+    return probed<Message, Reply>{state_->take(capnp::Schema::from<Message>())};
+  }
+  /// Calls `f(probed<Message, Reply>)` for each further message of the type `Message`, as soon as
+  /// the message arrives. If `f` does not respond, the probe accepts the message with a default
+  /// reply. The message remains available to expect(). In a simulated cluster, an exception from
+  /// `f` is a failed attempt of the effect.
+  template <class Message, class Reply = detail::reply_of<T, Message>, class F>
+  void on(F f) const {
+    state_->handlers[capnp::typeId<Message>()] = [f](const auto& message) {
+      const probed<Message, Reply> received{message};
+      f(received);
+      if (!message->has_response()) received.reply();
+    };
+  }
+  /// Returns the number of received messages that expect() has not removed.
+  std::size_t size() const { return state_->messages.size(); }
+  /// Returns true if size() is 0.
+  bool empty() const { return state_->messages.empty(); }
+
+  /// For an entity that a plain actor in `alone` watches: notifies the watches of the state that
+  /// `fill(State::Builder)` writes.
+  /// @throws std::logic_error if the actor has not started a watch of the entity.
+  template <class Fill>
+  void publish(Fill fill) const {
+    if (!state_->publish) throw std::logic_error{state_->name + " has no watcher"};
+    capnp::MallocMessageBuilder built{64};
+    fill(built.initRoot<typename T::state_type>());
+    state_->publish(to_bytes(built));
+  }
+
+ private:
+  std::shared_ptr<detail::probe_state> state_;
+};
+
+}  // namespace understudy

@@ -1,0 +1,265 @@
+#include "actors/node/admin/entity_api.hpp"
+
+#include "actors/client/gateway.hpp"
+#include "actors/client/subscription.hpp"
+#include "actors/node/admin/admin_responses.hpp"
+#include "actors/node/admin/json.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/config/patterns.hpp"
+#include "runtime/entity/dispatcher.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+
+namespace understudy {
+
+namespace {
+
+/// Removes the first segment and its '/' from `path`, and returns the segment.
+std::string take_segment(std::string_view& path) {
+  const std::string segment{path.substr(0, path.find('/'))};
+  path.remove_prefix(std::min(path.size(), segment.size() + 1));
+  return segment;
+}
+
+std::string struct_json(std::string_view bytes, capnp::StructSchema schema) {
+  capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
+  return to_json(reader.getRoot<capnp::DynamicStruct>(schema));
+}
+
+/// Sends the states of an entity to one HTTP client.
+class event_stream final : public subscription {
+ public:
+  event_stream(const entity_target& target, http_access access, http_reply reply)
+      : schema_(target.entity->state),
+        key_(target.key),
+        access_(std::move(access)),
+        reply_(std::move(reply)) {}
+  ~event_stream() override { reply_.finish(); }
+
+  bool offer(const std::shared_ptr<const watched_value>& value) override {
+    if (!value->encoded) value->encoded = encode(*value);
+    return !is_closed() && reply_.write(*value->encoded) == http_stream_state::open;
+  }
+  bool is_closed() const override { return *has_ended_ || !access_.allows(user_role::read, key_); }
+  void keep_alive() override { (void)reply_.write(":\n\n"); }
+
+  const std::shared_ptr<std::atomic<bool>>& ended_flag() const { return has_ended_; }
+
+ private:
+  std::string encode(const watched_value& value) const try {
+    if (value.is_stale) return "event: stale\ndata: {}\n\n";
+    return "data: " + (value.bytes.empty() ? "null" : struct_json(value.bytes, schema_)) + "\n\n";
+  } catch (const kj::Exception& e) {
+    return "event: failure\ndata: " +
+           to_json(std::string{"the state has no JSON form: "} + e.getDescription().cStr()) +
+           "\n\n";
+  }
+
+  capnp::StructSchema schema_;
+  std::string key_;
+  http_access access_;
+  http_reply reply_;
+  std::shared_ptr<std::atomic<bool>> has_ended_ = std::make_shared<std::atomic<bool>>(false);
+};
+
+std::string entity_json(const detail::receiver_info& entity) {
+  std::vector<std::string> requests;
+  std::vector<std::string> reads;
+  for (const auto& each : entity.handlers) {
+    if (each.is_public) requests.push_back(to_json(each.name()));
+    if (each.is_public && each.is_read_only) reads.push_back(requests.back());
+  }
+  return fmt::format(
+      R"({{"name":{},"class":{},"public_state":{},"requests":[{}],"read_only":[{}]}})",
+      to_json(entity.name), to_json(entity.class_id), entity.public_state, fmt::join(requests, ","),
+      fmt::join(reads, ","));
+}
+
+std::string dead_letter_json(const entities::entity_host& host, const std::string& id,
+                             message::StoredMessage::Reader letter) {
+  const auto to = letter.getReceiver();
+  const bool is_answer = !letter.getAnswer().isNone();
+  const auto* owner = host.find_service(to.getService().cStr());
+  const auto* receiver = owner == nullptr ? nullptr : owner->find(to.getName().cStr());
+  const auto* handler = receiver == nullptr ? nullptr : receiver->find(letter.getType(), is_answer);
+  std::string body = "null";
+  try {
+    if (handler != nullptr) body = struct_json(text_of(letter.getBody()), handler->request);
+  } catch (const kj::Exception&) {  // The body has no JSON form.
+  }
+  const auto* kind = is_answer                 ? "answer"
+                     : letter.hasEffectId()    ? "effect"
+                     : letter.getNumber() == 0 ? "timer"
+                                               : "message";
+  return fmt::format(
+      R"({{"id":{},"kind":"{}","from":{},"to":{},"type":{},"body":{},"failure":{},"failed_ms":{}}})",
+      to_json(id), kind, to_json(entities::describe(letter.getSender())),
+      to_json(entities::describe(to)),
+      to_json(handler ? handler->name() : fmt::format("@{:#x}", letter.getType())), body,
+      to_json(letter.getFailure().cStr()), letter.getFailedMillis());
+}
+
+std::optional<http_response> failure_of(const call_outcome& result) {
+  if (result.kind == outcome_kind::done) return std::nullopt;
+  return result.kind == outcome_kind::rejected ? rejected_response(result.reason, result.text)
+                                               : unknown_response(result.text);
+}
+
+http_response dead_letter_list(const entities::entity_host& host,
+                               const std::vector<call_outcome>& partitions) {
+  std::uint64_t total = 0;
+  std::vector<std::string> letters;
+  for (const auto& each : partitions) {
+    if (auto failed = failure_of(each)) return *failed;
+    const entities::outbox_reply listed{each.reply};
+    total += listed->getTotal();
+    for (unsigned i = 0; i < listed->getIds().size(); ++i)
+      letters.push_back(dead_letter_json(host, listed->getIds()[i],
+                                         *entities::stored_message{listed->getRecords()[i]}));
+  }
+  return {200,
+          fmt::format(R"({{"total":{},"dead_letters":[{}]}})", total, fmt::join(letters, ","))};
+}
+
+template <class Fill>
+execute_request outbox_request(std::uint32_t partition, Fill fill,
+                               std::function<void(call_outcome)> callback) {
+  auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
+  auto request = body->initRoot<message::OutboxRequest>();
+  request.setPartition(partition);
+  fill(request);
+  return {capnp::typeId<message::OutboxRequest>(),
+          std::move(body),
+          std::move(callback),
+          {.read_only = request.isListDeadLetters()}};
+}
+
+execute_batch list_requests(const node_ptr& node, const entities::hosted_service& owner,
+                            const http_reply& reply) {
+  execute_batch batch;
+  const auto outcomes = std::make_shared<std::vector<call_outcome>>();
+  for (std::uint32_t i = 0; i < owner.partitions; ++i)
+    batch.requests.push_back(outbox_request(
+        i, [](auto request) { request.setListDeadLetters(); },
+        [node, reply, outcomes, count = owner.partitions](call_outcome result) {
+          outcomes->push_back(std::move(result));
+          if (outcomes->size() == count)
+            reply.run_on_worker([node, reply, outcomes] {
+              reply.send(dead_letter_list(*node->entity_host, *outcomes));
+            });
+        }));
+  return batch;
+}
+
+}  // namespace
+
+result<entity_target> resolve_entity(const service& owner, std::string_view rest,
+                                     const http_request& request) {
+  const auto name = take_segment(rest);
+  const auto entity = std::ranges::find(owner.receivers(), name, &detail::receiver_info::name);
+  if (entity == owner.receivers().end() || entity->kind != detail::receiver_kind::entity)
+    return failure{errc::not_found, "service " + owner.name() + " has no entity type " + name};
+  entity_target target{&*entity, std::string{rest}};
+  if (request.method == "POST") {
+    const auto slash = rest.rfind('/');
+    if (slash == std::string_view::npos)
+      return failure{errc::not_found,
+                     "the path of a call is /api/v1/services/SERVICE/ENTITY/KEY/REQUEST"};
+    target.key = rest.substr(0, slash);
+    target.handler = entity->find_public(rest.substr(slash + 1));
+    if (target.handler == nullptr)
+      return failure{errc::not_found,
+                     name + " has no public request " + std::string{rest.substr(slash + 1)}};
+  } else if (!entity->public_state) {
+    return failure{errc::not_found, "the state of " + name +
+                                        " is private; to publish it, declare `static constexpr "
+                                        "bool public_state = true;` in its class"};
+  }
+  if (const auto key = request.query.find("key"); key != request.query.end())
+    target.key = key->second;
+  try {
+    detail::check_entity_key(target.key);
+  } catch (const rejected& e) {
+    return failure{errc::invalid_input, e.what()};
+  }
+  return target;
+}
+
+void stream_entity(const node_context& node, const std::string& service,
+                   const entity_target& target, const http_access& access,
+                   const http_reply& reply) {
+  const auto hub = node.registry->find(watch_hub_key());
+  if (!hub)
+    return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+  const auto stream = std::make_shared<event_stream>(target, access, reply);
+  const auto on_state =
+      [has_ended = stream->ended_flag(), registry = node.registry,
+       resume = resume_watch{service, target.entity->name, target.key}](http_stream_state state) {
+        if (state == http_stream_state::closed) *has_ended = true;
+        if (state == http_stream_state::open) post(registry->find(watch_hub_key()), resume);
+      };
+  // `retry` sets the delay in milliseconds after which a browser reconnects.
+  if (reply.start_stream(
+          {200, "retry: 500\n\n", "text/event-stream", {{"Cache-Control", "no-store"}}}, on_state))
+    post(hub, start_watch{service, target.entity->name, target.key, stream});
+}
+
+std::string describe_services(const std::vector<service>& services,
+                              const std::vector<service_config>& configs) {
+  std::vector<std::string> described;
+  for (const auto& each : services) {
+    std::vector<std::string> requests;
+    std::vector<std::string> entity_types;
+    for (const auto& request : each.requests())
+      if (!request.is_internal)
+        requests.push_back(to_json(request.request.getShortDisplayName().cStr()));
+    for (const auto& receiver : each.receivers())
+      if (receiver.kind == detail::receiver_kind::entity)
+        entity_types.push_back(entity_json(receiver));
+    const auto config = std::ranges::find(configs, each.name(), &service_config::name);
+    const auto pattern = config == configs.end() ? replication_pattern::none : config->replication;
+    described.push_back(fmt::format(
+        R"({{"name":{},"replication":"{}","requests":[{}],"entities":[{}]}})", to_json(each.name()),
+        traits_of(pattern).name, fmt::join(requests, ","), fmt::join(entity_types, ",")));
+  }
+  return fmt::format(R"({{"services":[{}]}})", fmt::join(described, ","));
+}
+
+void handle_dead_letters(const node_ptr& node, std::string_view rest, const http_request& request,
+                         const http_reply& reply) {
+  const auto name = take_segment(rest);
+  const auto* owner = node->entity_host ? node->entity_host->find_service(name) : nullptr;
+  if (owner == nullptr || !owner->has_entities())
+    return reply.send(error_response(404, "there is no service " + name + " with entities"));
+  const auto gateway = node->registry->find(gateway_key(name));
+  if (!gateway)
+    return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+  reply.set_fallback(node->timing.request_timeout + event_loop_grace,
+                     unknown_response("the node stopped or did not respond in time"));
+  if (request.method == "GET" && rest.empty())
+    return post(gateway, list_requests(node, *owner, reply));
+
+  const auto id = take_segment(rest);
+  if (request.method != "POST" || (rest != "replay" && rest != "discard"))
+    return reply.send(error_response(404,
+                                     "the paths are GET /api/v1/dead-letters/SERVICE and POST "
+                                     "/api/v1/dead-letters/SERVICE/ID/replay or discard"));
+  const auto partition = entities::partition_of_dead_letter(id);
+  if (!partition || *partition >= owner->partitions)
+    return reply.send(
+        error_response(404, "service " + name + " has no dead letter " + quote_key(id)));
+  post(gateway, execute_batch{{outbox_request(
+                    *partition,
+                    [&](auto step) {
+                      rest == "replay" ? step.setReplayDeadLetter(id)
+                                       : step.setDiscardDeadLetter(id);
+                    },
+                    [reply](const call_outcome& result) {
+                      reply.send(failure_of(result).value_or(http_response{200, "{}"}));
+                    })}});
+}
+
+}  // namespace understudy

@@ -1,0 +1,144 @@
+#include "actors/node/entity_setup.hpp"
+
+#include "actors/client/subscription.hpp"
+#include "actors/entity/relay.hpp"
+#include "actors/entity/watch_hub.hpp"
+#include "actors/node/partitions/replica_factory.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+
+#include <algorithm>
+#include <set>
+#include <stdexcept>
+
+namespace understudy {
+
+namespace {
+
+bool has_several_writers(const service_config& settings) {
+  return settings.replication == replication_pattern::leader_leader ||
+         settings.replication == replication_pattern::leaderless;
+}
+
+std::vector<detail::receiver_info> plain_actors_of(const app& application) {
+  std::vector<detail::receiver_info> all;
+  for (const auto& each : application.actors)
+    if (each.receiver) all.push_back(*each.receiver);
+  return all;
+}
+
+void validate_entity_pattern(const std::string& service, const detail::receiver_info& entity,
+                             const service_config& settings) {
+  if (settings.replication == replication_pattern::none)
+    throw std::invalid_argument{
+        "service " + service + " has the entity type " + entity.name +
+        ", which needs stored state: choose another replication than \"none\""};
+  if (has_several_writers(settings) && entity.uses_messages && !entity.tolerates_repeats)
+    throw std::invalid_argument{
+        "service " + service + " has several writers, so the messages and timers of " +
+        entity.name +
+        " can be handled more than once: use replication = \"leader-follower\", or declare `static "
+        "constexpr bool tolerates_repeats = true;` in the class " +
+        detail::class_name(entity.class_id)};
+}
+
+/// Passes the changes of one log entry to the service's work index, relay and watch hub.
+void observe_commit(const commit_event& event) {
+  const auto* owner = event.node.entity_host->find_service(event.service);
+  if (owner == nullptr || !owner->has_entities()) return;
+  const auto partition = event.partition.index;
+  if (event.is_reset) owner->index.reset(partition);
+  bool has_work = event.is_reset;
+  const bool is_watched = owner->is_watched;
+  std::vector<std::uint64_t> changed;
+  const entities::work_index::record_getter get = [&](std::string_view key) {
+    return event.records.get(key);
+  };
+  for (const auto& change : event.changes)
+    if (const auto hidden = entities::hidden_key::parse(change.key))
+      has_work |= owner->index.update(partition, *hidden, change.value, get);
+    else if (is_watched)
+      changed.push_back(key_hash(change.key));
+  if (has_work && !owner->is_relay_waking.exchange(true))
+    post(event.node.registry->find(entities::relay_key(owner->name())), entities::wake_relay{});
+  if (is_watched && (event.is_reset || !changed.empty()))
+    post(event.node.registry->find(watch_hub_key()),
+         entities::entities_changed{owner->name(), std::move(changed)});
+}
+
+}  // namespace
+
+void validate_entities(const app& application, const cluster_config& config) {
+  auto all = plain_actors_of(application);
+  if (const auto error = detail::validate_receivers(all); !error.empty())
+    throw std::invalid_argument{error};
+  for (const auto& each : application.services)
+    for (const auto& receiver : each.receivers()) {
+      if (each.name().find('/') != std::string::npos)
+        throw std::invalid_argument{"the name of the service " + each.name() +
+                                    " must not contain '/'"};
+      if (receiver.kind == detail::receiver_kind::entity)
+        validate_entity_pattern(each.name(), receiver, settings_of(config, each.name()));
+      all.push_back(receiver);
+    }
+  std::set<std::string> classes;
+  for (const auto& each : all)
+    if (!classes.insert(each.class_id).second)
+      throw std::invalid_argument{
+          "the class " + detail::class_name(each.class_id) +
+          " is registered twice, so a ref to it would be ambiguous: derive a second class"};
+}
+
+app attach_entities(const app& application, const cluster_config& config,
+                    const node_context& node) {
+  entities::entity_host::settings settings{
+      .services = {},
+      .actors = plain_actors_of(application),
+      .incarnation = node.incarnation,
+      .frame_bytes = config.link.max_frame,
+      .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk),
+      .heartbeat = node.ports.busy_heartbeat};
+  for (const auto& each : application.services) {
+    const auto configured = settings_of(config, each.name());
+    settings.services.push_back({each, configured.partitions, has_several_writers(configured)});
+  }
+  node.entity_host = std::make_shared<entities::entity_host>(std::move(settings));
+
+  auto attached = application;
+  attached.services.clear();
+  for (const auto& each : node.entity_host->services())
+    attached.services.push_back(bind_service(node.entity_host, each));
+  if (std::ranges::any_of(node.entity_host->services(), &entities::hosted_service::has_entities))
+    attached.on_commit = [own_hook = application.on_commit](const commit_event& event) {
+      observe_commit(event);
+      if (own_hook) own_hook(event);
+    };
+  return attached;
+}
+
+void add_entity_status(const node_context& node, message::NodeStatus::Builder status) {
+  if (!node.entity_host) return;
+  const auto& services = node.entity_host->services();
+  if (const auto count = std::ranges::count_if(services, &entities::hosted_service::has_entities);
+      count > 0) {
+    auto outboxes = status.initOutboxes(static_cast<unsigned>(count));
+    unsigned position = 0;
+    for (const auto& each : services) {
+      if (!each.has_entities()) continue;
+      const auto total = each.index.status();
+      auto out = outboxes[position++];
+      out.setService(each.name());
+      out.setMessages(total.messages);
+      out.setBytes(total.bytes);
+      out.setOldestMillis(total.age_ms(node.cluster_time_ms()));
+      out.setTimers(total.timers);
+      out.setDeadLetters(total.dead_letters);
+      if (!total.blocked.empty()) out.setBlocked(total.blocked);
+    }
+  }
+  if (const auto parked = node.entity_host->parked_tasks(); !parked.empty()) {
+    auto names = status.initParkedTasks(static_cast<unsigned>(parked.size()));
+    for (unsigned i = 0; i < names.size(); ++i) names.set(i, parked[i]);
+  }
+}
+
+}  // namespace understudy

@@ -1,0 +1,20 @@
+#pragma once
+/// Connects the entities, effects and plain actors of a program to one node.
+
+#include <understudy/app.hpp>
+
+namespace understudy {
+
+/// Checks the receivers of `application` against each other and against the replication patterns in
+/// `config`.
+/// @throws std::invalid_argument with one line that says what to change.
+void validate_entities(const app& application, const cluster_config& config);
+
+/// Creates `node.entity_host`, and returns the node's copy of `application`. The copy's services
+/// have the built-in requests, and its commit hook also feeds the work indexes and the watch hub.
+app attach_entities(const app& application, const cluster_config& config, const node_context& node);
+
+/// Adds the outboxes and the parked tasks of `node` to `status`. Thread-safe.
+void add_entity_status(const node_context& node, message::NodeStatus::Builder status);
+
+}  // namespace understudy

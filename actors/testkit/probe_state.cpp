@@ -1,0 +1,58 @@
+#include "actors/testkit/probe_state.hpp"
+
+#include "runtime/entity/receiver_info.hpp"
+
+#include <stdexcept>
+#include <utility>
+
+namespace understudy::detail {
+
+probed_message::probed_message(capnp::StructSchema type, capnp::AnyPointer::Reader body,
+                               std::string id, response_handler on_response)
+    : type_(type), id_(std::move(id)), on_response_(std::move(on_response)) {
+  body_.getRoot<capnp::AnyPointer>().set(body);
+}
+
+void probed_message::respond(bool is_done, const std::string& content) {
+  if (!on_response_)
+    throw std::logic_error{
+        std::string{type_.getShortDisplayName().cStr()} +
+        " already has a response; in a simulated cluster, respond inside probe::on()"};
+  std::exchange(on_response_, nullptr)(is_done, content);
+}
+
+void probe_state::receive(const message_ptr& received) {
+  messages.push_back(received);
+  if (const auto handler = handlers.find(received->type().getProto().getId());
+      handler != handlers.end())
+    handler->second(received);
+}
+
+probe_state::message_ptr probe_state::take(capnp::StructSchema expected) {
+  if (wait_until) wait_until([this] { return !messages.empty(); });
+  const auto expectation = name + " expected the message " + expected.getShortDisplayName().cStr();
+  if (messages.empty()) throw std::runtime_error{expectation + ", but received nothing"};
+  auto oldest = messages.front();
+  if (oldest->type() != expected)
+    throw std::runtime_error{expectation + ", but received " +
+                             oldest->type().getShortDisplayName().cStr()};
+  messages.pop_front();
+  return oldest;
+}
+
+const std::shared_ptr<probe_state>& probe_table::at(const call_address& address) {
+  const std::string class_id = address.receiver_class == nullptr ? "" : address.receiver_class;
+  auto& found = probes_[{class_id, address.key}];
+  if (found) return found;
+  const auto name = class_id.empty() ? address.key
+                                     : class_name(class_id) +
+                                           (address.key.empty() ? "" : "[" + address.key + "]");
+  return found = std::make_shared<probe_state>(probe_state{"the probe of " + name});
+}
+
+probe_state* probe_table::find_effect(const std::string& class_id) {
+  const auto found = probes_.find({class_id, {}});
+  return found == probes_.end() ? nullptr : found->second.get();
+}
+
+}  // namespace understudy::detail

@@ -1,0 +1,73 @@
+#pragma once
+/// The untyped state below understudy::probe: the messages that a probe has received, and the
+/// functions through which the surrounding test harness reacts.
+
+#include "runtime/entity/call_transport.hpp"
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace understudy::detail {
+
+/// One message that a probe has received.
+class probed_message {
+ public:
+  /// Passes the response to the sender. `content` is the serialized reply or the rejection's text.
+  using response_handler = std::function<void(bool is_done, const std::string& content)>;
+
+  probed_message(capnp::StructSchema type, capnp::AnyPointer::Reader body, std::string id,
+                 response_handler on_response);
+
+  capnp::StructSchema type() const { return type_; }
+  capnp::AnyPointer::Reader body() { return body_.getRoot<capnp::AnyPointer>().asReader(); }
+  const std::string& id() const { return id_; }
+  bool has_response() const { return !on_response_; }
+  /// Throws std::logic_error if the message already has a response.
+  void respond(bool is_done, const std::string& content);
+  /// Discards the response handler, so that respond() throws.
+  void close() { on_response_ = nullptr; }
+
+ private:
+  capnp::StructSchema type_;
+  capnp::MallocMessageBuilder body_{64};
+  std::string id_;
+  response_handler on_response_;
+};
+
+struct probe_state {
+  using message_ptr = std::shared_ptr<probed_message>;
+
+  std::string name;  ///< For example `account[ann]`.
+  /// Advances the harness until the predicate holds or a time limit has passed. May be null.
+  std::function<void(const std::function<bool()>&)> wait_until = {};
+  /// Delivers a state of the entity to the watches that the tested actor has started. May be null.
+  std::function<void(const std::string& state)> publish = {};
+  std::deque<message_ptr> messages = {};
+  /// The automatic responders, by the Cap'n Proto type id of the message.
+  std::map<std::uint64_t, std::function<void(const message_ptr&)>> handlers = {};
+
+  /// Queues `received`, and runs its automatic responder, if there is one.
+  void receive(const message_ptr& received);
+  /// Removes and returns the oldest message. Throws std::runtime_error if there is no message, or
+  /// if the oldest message does not have the type `expected`.
+  message_ptr take(capnp::StructSchema expected);
+};
+
+/// The probes of one test, by the address that each probe stands for.
+class probe_table {
+ public:
+  /// Returns the probe at `address`, and creates the probe on first use.
+  const std::shared_ptr<probe_state>& at(const call_address& address);
+  /// Returns the probe of the effect class `class_id`, or null if the test has none.
+  probe_state* find_effect(const std::string& class_id);
+
+ private:
+  std::map<std::pair<std::string, std::string>, std::shared_ptr<probe_state>> probes_;
+};
+
+}  // namespace understudy::detail

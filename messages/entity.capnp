@@ -1,0 +1,125 @@
+@0xa93e5c07d1b6f248;
+# Durable actors: the hidden records of the transactional outbox, the built-in requests that read
+# and change these records, and the frames between plain actors. See docs/internals/entities.md.
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("understudy::message");
+
+# -- Hidden records
+
+struct EntityAddress {
+  service @0 :Text;
+  name @1 :Text;             # The name of the entity type or of the effect.
+  key @2 :Data;              # Empty for an effect.
+}
+
+struct StoredMessage {
+  # A message in an outbox, a timer, a pending effect or a dead letter.
+  number @0 :UInt64;         # The position in the channel, from 1. 0 for a timer.
+  createdMillis @1 :Int64;   # The sender's time. Never decreases within a channel.
+  dueMillis @2 :Int64;       # For a timer: the earliest time at which the timer may fire.
+  offset @3 :UInt64;         # The total size in bytes of the channel's earlier messages.
+  sender @4 :EntityAddress;
+  receiver @5 :EntityAddress;
+  type @6 :UInt64;           # The Cap'n Proto type id of the body.
+  body @7 :Data;             # A Cap'n Proto stream message. For an answer: the original message.
+  wantsAnswer @8 :Bool;
+  answer :union {
+    none @9 :Void;           # The message is not an answer.
+    reply @10 :Data;         # The original message was handled with this reply.
+    rejection @11 :Text;     # The original message was rejected for this reason.
+  }
+  replyType @12 :UInt64;     # The Cap'n Proto type id of answer.reply.
+  failure @13 :Text;         # For a dead letter: why the message failed.
+  failedMillis @14 :Int64;
+  effectId @15 :Text;        # For an effect: the id that every attempt receives.
+}
+
+struct ChannelPosition {
+  # One end of a channel. The tail names the last message that was sent, the head names the last
+  # message that was erased, and the receiver's inbox names the last message that was handled.
+  number @0 :UInt64;
+  createdMillis @1 :Int64;
+  bytes @2 :UInt64;          # Tail only: the total size of all messages so far.
+  handledCount @3 :UInt64;   # Inbox only: how many messages were handled.
+}
+
+# -- Built-in requests
+
+struct Invoke {
+  # Calls an entity. The reply is the handler's reply. With type 0, the reply is the entity's state,
+  # or a null pointer if the entity does not exist.
+  entity @0 :Text;
+  key @1 :Data;
+  type @2 :UInt64;
+  body @3 :AnyPointer;
+}
+
+struct OutboxRequest {
+  # A step of the relay, or an operator's action on a dead letter.
+  partition @0 :UInt32;
+  union {
+    rebuildIndex @1 :UInt64;
+    # Scans the next chunk of records into the work index of the node with this incarnation.
+    fetchMessages @2 :Text;  # Returns the oldest messages of this channel.
+    acknowledge :group {     # Erases the messages of a channel up to a position.
+      channel @3 :Text;
+      through @4 :ChannelPosition;
+    }
+    deliver :group {         # Handles the messages that are newer than the inbox of `source`.
+      source @5 :Text;
+      messages @6 :List(Data);
+    }
+    fireTimers @7 :List(Data);
+    fetchEffects @8 :List(Data);
+    finishEffect :group {
+      key @9 :Data;
+      reply @10 :Data;       # Set if the effect succeeded.
+      failure @11 :Text;
+      hasCrashed @12 :Bool;  # True if the effect crashed two nodes.
+      replyType @17 :UInt64;
+    }
+    barrier @13 :Void;       # Writes a log entry, so that the batch waits for the write quorum.
+    listDeadLetters @14 :Void;
+    replayDeadLetter @15 :Text;
+    discardDeadLetter @16 :Text;
+  }
+}
+
+struct OutboxReply {
+  records @0 :List(Data);
+  # fetchMessages and fetchEffects: StoredMessage records. fireTimers: the keys of the timers that
+  # must wait. listDeadLetters: StoredMessage records, with the ids in `ids`.
+  ids @1 :List(Text);
+  total @2 :UInt64;          # listDeadLetters: the number of dead letters, listed or not.
+  through @3 :ChannelPosition;  # deliver: the last message that the sender may erase.
+  blocked @4 :Text;          # deliver and fireTimers: why a message must wait.
+  events @5 :List(Text);     # Sentences for the operator's log.
+  nowMillis @6 :Int64;       # The time of the partition.
+}
+
+# -- Frames between nodes
+
+struct ActorRequest {
+  nonce @0 :UInt64;          # Identifies one start of the sending actor gateway.
+  id @1 :UInt64;             # Increases with each request of that gateway.
+  actor @2 :Text;
+  type @3 :UInt64;
+  body @4 :AnyPointer;
+}
+
+struct ActorReply {
+  nonce @0 :UInt64;
+  id @1 :UInt64;
+  union {
+    reply @2 :Data;
+    rejection @3 :Text;      # The actor's handler rejected the request.
+    undelivered @4 :Text;    # The request did not reach a handler.
+  }
+}
+
+struct CrashReport {
+  work @0 :List(UInt64);     # The ids of the work that crashed the sender, once per crash.
+}
+
+struct ResumeTasks {}        # Asks a node to forget the crashes that periodic tasks have caused.

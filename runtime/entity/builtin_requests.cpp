@@ -1,0 +1,300 @@
+#include "runtime/entity/builtin_requests.hpp"
+
+#include "runtime/entity/dispatcher.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/service/execute.hpp"
+
+#include <fmt/format.h>
+
+namespace understudy::entities {
+
+namespace {
+
+using message::OutboxReply;
+using message::OutboxRequest;
+
+/// The maximum number of dead letters that one partition lists, and of events in one reply.
+constexpr std::size_t dead_letters_listed_max = 100;
+constexpr std::size_t events_per_reply_max = 8;
+
+template <class Range>
+void set_records(OutboxReply::Builder reply, const Range& all) {
+  auto listed = reply.initRecords(static_cast<unsigned>(all.size()));
+  for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of(*all[i]));
+}
+
+/// Executes one OutboxRequest.
+class outbox_step {
+ public:
+  outbox_step(const entity_host& host, const hosted_service& owner, record_view& view,
+              OutboxReply::Builder reply)
+      : host_(host),
+        owner_(owner),
+        view_(view),
+        partition_(view.partition().index),
+        reply_(reply),
+        dispatcher_(host, owner, view),
+        outbox_(dispatcher_.hidden_records()) {}
+
+  void execute(OutboxRequest::Reader request) {
+    reply_.setNowMillis(view_.now_ms());
+    switch (request.which()) {
+      case OutboxRequest::REBUILD_INDEX: rebuild_index(request.getRebuildIndex()); break;
+      case OutboxRequest::FETCH_MESSAGES:
+        view_.read_only();
+        set_records(reply_, outbox_.oldest_messages(request.getFetchMessages().cStr()));
+        break;
+      case OutboxRequest::ACKNOWLEDGE:
+        outbox_.acknowledge(request.getAcknowledge().getChannel().cStr(),
+                            request.getAcknowledge().getThrough());
+        break;
+      case OutboxRequest::DELIVER: deliver(request.getDeliver()); break;
+      case OutboxRequest::FIRE_TIMERS: fire_timers(request.getFireTimers()); break;
+      case OutboxRequest::FETCH_EFFECTS: fetch_effects(request.getFetchEffects()); break;
+      case OutboxRequest::FINISH_EFFECT: finish_effect(request.getFinishEffect()); break;
+      case OutboxRequest::BARRIER: outbox_.erase(section::serial, "barrier"); break;
+      case OutboxRequest::LIST_DEAD_LETTERS: list_dead_letters(); break;
+      case OutboxRequest::REPLAY_DEAD_LETTER: replay(request.getReplayDeadLetter().cStr()); break;
+      case OutboxRequest::DISCARD_DEAD_LETTER:
+        take_dead_letter(request.getDiscardDeadLetter().cStr());
+        break;
+      default: throw rejected{"this node does not know the outbox request; finish the upgrade"};
+    }
+    report_events();
+  }
+
+ private:
+  /// Adds the next chunk of records to the local work index. The request changes no record.
+  void rebuild_index(std::uint64_t incarnation) {
+    if (incarnation != host_.incarnation()) throw rejected{"the local replica is not serving yet"};
+    view_.read_only();
+    const auto cursor = owner_.index.with(partition_, [](auto& work) { return work.scan_cursor; });
+    if (!cursor) return;
+    std::vector<std::pair<std::string, std::string>> found;
+    scan_budget budget;
+    const auto next =
+        view_.scan(*cursor, budget, [&](std::string_view key, std::string_view value) {
+          const auto hidden = hidden_key::parse(key);
+          if (hidden && hidden->section != section::message) found.emplace_back(key, value);
+        });
+    for (const auto& [key, value] : found)
+      owner_.index.update(partition_, *hidden_key::parse(key), value,
+                          [this](auto other) { return view_.get(other); });
+    owner_.index.with(partition_, [next](auto& work) {
+      work.scan_cursor = next == 0 ? std::nullopt : std::optional{next};
+    });
+  }
+
+  /// Handles the messages after the channel's inbox position in order, and advances the position in
+  /// the same log entry. The position makes a repeated delivery harmless.
+  void deliver(OutboxRequest::Deliver::Reader delivery) {
+    const std::string source = delivery.getSource();
+    small_message_builder position;
+    position.setRoot(*stored_position{outbox_.get(section::inbox, source)});
+    auto inbox = position.getRoot<message::ChannelPosition>();
+    auto through = reply_.initThrough();
+    for (const auto bytes : delivery.getMessages()) {
+      const stored_message sent{bytes};
+      if (is_after(*sent, inbox) || mutant(bug::message_handled_twice)) {
+        if (dispatcher_.is_batch_full()) break;
+        const auto work = key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,
+                                               sent->getCreatedMillis(), sent->getNumber()));
+        if (const auto reason = dispatcher_.reason_to_wait(work, *sent); !reason.empty()) {
+          reply_.setBlocked(reason);
+          if (mutant(bug::blocked_message_skipped)) continue;
+          break;
+        }
+        check_sequence(source, sent->getNumber(), inbox.getNumber());
+        dispatcher_.handle(work, *sent);
+        inbox.setNumber(sent->getNumber());
+        inbox.setCreatedMillis(sent->getCreatedMillis());
+        inbox.setHandledCount(inbox.getHandledCount() + 1);
+      }
+      through.setNumber(sent->getNumber());
+      through.setCreatedMillis(sent->getCreatedMillis());
+    }
+    // Write even after duplicates only, so that the reply waits until a quorum has their effects.
+    if (through.getNumber() == 0) return view_.read_only();
+    outbox_.put(section::inbox, source, to_bytes(position));
+  }
+
+  /// Reports a channel whose numbers do not continue. With several writers, a replica may simply
+  /// not have seen the latest position yet.
+  void check_sequence(const std::string& source, std::uint64_t number, std::uint64_t last) {
+    if (number == last + 1 || owner_.is_multi_writer) return;
+    const auto from = channel_name::parse(source).group();
+    const auto to = group_name(owner_.name(), view_.partition());
+    events_.push_back(
+        fmt::format("{} received message {} after message {} from {}: {} has lost data or was "
+                    "restored from an older backup",
+                    to, number, last, from, number > last ? to : from));
+  }
+
+  /// Fires the timers that are due. Erasing a timer and running its handler are one log entry.
+  void fire_timers(capnp::List<capnp::Data>::Reader names) {
+    std::vector<record_bytes> waiting;
+    for (const auto each : names) {
+      if (dispatcher_.is_batch_full()) break;
+      const auto name = text_of(each);
+      const auto stored = outbox_.get(section::timer, name);
+      if (!stored) continue;
+      const std::string bytes{*stored};  // The handler may replace the record.
+      const stored_message timer{bytes};
+      if (timer->getDueMillis() > view_.now_ms() && !mutant(bug::timer_fires_early)) continue;
+      const auto work =
+          key_hash(fmt::format("{}/{}/{}", owner_.name(), timer->getCreatedMillis(), name));
+      if (const auto reason = dispatcher_.reason_to_wait(work, *timer); !reason.empty()) {
+        reply_.setBlocked(reason);
+        waiting.emplace_back(name);
+        continue;
+      }
+      if (!mutant(bug::timer_kept_after_firing)) outbox_.erase(section::timer, name);
+      dispatcher_.handle(work, *timer);
+    }
+    set_records(reply_, waiting);
+  }
+
+  /// Returns one record per name, up to the size of a batch. A finished effect has an empty record.
+  void fetch_effects(capnp::List<capnp::Data>::Reader names) {
+    view_.read_only();
+    std::vector<record_bytes> found;
+    std::size_t bytes = 0;
+    for (const auto name : names) {
+      if (bytes >= host_.batch_bytes()) break;
+      auto stored = outbox_.get(section::effect, text_of(name));
+      found.push_back(stored ? std::move(stored) : record_bytes{std::string_view{}});
+      bytes += found.back()->size();
+    }
+    set_records(reply_, found);
+  }
+
+  /// Erases the effect's record, so that only the first completion counts.
+  void finish_effect(OutboxRequest::FinishEffect::Reader result) {
+    const auto name = text_of(result.getKey());
+    const stored_message pending{outbox_.get(section::effect, name)};
+    if (!pending.exists()) return;
+    const auto work = effect_work(owner_, partition_, name);
+    if (result.getHasCrashed())
+      dispatcher_.park(work, *pending);
+    else if (result.hasReply())
+      dispatcher_.succeed(*pending, result.getReplyType(), text_of(result.getReply()));
+    else
+      dispatcher_.fail(work, *pending, result.getFailure().cStr());
+    outbox_.erase(section::effect, name);
+  }
+
+  void list_dead_letters() {
+    view_.read_only();
+    std::vector<std::string> ids;
+    owner_.index.with(partition_, [&](const partition_work& work) {
+      if (work.scan_cursor)
+        throw overload_error{"the replica is still indexing its records; try again"};
+      reply_.setTotal(work.dead_letters.size());
+      for (auto id = work.dead_letters.begin();
+           id != work.dead_letters.end() && ids.size() < dead_letters_listed_max; ++id)
+        ids.push_back(*id);
+    });
+    std::erase_if(ids, [this](const auto& id) { return !outbox_.get(section::dead, id); });
+    std::vector<record_bytes> letters;
+    for (std::size_t bytes = 0; letters.size() < ids.size() && bytes < host_.batch_bytes();
+         bytes += letters.back()->size())
+      letters.push_back(outbox_.get(section::dead, ids[letters.size()]));
+    set_records(reply_, letters);
+    auto listed = reply_.initIds(static_cast<unsigned>(letters.size()));
+    for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, ids[i]);
+  }
+
+  /// Erases a dead letter and returns its record.
+  std::string take_dead_letter(std::string_view id) {
+    const auto stored = outbox_.get(section::dead, id);
+    if (!stored)
+      throw rejected{"service " + owner_.name() + " has no dead letter " + quote_key(id)};
+    std::string bytes{*stored};
+    outbox_.erase(section::dead, id);
+    return bytes;
+  }
+
+  /// If the handler throws, the whole request is rejected, and so the dead letter stays.
+  void replay(std::string_view id) {
+    const auto bytes = take_dead_letter(id);
+    dispatcher_.replay(*stored_message{bytes});
+  }
+
+  void report_events() {
+    events_.insert(events_.end(), dispatcher_.events().begin(), dispatcher_.events().end());
+    auto listed =
+        reply_.initEvents(static_cast<unsigned>(std::min(events_.size(), events_per_reply_max)));
+    for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, events_[i]);
+  }
+
+  const entity_host& host_;
+  const hosted_service& owner_;
+  record_view& view_;
+  std::uint32_t partition_;
+  OutboxReply::Builder reply_;
+  dispatcher dispatcher_;
+  outbox& outbox_;
+  std::vector<std::string> events_;
+};
+
+template <class Request, class Run, class KeysOf>
+service::request_type builtin_request(const char* label, Run run, KeysOf keys_of) {
+  return {.id = capnp::typeId<Request>(),
+          .request = capnp::Schema::from<Request>(),
+          .reply = {},
+          .run = [run](record_view& view, capnp::AnyPointer::Reader body,
+                       capnp::MessageBuilder& reply) { run(view, body.getAs<Request>(), reply); },
+          .is_internal = true,
+          .keys_of =
+              [keys_of](capnp::AnyPointer::Reader body) { return keys_of(body.getAs<Request>()); },
+          .label = label};
+}
+
+}  // namespace
+
+service bind_service(const std::shared_ptr<const entity_host>& host, const hosted_service& owner) {
+  auto bound = owner.definition;
+  auto& tasks = detail::service_access::periodic_tasks(bound);
+  for (std::size_t index = 0; index < tasks.size(); ++index)
+    tasks[index].run = [host, &owner, index](record_view& view) {
+      const auto work = entity_host::task_work(owner, index, view.partition().index);
+      if (host->crashes().verdict(work) != crash_verdict::run) return false;
+      const work_scope scope{host->crashes(), work};
+      return owner.definition.periodic_tasks()[index].run(view);
+    };
+  if (!owner.has_entities()) return bound;
+  auto& requests = detail::service_access::requests(bound);
+  requests.push_back(builtin_request<message::Invoke>(
+      "the call of an entity",
+      [host, &owner](record_view& view, auto request, auto& reply) {
+        dispatcher{*host, owner, view}.invoke(request, reply);
+      },
+      [](auto request) { return key_set{.keys = {std::string{text_of(request.getKey())}}}; }));
+  requests.push_back(builtin_request<OutboxRequest>(
+      "the delivery of messages",
+      [host, &owner](record_view& view, auto request, capnp::MessageBuilder& reply) {
+        outbox_step{*host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
+      },
+      [](auto request) { return key_set{.partition = request.getPartition()}; }));
+  return bound;
+}
+
+work_id effect_work(const hosted_service& owner, std::uint32_t partition, std::string_view name) {
+  return key_hash(fmt::format("{}/{}/{}", owner.name(), partition, name));
+}
+
+std::shared_ptr<capnp::MessageBuilder> make_invoke(const std::string& entity, std::string_view key,
+                                                   std::uint64_t type,
+                                                   capnp::AnyPointer::Reader body) {
+  const auto words =
+      32 + (entity.size() + key.size()) / sizeof(capnp::word) + body.targetSize().wordCount;
+  auto built = std::make_shared<capnp::MallocMessageBuilder>(static_cast<unsigned>(words));
+  auto request = built->initRoot<message::Invoke>();
+  request.setEntity(entity);
+  request.setKey(data_of(key));
+  request.setType(type);
+  request.getBody().set(body);
+  return built;
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,26 @@
+#pragma once
+/// The requests that the framework adds to a service with entities: message::Invoke, which calls or
+/// reads an entity, and message::OutboxRequest, with which the relay moves messages, fires timers and
+/// completes effects. Each is an ordinary request, so every replication pattern executes it with
+/// its usual quorums. Every OutboxRequest is safe to repeat and safe to send from any node.
+
+#include "runtime/entity/entity_host.hpp"
+
+#include <memory>
+
+namespace understudy::entities {
+
+/// Returns the definition of `owner` for the replicas and the gateway of one node. The copy has the
+/// built-in requests if the service has entities. The copy's periodic tasks do not run after they
+/// have crashed two nodes.
+service bind_service(const std::shared_ptr<const entity_host>& host, const hosted_service& owner);
+
+/// Returns the work id of the pending effect `name` in `partition` of `owner`.
+work_id effect_work(const hosted_service& owner, std::uint32_t partition, std::string_view name);
+
+/// Builds an Invoke request. `body` is a null pointer, and `type` is 0, for a read of the state.
+std::shared_ptr<capnp::MessageBuilder> make_invoke(const std::string& entity, std::string_view key,
+                                                   std::uint64_t type = 0,
+                                                   capnp::AnyPointer::Reader body = {});
+
+}  // namespace understudy::entities

@@ -1,0 +1,53 @@
+#include "runtime/entity/call_transport.hpp"
+
+#include <understudy/record.hpp>
+
+#include <stdexcept>
+#include <utility>
+
+namespace understudy::detail {
+
+void call_state::complete(call_outcome result) {
+  std::unique_lock lock{mutex_};
+  if (is_complete_) return;
+  result_ = std::move(result);
+  if (result_.kind == outcome_kind::done)
+    reader_.emplace(as_words(result_.reply), record_reader_options());
+  is_complete_ = true;
+  const auto callback = std::exchange(callback_, nullptr);
+  lock.unlock();
+  if (callback) callback();
+}
+
+void call_state::set_callback(std::function<void()> callback) {
+  std::unique_lock lock{mutex_};
+  if (!is_complete_) return callback_.swap(callback);
+  lock.unlock();
+  callback();
+}
+
+void call_state::wait() {
+  if (!waiter_)
+    throw std::logic_error{"wait() would block the node's event loop: use then() in an actor"};
+  if (!is_complete_) waiter_(*this);
+}
+
+const call_outcome& call_state::result() const {
+  static const call_outcome pending;
+  return is_complete_ ? result_ : pending;
+}
+
+capnp::AnyPointer::Reader call_state::reply() {
+  if (!is_complete_) throw std::logic_error{"the call is still pending: it has no reply"};
+  if (!reader_) throw std::logic_error{"the call is not done: " + result_.text};
+  return reader_->getRoot<capnp::AnyPointer>();
+}
+
+void watch_state::deliver(std::string_view bytes, bool is_stale) const {
+  if (is_cancelled) return;
+  if (bytes.empty()) return notify({}, is_stale);
+  capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
+  notify(reader.getRoot<capnp::AnyPointer>(), is_stale);
+}
+
+}  // namespace understudy::detail

@@ -1,0 +1,93 @@
+#pragma once
+/// The untyped interface below understudy::caller. Actors, simulated clients, probes and the client
+/// outside the cluster each implement this interface.
+
+#include <understudy/options.hpp>
+
+#include "runtime/service/outcome.hpp"
+
+#include <capnp/any.h>
+#include <capnp/message.h>
+#include <capnp/schema.h>
+#include <capnp/serialize.h>
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+
+namespace understudy::detail {
+
+/// The default `fill` function of a call, which leaves the request at its default values.
+struct no_fill {
+  template <class Builder>
+  void operator()(Builder) const {}
+};
+
+struct call_address {
+  /// See receiver_info::class_id. Null for a service or a singleton.
+  const char* receiver_class = nullptr;
+  /// The key of an entity, the node of a plain actor, or the name of a service or singleton.
+  std::string key = {};
+};
+
+struct call_request {
+  call_address to;
+  capnp::StructSchema type = {};
+  std::shared_ptr<capnp::MessageBuilder> body = {};  ///< Null to read the state of an entity.
+  capnp::StructSchema reply = {};
+  submit_options options = {};
+};
+
+/// The state that all copies of a call_result share. Thread-safe.
+class call_state {
+ public:
+  /// `waiter` blocks until the call is complete. Without a waiter, wait() throws.
+  explicit call_state(std::function<void(call_state&)> waiter = {}) : waiter_(std::move(waiter)) {}
+
+  /// Stores the outcome and runs the callback. Does nothing if the call is already complete.
+  void complete(call_outcome result);
+  /// Sets the function that complete() runs. Runs `callback` at once if the call is complete.
+  void set_callback(std::function<void()> callback);
+  void wait();
+
+  bool is_complete() const { return is_complete_; }
+  /// Returns the outcome, or default values while the call is pending.
+  const call_outcome& result() const;
+  /// Returns the root of the reply. Throws std::logic_error unless the call is done.
+  capnp::AnyPointer::Reader reply();
+
+ private:
+  std::function<void(call_state&)> waiter_;
+  std::mutex mutex_;
+  std::atomic<bool> is_complete_{false};
+  std::function<void()> callback_;
+  call_outcome result_;
+  std::optional<capnp::FlatArrayMessageReader> reader_;  ///< Reads `result_.reply`.
+};
+
+/// One watch of an entity.
+struct watch_state {
+  call_address of;
+  capnp::StructSchema schema;  ///< The schema of the entity's state.
+  /// Runs the user's callback. `state` is a null pointer if the entity does not exist.
+  std::function<void(capnp::AnyPointer::Reader state, bool is_stale)> notify;
+  std::atomic<bool> is_cancelled{false};
+
+  /// Calls `notify` with the serialized state `bytes`, unless the watch is cancelled. Empty bytes
+  /// mean that the entity does not exist.
+  void deliver(std::string_view bytes, bool is_stale) const;
+};
+
+class call_transport {
+ public:
+  virtual ~call_transport() = default;
+  /// Starts a call. Every failure, including an unknown receiver, completes the returned state.
+  virtual std::shared_ptr<call_state> start_call(call_request request) = 0;
+  /// Starts a watch. Throws std::invalid_argument if the address is invalid.
+  virtual void start_watch(std::shared_ptr<watch_state> watch) = 0;
+};
+
+}  // namespace understudy::detail

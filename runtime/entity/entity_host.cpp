@@ -1,0 +1,85 @@
+#include "runtime/entity/entity_host.hpp"
+
+#include <algorithm>
+
+namespace understudy::entities {
+
+bool hosted_service::has_entities() const {
+  return std::ranges::count(definition.receivers(), detail::receiver_kind::entity,
+                            &detail::receiver_info::kind) > 0;
+}
+
+const detail::receiver_info* hosted_service::find(std::string_view receiver) const {
+  const auto& all = definition.receivers();
+  const auto found = std::ranges::find(all, receiver, &detail::receiver_info::name);
+  return found == all.end() ? nullptr : &*found;
+}
+
+std::uint32_t hosted_service::partition_of_entity(std::string_view entity, std::string_view key) const {
+  return partitions == 1 ? 0 : definition.owning_partition(stored_entity_key(entity, key), partitions);
+}
+
+std::string stored_entity_key(std::string_view entity, std::string_view key) {
+  return kind_prefix(entity).append(key);
+}
+
+entity_host::entity_host(settings from)
+    : actors_(std::move(from.actors)),
+      incarnation_(from.incarnation),
+      frame_bytes_(from.frame_bytes),
+      crashes_(std::move(from.crashes)),
+      heartbeat_(std::move(from.heartbeat)) {
+  for (auto& each : from.services) {
+    const auto& added =
+        services_.emplace_back(std::move(each.definition), each.partitions, each.is_multi_writer);
+    for (const auto& receiver : added.definition.receivers())
+      by_class_[receiver.class_id] = {&receiver, &added};
+  }
+  for (const auto& receiver : actors_) by_class_[receiver.class_id] = {&receiver};
+}
+
+located_receiver entity_host::locate(std::string_view class_id) const {
+  if (const auto found = by_class_.find(class_id); found != by_class_.end()) return found->second;
+  const auto name = detail::class_name(class_id);
+  throw rejected{"the class " + name + " is not part of the program: register it with service::add<" +
+                 name + ">(), or with on_each_node<" + name + ">() if it is a plain actor"};
+}
+
+const hosted_service* entity_host::find_service(std::string_view name) const {
+  const auto found = std::ranges::find(services_, name, &hosted_service::name);
+  return found == services_.end() ? nullptr : &*found;
+}
+
+std::uint64_t entity_host::writer_of(const hosted_service& owner, std::uint32_t partition) const {
+  if (!owner.is_multi_writer) return 0;
+  const auto generation = owner.index.with(partition, [](auto& work) { return work.generation; });
+  return key_hash(std::to_string(incarnation_) + '/' + std::to_string(generation)) | 1;
+}
+
+std::size_t entity_host::message_bytes_max() const {
+  return std::min<std::size_t>(1u << 20, frame_bytes_ / 32);
+}
+
+work_id entity_host::task_work(const hosted_service& owner, std::size_t index, std::uint32_t partition) {
+  return key_hash(composite_key(owner.name(), partition, "task", index));
+}
+
+std::vector<task_instance> entity_host::tasks() const {
+  std::vector<task_instance> all;
+  for (const auto& owner : services_)
+    for (std::size_t index = 0; index < owner.definition.periodic_tasks().size(); ++index)
+      for (std::uint32_t partition = 0; partition < owner.partitions; ++partition)
+        all.push_back({task_work(owner, index, partition),
+                       "periodic task " + std::to_string(index + 1) + " of " +
+                           group_name(owner.name(), {partition, owner.partitions})});
+  return all;
+}
+
+std::vector<std::string> entity_host::parked_tasks() const {
+  std::vector<std::string> names;
+  for (auto& each : tasks())
+    if (crashes_->verdict(each.work) == crash_verdict::park) names.push_back(std::move(each.name));
+  return names;
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,117 @@
+#pragma once
+/// The directory of one running node's receivers (entity types, effects and plain actors), with the
+/// state that the node's handlers, relays and watch hub share. `node_context::entity_host` holds
+/// this object. The directory is immutable, and the shared state is thread-safe.
+
+#include <understudy/service.hpp>
+
+#include "runtime/entity/work_index.hpp"
+#include "runtime/node/crash_ledger.hpp"
+#include "runtime/ports/busy_heartbeat.hpp"
+
+#include <atomic>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace understudy::entities {
+
+/// A service of the program with the settings that entities need.
+struct hosted_service {
+  hosted_service(service spec, std::uint32_t partition_count, bool multi_writer)
+      : definition(std::move(spec)),
+        partitions(partition_count),
+        is_multi_writer(multi_writer),
+        index(partition_count) {}
+
+  const service definition;
+  const std::uint32_t partitions;
+  const bool is_multi_writer;  ///< True with leader-leader and leaderless replication.
+  mutable work_index index;
+  /// True while a wake-up is on its way to the service's relay.
+  mutable std::atomic<bool> is_relay_waking{false};
+  /// True while any entity of the service has a watcher on this node.
+  mutable std::atomic<bool> is_watched{false};
+
+  const std::string& name() const { return definition.name(); }
+  bool has_entities() const;
+  /// Returns the entity type or effect `receiver`, or null.
+  const detail::receiver_info* find(std::string_view receiver) const;
+  /// Returns the partition that stores the entity `key` of the type `entity`.
+  std::uint32_t partition_of_entity(std::string_view entity, std::string_view key) const;
+};
+
+/// Returns the stored key of the entity `key` of the type `entity`.
+std::string stored_entity_key(std::string_view entity, std::string_view key);
+
+struct located_receiver {
+  const detail::receiver_info* info = nullptr;
+  const hosted_service* service = nullptr;  ///< Null for a plain actor.
+};
+
+/// One periodic task in one partition.
+struct task_instance {
+  work_id work;
+  std::string name;  ///< For example "periodic task 1 of kv/3".
+};
+
+class entity_host {
+ public:
+  struct service_settings {
+    service definition;
+    std::uint32_t partitions = 1;
+    bool is_multi_writer = false;
+  };
+  struct settings {
+    std::vector<service_settings> services;
+    std::vector<detail::receiver_info> actors = {};
+    std::uint64_t incarnation = 0;       ///< See node_context::incarnation.
+    std::size_t frame_bytes = 64u << 20;  ///< The maximum size of a frame between nodes.
+    std::shared_ptr<crash_ledger> crashes = {};
+    std::shared_ptr<busy_heartbeat> heartbeat = {};
+  };
+
+  explicit entity_host(settings from);
+
+  /// Returns the receiver whose class has the mangled name `class_id`.
+  /// @throws rejected if the program has not registered the class.
+  located_receiver locate(std::string_view class_id) const;
+  /// Returns the service `name`, or null.
+  const hosted_service* find_service(std::string_view name) const;
+  const std::deque<hosted_service>& services() const { return services_; }
+
+  /// Returns the id under which this node's replica of `partition` numbers its messages. See
+  /// channel_name::writer. The id changes with each reset of the replica, because a restarted
+  /// replica may have lost entries whose numbers other replicas have seen.
+  std::uint64_t writer_of(const hosted_service& owner, std::uint32_t partition) const;
+  std::uint64_t incarnation() const { return incarnation_; }
+
+  /// Returns the maximum size of a message, and of the reply in an answer.
+  std::size_t message_bytes_max() const;
+  /// Returns the maximum size of all changes that the handler of one message may make.
+  std::size_t handler_bytes_max() const { return frame_bytes_ / 4; }
+  /// Returns the size at which a batch of messages, or of their changes, is full.
+  std::size_t batch_bytes() const { return message_bytes_max(); }
+
+  crash_ledger& crashes() const { return *crashes_; }
+  busy_heartbeat& heartbeat() const { return *heartbeat_; }
+  /// Returns the work id of periodic task number `index` (from 0) in a partition of `owner`.
+  static work_id task_work(const hosted_service& owner, std::size_t index, std::uint32_t partition);
+  /// Returns every periodic task of every partition.
+  std::vector<task_instance> tasks() const;
+  /// Returns the names of the periodic tasks that are parked, because they crashed two nodes.
+  std::vector<std::string> parked_tasks() const;
+
+ private:
+  std::deque<hosted_service> services_;
+  std::vector<detail::receiver_info> actors_;
+  std::map<std::string, located_receiver, std::less<>> by_class_;
+  std::uint64_t incarnation_;
+  std::size_t frame_bytes_;
+  std::shared_ptr<crash_ledger> crashes_;
+  std::shared_ptr<busy_heartbeat> heartbeat_;
+};
+
+}  // namespace understudy::entities

@@ -1,0 +1,67 @@
+#pragma once
+/// The keys of the hidden records, in which a partition stores its outbox, timers, effects and dead
+/// letters. These keys are part of the on-disk format.
+///
+/// A hidden key is `PARTITION/SECTION/NAME`, in the key namespace `hidden_kind`. The key contains
+/// the partition's index, because a hidden record belongs to the partition that wrote the record,
+/// whatever the hash of the key is.
+///
+/// | section | name                                 | value           |
+/// |---------|--------------------------------------|-----------------|
+/// | tail    | CHANNEL                              | ChannelPosition |
+/// | head    | CHANNEL                              | ChannelPosition |
+/// | message | CHANNEL/NUMBER                       | StoredMessage   |
+/// | inbox   | the channel, named after its sender  | ChannelPosition |
+/// | timer   | ENTITY/TYPE/LENGTH/NAME and the key  | StoredMessage   |
+/// | serial  | WRITER                               | ChannelPosition |
+/// | effect  | SERVICE/EFFECT/TIME-NUMBER-WRITER    | StoredMessage   |
+/// | dead    | ID                                   | StoredMessage   |
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace understudy::entities {
+
+/// The key namespace of hidden records. No entity type can have this name.
+inline constexpr const char* hidden_kind = ".outbox";
+
+enum class section : unsigned char { tail, head, message, inbox, timer, serial, effect, dead };
+
+/// One end of an ordered channel, written as `SERVICE/PARTITION/WRITER`. The sender names a channel
+/// after the receiving partition, and the receiver names the channel after the sending partition.
+struct channel_name {
+  std::string service;
+  std::uint32_t partition = 0;
+  /// Identifies the replica that numbers the messages. 0 with leader-follower replication, where
+  /// the log orders the messages of all leaders.
+  std::uint64_t writer = 0;
+
+  std::string text() const;
+  /// Returns `SERVICE/PARTITION`.
+  std::string group() const;
+  static channel_name parse(std::string_view text);
+};
+
+struct hidden_key {
+  std::uint32_t partition = 0;
+  entities::section section = section::tail;
+  std::string_view name;
+
+  /// Returns the key under which the record is stored.
+  std::string stored() const;
+  /// Splits a stored key. Returns nullopt if the key does not belong to a hidden record of a known
+  /// section. The result points into `stored_key`.
+  static std::optional<hidden_key> parse(std::string_view stored_key);
+};
+
+/// Returns the partition of a hidden key that lacks the prefix of its key namespace.
+std::uint32_t partition_of_hidden_key(std::string_view key);
+
+/// Returns the name of message `number` in the section `message`.
+std::string message_name(std::string_view channel, std::uint64_t number);
+/// Returns `SERVICE/EFFECT`, the destination of the record `name` in the section `effect`.
+std::string_view effect_destination(std::string_view name);
+
+}  // namespace understudy::entities

@@ -1,0 +1,65 @@
+#pragma once
+/// The run-time description of a receiver: an entity type, an effect or a plain actor. The
+/// templates in handler_table.hpp derive the description from the user's class.
+
+#include <capnp/schema.h>
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace understudy::detail {
+
+struct invocation;
+struct service_access;
+
+/// One `on()` member function of a receiver.
+struct handler_info {
+  capnp::StructSchema request;
+  /// The schema of the reply. For an answer handler, the reply that the handler expects.
+  capnp::StructSchema reply;
+  bool is_answer = false;  ///< True if the handler receives the answers to messages of `request`.
+  bool is_public = false;  ///< True if clients outside the cluster may send the request.
+  /// Runs the handler. Propagates the handler's exceptions.
+  std::function<void(invocation&)> run = {};
+  bool is_read_only = false;
+  /// The name in log messages, such as "Bid to auction of house". Valid until the process exits.
+  const char* label = "";
+
+  std::uint64_t type() const { return request.getProto().getId(); }
+  /// Returns the unqualified schema name of the request, such as "Bid".
+  std::string name() const { return request.getShortDisplayName().cStr(); }
+};
+
+enum class receiver_kind : unsigned char { entity, effect, actor };
+
+struct receiver_info {
+  receiver_kind kind = receiver_kind::entity;
+  std::string name;
+  /// The mangled name of the C++ class, by which a `ref` finds the receiver.
+  std::string class_id;
+  std::vector<handler_info> handlers = {};
+  capnp::StructSchema state = {};  ///< The schema of an entity's state.
+  bool public_state = false;
+  bool tolerates_repeats = false;
+  /// True if the program contains a send() or timer() that involves this entity type.
+  bool uses_messages = false;
+  unsigned concurrency = 0;  ///< The maximum number of running attempts of an effect on one node.
+
+  /// Returns the handler for messages, or for the answers to messages, with the Cap'n Proto type id
+  /// `type`. Returns null if there is no such handler.
+  const handler_info* find(std::uint64_t type, bool is_answer = false) const;
+  /// Returns the handler of the public request with the unqualified name `request`, or null.
+  const handler_info* find_public(std::string_view request) const;
+};
+
+/// Returns the readable name of the class with the mangled name `class_id`.
+std::string class_name(std::string_view class_id);
+
+/// Checks the names of `receivers` and of their public requests.
+/// @returns a description of the first problem, or an empty string.
+std::string validate_receivers(const std::vector<receiver_info>& receivers);
+
+}  // namespace understudy::detail

@@ -1,0 +1,51 @@
+#pragma once
+/// Typed read access to the serialized records and replies of the outbox.
+
+#include <understudy/record.hpp>
+
+#include "messages/text.hpp"
+
+#include <string>
+#include <utility>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy::entities {
+
+/// A parsed Cap'n Proto stream message with the root `T`. A missing record reads as the default
+/// values of `T`.
+template <class T>
+class stored_record {
+ public:
+  explicit stored_record(record_bytes bytes) : bytes_(std::move(bytes)) {
+    if (bytes_) root_ = reader_.emplace(as_words(*bytes_), record_reader_options()).template getRoot<T>();
+  }
+  /// Parses `bytes` without copying. The bytes must be aligned to 8 bytes and outlive this object.
+  explicit stored_record(std::string_view bytes) : stored_record(record_bytes{bytes}) {}
+  explicit stored_record(const std::string& bytes) : stored_record(std::string_view{bytes}) {}
+  explicit stored_record(capnp::Data::Reader bytes) : stored_record(text_of(bytes)) {}
+
+  bool exists() const { return bytes_.has_value(); }
+  std::string_view bytes() const { return *bytes_; }
+  typename T::Reader operator*() const { return root_; }
+  const typename T::Reader* operator->() const { return &root_; }
+
+ private:
+  record_bytes bytes_;
+  std::optional<capnp::FlatArrayMessageReader> reader_;
+  typename T::Reader root_;
+};
+
+using stored_message = stored_record<message::StoredMessage>;
+using stored_position = stored_record<message::ChannelPosition>;
+using outbox_reply = stored_record<message::OutboxReply>;
+
+/// Returns a serialized message with the root `T`, which `fill(T::Builder)` writes.
+template <class T, class Fill>
+std::string serialize(Fill&& fill) {
+  small_message_builder builder;
+  fill(builder.initRoot<T>());
+  return to_bytes(builder);
+}
+
+}  // namespace understudy::entities

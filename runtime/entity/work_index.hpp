@@ -1,0 +1,141 @@
+#pragma once
+/// An in-memory index of the background work in one service's local replicas: non-empty channels,
+/// timers, pending effects and dead letters. Records are stored by hash, so without this index a
+/// new leader would have to scan all records to find the next timer.
+///
+/// Every replica maintains the index from its commit hook. After a reset, the relay rebuilds a
+/// partition's index by scanning the local replica in chunks. Both happen on the event loop, in
+/// the order of the replica's changes, so the index always mirrors the local records.
+///
+/// The index only says where to look. Each request of the relay checks the records again.
+/// Thread-safe.
+
+#include "runtime/entity/hidden_keys.hpp"
+#include "runtime/storage/state/record_bytes.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace understudy::entities {
+
+/// A priority queue of named items by wake-up time, with removal by name.
+class schedule {
+ public:
+  /// Inserts or replaces the item `name`, which wakes up at `due_ms`. `created_ms` and `bytes`
+  /// serve only the statistics.
+  void put(std::string_view name, std::int64_t due_ms, std::int64_t created_ms = 0,
+           std::size_t bytes = 0);
+  void erase(std::string_view name);
+  /// Moves the wake-up of the item `name`, if there is one, to `until_ms`, but never before the
+  /// item's due time.
+  void postpone(std::string_view name, std::int64_t until_ms);
+  /// Returns the names of at most `count_max` items that have woken up at `now_ms`, earliest first.
+  std::vector<std::string> due(std::int64_t now_ms, std::size_t count_max) const;
+  std::optional<std::int64_t> next_wake_ms() const;
+
+  bool contains(std::string_view name) const { return items_.contains(name); }
+  std::size_t size() const { return items_.size(); }
+  std::uint64_t bytes() const { return bytes_; }
+  /// Returns the creation time of the item with the lowest name. The schedule must not be empty.
+  std::int64_t first_created_ms() const { return items_.begin()->second.created_ms; }
+
+ private:
+  struct item {
+    std::int64_t due_ms;
+    std::int64_t wake_ms;
+    std::int64_t created_ms;
+    std::size_t bytes;
+  };
+
+  std::map<std::string, item, std::less<>> items_;
+  /// The wake-up time and name of each item. The names point into `items_`.
+  std::set<std::pair<std::int64_t, std::string_view>> queue_;
+  std::uint64_t bytes_ = 0;
+};
+
+/// The messages that wait in one channel.
+struct channel_backlog {
+  std::uint64_t count = 0;
+  std::uint64_t bytes = 0;
+  std::int64_t oldest_ms = 0;  ///< When the oldest message was sent.
+};
+
+/// The background work of one partition. The maps hold no empty channel and no empty schedule.
+struct partition_work {
+  /// Counts the resets of the local replica. 0 if the node has no replica of the partition.
+  std::uint64_t generation = 0;
+  /// The position of the scan that rebuilds the index, or nullopt if the index is complete.
+  std::optional<std::uint32_t> scan_cursor = {};
+  /// The latest time at which any indexed timer was set, by the partition's clock.
+  std::int64_t latest_timer_set_ms = 0;
+  std::map<std::string, channel_backlog, std::less<>> channels = {};
+  schedule timers = {};
+  /// The pending effects by `SERVICE/EFFECT`. These items are due at once, and the relay postpones
+  /// them by its monotonic clock.
+  std::map<std::string, schedule, std::less<>> effects = {};
+  std::set<std::string, std::less<>> dead_letters = {};
+
+  bool has_pending_work() const {
+    return !channels.empty() || timers.size() > 0 || !effects.empty();
+  }
+};
+
+/// The totals of one service on one node, for status and metrics.
+struct outbox_status {
+  std::uint64_t messages = 0;  ///< Includes the pending effects.
+  std::uint64_t bytes = 0;
+  std::optional<std::int64_t> oldest_ms = {};
+  std::uint64_t timers = 0;
+  std::uint64_t dead_letters = 0;
+  bool is_rebuilding = false;  ///< True if the totals are incomplete.
+  std::string blocked = {};    ///< Why a delivery by this node is waiting, or empty.
+
+  /// Returns the age of the oldest message at `now_ms`, or 0 if there is no message.
+  std::uint64_t age_ms(std::int64_t now_ms) const {
+    return oldest_ms && *oldest_ms < now_ms ? static_cast<std::uint64_t>(now_ms - *oldest_ms) : 0;
+  }
+};
+
+class work_index {
+ public:
+  /// Returns the value of the record with a stored key.
+  using record_getter = std::function<record_bytes(std::string_view stored_key)>;
+
+  explicit work_index(std::uint32_t partitions) : partitions_(partitions) {}
+
+  /// Forgets the work of `partition`, and requests a scan of the local replica.
+  void reset(std::uint32_t partition);
+  /// Records that the hidden record `key` of `partition` now has `value`, or was erased.
+  /// @returns true if the relay may have new work.
+  bool update(std::uint32_t partition, const hidden_key& key, std::optional<std::string_view> value,
+              const record_getter& get);
+
+  /// Returns the bytes that wait in `partition` for `destination`, which is `SERVICE/PARTITION` or,
+  /// with `is_effect`, `SERVICE/EFFECT`.
+  std::uint64_t backlog_bytes(std::uint32_t partition, const std::string& destination,
+                              bool is_effect) const;
+  outbox_status status() const;
+  /// Sets outbox_status::blocked.
+  void set_blocked(std::string reason);
+
+  /// Calls `f(partition_work&)` under the index's lock, and returns the result of `f`. `f` must not
+  /// call the index.
+  template <class F>
+  auto with(std::uint32_t partition, F&& f) {
+    const std::lock_guard lock{mutex_};
+    return f(partitions_.at(partition));
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::vector<partition_work> partitions_;
+  std::string blocked_;
+};
+
+}  // namespace understudy::entities

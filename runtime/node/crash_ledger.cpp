@@ -1,0 +1,157 @@
+#include "runtime/node/crash_ledger.hpp"
+
+#include "runtime/mutants.hpp"
+#include "runtime/ports/whole_file.hpp"
+
+#include <algorithm>
+#include <array>
+#include <csignal>
+#include <cstdlib>
+#include <cstring>
+#include <fcntl.h>
+#include <unistd.h>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// One entry of the file. An entry with another format tag is ignored.
+struct crash_entry {
+  std::array<char, 8> format = {'c', 'r', 'a', 's', 'h', ' ', '1', '\n'};
+  work_id work = 0;
+};
+constexpr std::size_t crash_file_bytes_max = 1u << 20;
+
+constexpr std::array<int, 5> fatal_signals{SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL};
+std::array<struct sigaction, fatal_signals.size()> previous_actions;
+
+thread_local const char* current_crash_file = nullptr;
+thread_local work_id current_work = 0;
+
+/// Appends the current thread's work to the file. Uses only async-signal-safe functions.
+void record_crash() {
+  const char* path = std::exchange(current_crash_file, nullptr);
+  if (path == nullptr) return;
+  const int descriptor = ::open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (descriptor < 0) return;
+  const crash_entry entry{.work = current_work};
+  [[maybe_unused]] const auto written = ::write(descriptor, &entry, sizeof entry);
+  ::close(descriptor);
+}
+
+void on_fatal_signal(int number, siginfo_t* info, void*) {
+  record_crash();
+  for (std::size_t i = 0; i < fatal_signals.size(); ++i)
+    if (fatal_signals[i] == number) ::sigaction(number, &previous_actions[i], nullptr);
+  // A hardware fault repeats when this handler returns, and then reaches the previous handler.
+  if (info->si_code <= 0) ::raise(number);
+}
+
+bool install_crash_handlers() {
+  struct sigaction action {};
+  action.sa_sigaction = on_fatal_signal;
+  action.sa_flags = SA_SIGINFO | SA_ONSTACK;
+  for (std::size_t i = 0; i < fatal_signals.size(); ++i)
+    ::sigaction(fatal_signals[i], &action, &previous_actions[i]);
+  return std::atexit(record_crash) == 0;
+}
+
+/// The stack on which a thread handles the SIGSEGV of a stack overflow.
+class signal_stack {
+ public:
+  signal_stack() {
+    stack_t existing{};
+    if (::sigaltstack(nullptr, &existing) != 0 || (existing.ss_flags & SS_DISABLE) == 0) return;
+    memory_.resize(64u << 10);
+    const stack_t own{.ss_sp = memory_.data(), .ss_flags = 0, .ss_size = memory_.size()};
+    ::sigaltstack(&own, nullptr);
+  }
+  ~signal_stack() {
+    const stack_t none{.ss_sp = nullptr, .ss_flags = SS_DISABLE, .ss_size = 0};
+    if (!memory_.empty()) ::sigaltstack(&none, nullptr);
+  }
+
+ private:
+  std::vector<char> memory_;
+};
+
+std::vector<work_id> decode_crashes(std::string_view bytes) {
+  std::vector<work_id> crashes;
+  for (crash_entry entry; bytes.size() >= sizeof entry; bytes.remove_prefix(sizeof entry)) {
+    std::memcpy(&entry, bytes.data(), sizeof entry);
+    if (entry.format == crash_entry{}.format) crashes.push_back(entry.work);
+  }
+  return crashes;
+}
+
+}  // namespace
+
+crash_ledger::crash_ledger(node_id self, std::shared_ptr<const clock> time, disk& storage)
+    : clock_(std::move(time)), real_path_(storage.real_path(file_name)) {
+  // A node whose file is unreadable only loses its evidence.
+  if (const auto content = read_whole_file(storage, file_name, crash_file_bytes_max))
+    set_crashes(self, decode_crashes(*content));
+}
+
+crash_verdict crash_ledger::verdict(work_id work) const {
+  if (!has_crashes_ || mutant(bug::crashes_ignored)) return crash_verdict::run;
+  const std::lock_guard lock{mutex_};
+  std::ptrdiff_t count = 0;
+  bool is_recent = false;
+  for (const auto& [node, crashes] : nodes_) {
+    const auto own = std::ranges::count(crashes.work, work);
+    count += own;
+    is_recent |= own > 0 && clock_->now() < crashes.changed_at + second_attempt_delay;
+  }
+  if (count >= 2) return crash_verdict::park;
+  return is_recent ? crash_verdict::wait : crash_verdict::run;
+}
+
+void crash_ledger::set_crashes(node_id node, std::vector<work_id> crashes) {
+  if (crashes.size() > crashes_per_node_max)
+    crashes.erase(crashes.begin(), crashes.end() - crashes_per_node_max);
+  const std::lock_guard lock{mutex_};
+  if (!crashes.empty()) has_crashes_ = true;
+  if (auto& known = nodes_[node]; known.work != crashes) known = {std::move(crashes), clock_->now()};
+}
+
+std::vector<work_id> crash_ledger::crashes_of(node_id node) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = nodes_.find(node);
+  return found == nodes_.end() ? std::vector<work_id>{} : found->second.work;
+}
+
+void crash_ledger::forget(const std::vector<work_id>& resumed) {
+  const std::lock_guard lock{mutex_};
+  for (auto& [node, crashes] : nodes_)
+    std::erase_if(crashes.work, [&](work_id each) { return std::ranges::count(resumed, each) > 0; });
+}
+
+std::string crash_ledger::encode(const std::vector<work_id>& crashes) {
+  std::string bytes;
+  for (const auto work : crashes) {
+    const crash_entry entry{.work = work};
+    bytes.append(reinterpret_cast<const char*>(&entry), sizeof entry);
+  }
+  return bytes;
+}
+
+work_scope::work_scope(const crash_ledger& ledger, work_id work) {
+  current_work = work;
+  if (ledger.real_path_.empty()) return;
+  [[maybe_unused]] static const bool is_installed = install_crash_handlers();
+  thread_local const signal_stack stack;
+  current_crash_file = ledger.real_path_.c_str();
+}
+
+work_scope::~work_scope() {
+  current_crash_file = nullptr;
+  current_work = 0;
+}
+
+work_id work_scope::current() {
+  return current_work;
+}
+
+}  // namespace understudy

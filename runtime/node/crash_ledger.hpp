@@ -1,0 +1,89 @@
+#pragma once
+/// Detects poison work: a message, timer, effect or periodic task whose handler ends the process.
+/// Without this ledger, every new leader would retry the work and crash in turn.
+///
+/// While a handler runs, a `work_scope` names the work. If the process then receives SIGABRT,
+/// SIGSEGV, SIGBUS, SIGFPE or SIGILL on that thread, or calls exit(), the work's id is appended to
+/// the file `crashes` in the data directory. After the restart, the node announces its crashes to
+/// the other nodes (actors/entity/crash_reporter.hpp), and each node counts the crashes of all
+/// nodes.
+///
+/// The evidence is exact: a failover, a power loss or `kill -9` never counts against any work. The
+/// ledger therefore does not detect work that the kernel's out-of-memory killer ends.
+
+#include "messages/ids.hpp"
+#include "runtime/ports/clock.hpp"
+#include "runtime/ports/disk.hpp"
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+/// Identifies one piece of background work in the whole cluster.
+using work_id = std::uint64_t;
+
+enum class crash_verdict : unsigned char {
+  run,
+  /// The work has crashed one node, which has just returned. The work must wait, because the work
+  /// may already have crashed a second node that has not returned yet.
+  wait,
+  park,  ///< The work has crashed two nodes, or one node twice, and must not run again.
+};
+
+/// Counts the crashes of each piece of work. Thread-safe.
+class crash_ledger {
+ public:
+  /// The name of the file in the data directory.
+  static constexpr const char* file_name = "crashes";
+  /// How many crashes of one node are remembered. Older crashes are forgotten.
+  static constexpr std::size_t crashes_per_node_max = 64;
+  /// How long work waits after the report of its first crash.
+  static constexpr duration second_attempt_delay = std::chrono::seconds{5};
+
+  /// Creates the ledger of the node `self`, and loads that node's crashes from `storage`. Blocks.
+  crash_ledger(node_id self, std::shared_ptr<const clock> time, disk& storage);
+
+  crash_verdict verdict(work_id work) const;
+  /// Replaces the known crashes of `node` by `crashes`, which has one element per crash.
+  void set_crashes(node_id node, std::vector<work_id> crashes);
+  std::vector<work_id> crashes_of(node_id node) const;
+  /// Forgets all crashes of the work in `resumed`, on all nodes.
+  void forget(const std::vector<work_id>& resumed);
+
+  /// Returns the content of the file for `crashes`.
+  static std::string encode(const std::vector<work_id>& crashes);
+
+ private:
+  friend class work_scope;
+  struct node_crashes {
+    std::vector<work_id> work;
+    time_point changed_at;
+  };
+
+  std::shared_ptr<const clock> clock_;
+  std::string real_path_;  ///< Empty if the disk has no real files.
+  std::atomic<bool> has_crashes_{false};
+  mutable std::mutex mutex_;
+  std::map<node_id, node_crashes> nodes_;
+};
+
+/// A scope guard that attributes a crash of the current thread to one piece of work.
+class work_scope {
+ public:
+  /// `ledger` must outlive the scope.
+  work_scope(const crash_ledger& ledger, work_id work);
+  ~work_scope();
+  work_scope(const work_scope&) = delete;
+  work_scope& operator=(const work_scope&) = delete;
+
+  /// Returns the work that the current thread is running, or 0.
+  static work_id current();
+};
+
+}  // namespace understudy

@@ -1,0 +1,68 @@
+#pragma once
+/// The result of a request, as every client reports it.
+
+#include "messages/ids.hpp"
+#include "runtime/ports/clock.hpp"
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "messages/request.capnp.h"
+
+namespace understudy {
+
+/// The three possible outcomes of a request.
+enum class outcome_kind {
+  /// The request was executed, and the outcome holds the reply.
+  done,
+  /// The request was certainly not executed. A read-only request that times out is also rejected,
+  /// because the request changed nothing and can be sent again.
+  rejected,
+  /// The request may or may not have been executed, usually after a timeout.
+  unknown
+};
+
+/// The result of one request. The views are valid only during the outcome callback.
+struct outcome {
+  /// Whether the request was executed.
+  outcome_kind kind;
+  /// The machine-readable cause, if the request is rejected or unknown.
+  message::Reason reason = message::Reason::NONE;
+  /// A human-readable explanation, if the request is rejected or unknown.
+  std::string text;
+  /// If done: the reply as a Cap'n Proto stream message, aligned to 8 bytes.
+  std::string_view reply;
+  /// If done: the log index that covers everything the request read or wrote, or 0 if unknown. Pass
+  /// the index as read_policy::min_index to get read-your-writes, on any node.
+  log_index index{};
+  /// If done by a read that is not linearizable: the staleness of the read, or nullopt if unknown.
+  /// The read saw every write that was acknowledged at least this long before the request arrived.
+  std::optional<duration> age = {};
+  /// Identifies the writes that the request saw or made, in leader-leader and leaderless services,
+  /// which do not use `index`. Pass the token as read_policy::min_vector to get read-your-writes.
+  std::string_view session_token = {};
+  /// The new digest of the records that the request changed, like an HTTP ETag. Set only if the
+  /// request was executed with submit_options::if_match.
+  std::uint64_t etag = 0;
+};
+
+/// A copy of an `outcome` that owns its bytes. The members have the same meaning as in `outcome`.
+struct call_outcome {
+  outcome_kind kind = outcome_kind::unknown;       ///< Whether the request was executed.
+  message::Reason reason = message::Reason::NONE;  ///< The cause of a failure.
+  std::string text = {};                           ///< The explanation of a failure.
+  std::string reply = {};                          ///< The reply as a Cap'n Proto stream message.
+  log_index index = {};                            ///< See outcome::index.
+  std::optional<duration> age = {};                ///< See outcome::age.
+  std::string session_token = {};                  ///< See outcome::session_token.
+  std::uint64_t etag = 0;                          ///< See outcome::etag.
+
+  /// Returns a copy of `source`.
+  static call_outcome copy_of(const outcome& source) {
+    return {source.kind,  source.reason, source.text, std::string{source.reply},
+            source.index, source.age,    std::string{source.session_token}, source.etag};
+  }
+};
+
+}  // namespace understudy

@@ -48,8 +48,13 @@ struct watched_entity {
   std::uint64_t version = 0;  ///< Counts the changes of `value`.
   std::uint64_t reads_started = 0;
   std::uint64_t reads_finished = 0;
-  bool is_dirty = false;  ///< True if the entity needs a read that has not started yet.
+  std::uint64_t local_reads = 0;  ///< The value of local_read_count() when the latest read started.
+  bool is_dirty = false;          ///< True if the entity needs a read that has not started yet.
   bool is_busy = false;  ///< True while a read is queued or running, and during the pause after it.
+
+  std::uint64_t local_read_count() const {
+    return owner->index.with(partition, [](auto& work) { return work.read_count; });
+  }
 };
 using watched_ptr = std::shared_ptr<watched_entity>;
 
@@ -139,6 +144,7 @@ class watch_hub final : public node_actor {
   void read(const watched_ptr& watched) {
     watched->is_dirty = false;
     ++watched->reads_started;
+    watched->local_reads = watched->local_read_count();
     submit_options options{.read_only = true};
     if (!watched->owner->is_multi_writer && !mutant(bug::watch_reads_uncommitted))
       options.reads.mode = read_policy::kind::bounded;  // With a staleness of 0.
@@ -160,8 +166,8 @@ class watch_hub final : public node_actor {
     const auto notified = notify(*watched);
     charge(notified);
 
-    const bool has_replica = watched->owner->index.with(
-        watched->partition, [](auto& work) { return work.generation > 0; });
+    // If another node has served the read, the local commit hook may never report a change.
+    const bool has_replica = watched->local_read_count() != watched->local_reads;
     watched->is_dirty |= !is_done || !has_replica;
     const duration pause = !is_done ? watch_retry_delay : !has_replica ? watch_poll_interval : 0ms;
     after(std::max(pause, entity_pause_per_watcher * static_cast<std::int64_t>(notified)),

@@ -46,7 +46,10 @@ void observe_commit(const commit_event& event) {
   const auto* owner = event.node.entity_host->find_service(event.service);
   if (owner == nullptr || !owner->has_entities()) return;
   const auto partition = event.partition.index;
-  if (event.is_reset) owner->index.reset(partition);
+  if (event.is_reset) {
+    owner->index.reset(partition);
+    owner->index.continue_scan(partition, event.records);  // The relay scans the further chunks.
+  }
   bool has_work = event.is_reset;
   const bool is_watched = owner->is_watched;
   std::vector<std::uint64_t> changed;

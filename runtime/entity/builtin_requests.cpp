@@ -68,21 +68,7 @@ class outbox_step {
   void rebuild_index(std::uint64_t incarnation) {
     if (incarnation != host_.incarnation()) throw rejected{"the local replica is not serving yet"};
     view_.read_only();
-    const auto cursor = owner_.index.with(partition_, [](auto& work) { return work.scan_cursor; });
-    if (!cursor) return;
-    std::vector<std::pair<std::string, std::string>> found;
-    scan_budget budget;
-    const auto next =
-        view_.scan(*cursor, budget, [&](std::string_view key, std::string_view value) {
-          const auto hidden = hidden_key::parse(key);
-          if (hidden && hidden->section != section::message) found.emplace_back(key, value);
-        });
-    for (const auto& [key, value] : found)
-      owner_.index.update(partition_, *hidden_key::parse(key), value,
-                          [this](auto other) { return view_.get(other); });
-    owner_.index.with(partition_, [next](auto& work) {
-      work.scan_cursor = next == 0 ? std::nullopt : std::optional{next};
-    });
+    owner_.index.continue_scan(partition_, view_);
   }
 
   /// Handles the messages after the channel's inbox position in order, and advances the position in

@@ -78,6 +78,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
   detail::check_entity_key(key);
   if (request.getType() == 0) {
     records_.read_only();
+    owner_.index.with(records_.partition().index, [](partition_work& work) { ++work.read_count; });
     const stored_record<capnp::AnyPointer> state{
         records_.get(stored_entity_key(entity->name, key))};
     return reply.getRoot<capnp::AnyPointer>().set(*state);

@@ -19,7 +19,8 @@ struct handler_shape {
   static constexpr bool is_found = true;
   static constexpr bool is_const = Const;
   using second = Second;
-  using reply = typename std::conditional_t<std::is_void_v<Second>, no_reply::Builder, Second>::Builds;
+  using reply =
+      typename std::conditional_t<std::is_void_v<Second>, no_reply::Builder, Second>::Builds;
 };
 struct missing_handler {
   static constexpr bool is_found = false;
@@ -64,6 +65,7 @@ constexpr bool is_answer = requires {
 template <class Message, class T>
 void call_handler(T& receiver, invocation& run) {
   if constexpr (is_answer<Message>) {
+    run.reply.initRoot<no_reply>();
     receiver.on(Message{run});
   } else {
     using shape = find_handler<T, typename Message::Reader>;

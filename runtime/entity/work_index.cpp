@@ -87,8 +87,24 @@ std::optional<std::int64_t> schedule::next_wake_ms() const {
 }
 
 void work_index::reset(std::uint32_t partition) {
+  with(partition, [](partition_work& work) {
+    work = {.generation = work.generation + 1, .read_count = work.read_count, .scan_cursor = 0};
+  });
+}
+
+void work_index::continue_scan(std::uint32_t partition, const record_scanner& scan,
+                               const record_getter& get) {
+  const auto cursor = with(partition, [](auto& work) { return work.scan_cursor; });
+  if (!cursor) return;
+  std::vector<std::pair<std::string, std::string>> found;
+  scan_budget budget;
+  const auto next = scan(*cursor, budget, [&](std::string_view key, std::string_view value) {
+    const auto hidden = hidden_key::parse(key);
+    if (hidden && hidden->section != section::message) found.emplace_back(key, value);
+  });
+  for (const auto& [key, value] : found) update(partition, *hidden_key::parse(key), value, get);
   with(partition,
-       [](partition_work& work) { work = {.generation = work.generation + 1, .scan_cursor = 0}; });
+       [next](auto& work) { work.scan_cursor = next == 0 ? std::nullopt : std::optional{next}; });
 }
 
 bool work_index::update(std::uint32_t partition, const hidden_key& key,

@@ -12,6 +12,7 @@
 
 #include "runtime/entity/hidden_keys.hpp"
 #include "runtime/storage/state/record_bytes.hpp"
+#include "runtime/storage/state/scan_budget.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -68,8 +69,9 @@ struct channel_backlog {
 
 /// The background work of one partition. The maps hold no empty channel and no empty schedule.
 struct partition_work {
-  /// Counts the resets of the local replica. 0 if the node has no replica of the partition.
-  std::uint64_t generation = 0;
+  std::uint64_t generation = 0;  ///< Counts the resets of the local replica.
+  /// Counts the reads of entity states that the local replica has served.
+  std::uint64_t read_count = 0;
   /// The position of the scan that rebuilds the index, or nullopt if the index is complete.
   std::optional<std::uint32_t> scan_cursor = {};
   /// The latest time at which any indexed timer was set, by the partition's clock.
@@ -111,6 +113,17 @@ class work_index {
 
   /// Forgets the work of `partition`, and requests a scan of the local replica.
   void reset(std::uint32_t partition);
+  /// Adds the next chunk of `records`, the records of the local replica, if the index of
+  /// `partition` is incomplete. `Records` has the functions `get` and `scan` of a record_view.
+  template <class Records>
+  void continue_scan(std::uint32_t partition, Records& records) {
+    continue_scan(
+        partition,
+        [&](std::uint32_t cursor, scan_budget& budget, const record_callback& visit) {
+          return records.scan(cursor, budget, visit);
+        },
+        [&](std::string_view key) { return records.get(key); });
+  }
   /// Records that the hidden record `key` of `partition` now has `value`, or was erased.
   /// @returns true if the relay may have new work.
   bool update(std::uint32_t partition, const hidden_key& key, std::optional<std::string_view> value,
@@ -133,6 +146,10 @@ class work_index {
   }
 
  private:
+  using record_scanner =
+      std::function<std::uint32_t(std::uint32_t, scan_budget&, const record_callback&)>;
+  void continue_scan(std::uint32_t partition, const record_scanner& scan, const record_getter& get);
+
   mutable std::mutex mutex_;
   std::vector<partition_work> partitions_;
   std::string blocked_;

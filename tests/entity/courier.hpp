@@ -1,0 +1,134 @@
+#pragma once
+/// The test program of the entity tests. A source numbers the messages that it sends to a sink, and
+/// both count what arrives out of order. Each message says how its handler must behave.
+
+#include <understudy/entity.hpp>
+
+#include <cstdlib>
+#include <functional>
+
+#include "tests/entity/courier.capnp.h"
+
+namespace courier {
+
+namespace us = understudy;
+
+/// Ends the process. Simulations replace this function.
+inline std::function<void()> crash_process = [] { std::abort(); };
+
+inline void behave(Behavior behavior) {
+  if (behavior == Behavior::REJECT) throw us::rejected{"told to reject"};
+  if (behavior == Behavior::CRASH) crash_process();
+}
+
+struct sink : us::entity<Sink> {
+  using requests = us::list<Count, Add, Repair, Erase>;
+  using messages = us::list<Item, Note>;
+  static constexpr bool public_state = true;
+  static constexpr bool tolerates_repeats = true;
+
+  void on(Item::Reader item, Receipt::Builder receipt) { receipt.setCount(take(item)); }
+  void on(Note::Reader note) { take(note); }
+  void on(Count::Reader, Receipt::Builder receipt) const { receipt.setCount(read().getCount()); }
+  void on(Add::Reader add, Receipt::Builder receipt) {
+    edit().setCount(read().getCount() + add.getAmount());
+    receipt.setCount(read().getCount());
+  }
+  void on(Repair::Reader) { edit().setIsRepaired(true); }
+  void on(Erase::Reader) { erase(); }
+
+ private:
+  template <class Message>
+  std::uint64_t take(Message message) {
+    edit().setCount(read().getCount() + 1);
+    if (message.getNumber() != read().getLast() + 1)
+      edit().setMisordered(read().getMisordered() + 1);
+    edit().setLast(message.getNumber());
+    if (!read().getIsRepaired()) behave(message.getBehavior());
+    return read().getCount();
+  }
+};
+
+/// A sink with the same state type, for the second service.
+struct archive : sink {};
+
+struct mailer : us::effect {
+  using messages = us::list<Mail>;
+  void on(Mail::Reader mail, Receipt::Builder receipt) {
+    behave(mail.getBehavior());
+    receipt.setCount(id().size());
+  }
+};
+
+struct source : us::entity<Source> {
+  using requests = us::list<Emit, Arm, Disarm, Mail>;
+  using messages = us::list<Ring, us::answer<Item, Receipt>, us::answer<Mail, Receipt>>;
+  static constexpr bool tolerates_repeats = true;
+
+  void on(Emit::Reader emit) {
+    for (unsigned i = 0; i < emit.getCount(); ++i) {
+      edit().setSent(read().getSent() + 1);
+      if (emit.getToArchive())
+        fill(send<Item>(us::ref<archive>{emit.getTo()}), emit);
+      else if (emit.getAsNote())
+        fill(send<Note>(us::ref<sink>{emit.getTo()}), emit);
+      else
+        fill(send<Item>(us::ref<sink>{emit.getTo()}), emit);
+    }
+    if (emit.getFailAfterSending()) throw us::rejected{"failed after sending"};
+  }
+  void on(us::answer<Item, Receipt> item) {
+    if (item.request().getNumber() != read().getAnswered() + 1)
+      edit().setMisordered(read().getMisordered() + 1);
+    record(item);
+  }
+  void on(Mail::Reader mail) { send<Mail>(us::ref<mailer>{}).setBehavior(mail.getBehavior()); }
+  void on(us::answer<Mail, Receipt> mail) { record(mail); }
+
+  void on(Arm::Reader arm) {
+    for (unsigned i = 0; i < arm.getCount(); ++i) {
+      edit().setArmed(read().getArmed() + 1);
+      auto ring = timer<Ring>(std::chrono::milliseconds{arm.getDelayMs()},
+                              arm.getName().cStr() + std::to_string(i));
+      ring.setDueMs(now_ms() + arm.getDelayMs());
+      ring.setBehavior(arm.getBehavior());
+    }
+  }
+  void on(Disarm::Reader disarm) { cancel<Ring>(disarm.getName().cStr() + std::to_string(0)); }
+  void on(Ring::Reader ring) {
+    edit().setRings(read().getRings() + 1);
+    if (now_ms() < ring.getDueMs()) edit().setEarlyRings(read().getEarlyRings() + 1);
+    edit().setLateMs(std::max(read().getLateMs(), now_ms() - ring.getDueMs()));
+    behave(ring.getBehavior());
+  }
+
+  static constexpr bool public_state = true;
+
+ private:
+  template <class Builder>
+  void fill(Builder message, Emit::Reader emit) {
+    message.setNumber(read().getSent());
+    message.setBehavior(emit.getBehavior());
+  }
+  template <class Answer>
+  void record(const Answer& result) {
+    edit().setAnswered(read().getAnswered() + 1);
+    edit().setRejected(read().getRejected() + (result.done() ? 0 : 1));
+    edit().setLastReply(result.reply().getCount());
+    edit().setLastError(result.error_message());
+  }
+};
+
+/// An entity type whose state and messages are private.
+struct vault : us::entity<Receipt> {
+  using messages = us::list<Add>;
+  void on(Add::Reader add) { edit().setCount(read().getCount() + add.getAmount()); }
+};
+
+inline us::service courier_service(std::string name) {
+  us::service built{std::move(name)};
+  built.add<source>("source").add<sink>("sink").add<vault>("vault").add<mailer>("mailer");
+  return built;
+}
+
+}  // namespace courier

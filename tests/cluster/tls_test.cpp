@@ -41,7 +41,6 @@ class tls_writer {
           while (!stop.stop_requested()) {
             if (reconnects) client.connect(port, 30'000);
             ++(client.run({"SET", "key", "value"}).text == "OK" ? succeeded : failed);
-            pause_between_polls();
           }
         }) {}
 
@@ -122,7 +121,7 @@ TEST(TlsCluster, NoPacketContainsAValueUnderLoadOrInASnapshotTransfer) {
       return cluster.http_get(lagging, "/api/v1/status").find("\"records\":200") !=
              std::string::npos;
     }));
-    EXPECT_THAT(cluster.output(lagging), HasSubstr("snapshot_installed"));
+    EXPECT_THAT(cluster.output(lagging), HasSubstr("caught up by a snapshot"));
     const auto transfer = capture.take();
     EXPECT_GT(transfer.size(), 200u * 4000);
     EXPECT_EQ(transfer.find(marker) == std::string::npos, tls);

@@ -31,25 +31,33 @@ class client_socket {
     SSL_set1_groups_list(tls_.get(), "X25519:P-256");
     SSL_set_mode(tls_.get(), SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_set_fd(tls_.get(), descriptor);
-    is_broken_ = SSL_connect(tls_.get()) != 1;
+    is_broken_ = retry([&] { return SSL_connect(tls_.get()); }) != 1;
   }
 
   bool is_broken() const { return is_broken_; }
   /// Behaves like the system call send().
   ssize_t send(const char* bytes, std::size_t size) const {
-    if (!tls_) return ::send(descriptor_, bytes, size, MSG_NOSIGNAL);
-    ERR_clear_error();
-    return SSL_write(tls_.get(), bytes, static_cast<int>(size));
+    if (!tls_) return retry([&] { return ::send(descriptor_, bytes, size, MSG_NOSIGNAL); });
+    return retry([&] { return SSL_write(tls_.get(), bytes, static_cast<int>(size)); });
   }
   /// Behaves like the system call recv(). A caller that polls the socket must pass at least 16 KiB,
   /// so that no data stays inside OpenSSL.
   ssize_t receive(char* into, std::size_t size) const {
-    if (!tls_) return ::recv(descriptor_, into, size, 0);
-    ERR_clear_error();
-    return SSL_read(tls_.get(), into, static_cast<int>(size));
+    if (!tls_) return retry([&] { return ::recv(descriptor_, into, size, 0); });
+    return retry([&] { return SSL_read(tls_.get(), into, static_cast<int>(size)); });
   }
 
  private:
+  /// Repeats an interrupted call. Even an ignored SIGCHLD interrupts a socket that has a timeout.
+  template <class Call>
+  ssize_t retry(Call call) const {
+    for (;;) {
+      if (tls_) ERR_clear_error();
+      errno = 0;
+      if (const ssize_t outcome = call(); outcome >= 0 || errno != EINTR) return outcome;
+    }
+  }
+
   int descriptor_ = -1;
   std::shared_ptr<SSL> tls_;
   bool is_broken_ = false;

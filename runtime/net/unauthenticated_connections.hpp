@@ -10,6 +10,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace understudy {
@@ -45,16 +46,18 @@ class unauthenticated_connections {
     entries_.erase(found);
   }
 
-  /// Selects the next connection to serve among the ids for which `is_waiting` returns true: the
-  /// newest connection of the host that holds the fewest connections. Under overload, an older
-  /// connection would be evicted before its handshake ends.
+  /// Selects the next connection to serve among the ids for which `is_waiting` returns true.
+  /// Prefers the host that holds the fewest connections, then a handshake that has begun, and then
+  /// the newest connection, which is the least likely to be evicted before its handshake ends.
   template <class Predicate>
-  std::optional<std::int64_t> next_to_serve(Predicate is_waiting) const {
-    const entry* best = nullptr;
-    for (const auto& each : entries_)
-      if ((best == nullptr || host_count(each) <= host_count(*best)) && is_waiting(each.id))
-        best = &each;
-    return best == nullptr ? std::nullopt : std::optional{best->id};
+  std::optional<std::int64_t> next_to_serve(Predicate is_waiting) {
+    const auto rank = [](const entry& of) { return std::pair{host_count(of), !of.was_served}; };
+    entry* best = nullptr;
+    for (auto& each : entries_)
+      if ((best == nullptr || rank(each) <= rank(*best)) && is_waiting(each.id)) best = &each;
+    if (best == nullptr) return std::nullopt;
+    best->was_served = true;
+    return best->id;
   }
 
  private:
@@ -62,6 +65,7 @@ class unauthenticated_connections {
   struct entry {
     std::int64_t id;
     host_counts::iterator host;
+    bool was_served = false;
   };
   static std::size_t host_count(const entry& of) { return of.host->second; }
 

@@ -212,6 +212,7 @@ TEST(UnauthenticatedConnections, EvictTheOldestConnectionOfTheHostWithTheMost) {
   EXPECT_EQ(table.add(1001, "another node"), 2);
   EXPECT_EQ(table.next_to_serve([](auto id) { return id != 1001; }), 0);
   EXPECT_EQ(table.next_to_serve([](auto id) { return id == 7 || id == 9; }), 9);
+  EXPECT_EQ(table.next_to_serve([](auto id) { return id == 9 || id == 11; }), 9);
   table.remove(0);
   EXPECT_FALSE(table.add(1002, "attacker"));
 }

@@ -16,17 +16,13 @@
 
 namespace understudy::test {
 
-raw_peer::raw_peer(std::uint16_t port, const char* from) : descriptor_(-1) {
+raw_peer::raw_peer(std::uint16_t port) : descriptor_(-1) {
   sockaddr_in to{};
   to.sin_family = AF_INET;
   to.sin_port = htons(port);
   to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   for (;;) {
     descriptor_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (from != nullptr) {
-      const auto local = resolve_address({from, 0}, "test");
-      (void)::bind(descriptor_, (*local).get(), (*local).size);
-    }
     if (::connect(descriptor_, reinterpret_cast<sockaddr*>(&to), sizeof to) == 0) return;
     ::close(descriptor_);
     std::this_thread::yield();

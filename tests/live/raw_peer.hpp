@@ -12,9 +12,8 @@ namespace understudy::test {
 
 class raw_peer {
  public:
-  /// Connects to 127.0.0.1:port from the loopback address `from`. Retries until the connection
-  /// succeeds.
-  explicit raw_peer(std::uint16_t port, const char* from = nullptr);
+  /// Connects to 127.0.0.1:port. Retries until the connection succeeds.
+  explicit raw_peer(std::uint16_t port);
   /// Listens on `port` and accepts one connection. Throws if no connection arrives within 30 s.
   static raw_peer accept_on(std::uint16_t port);
   ~raw_peer();

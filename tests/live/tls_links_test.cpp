@@ -147,7 +147,8 @@ TEST_F(TlsLinks, WorkWithCertificatesFromAnotherTool) {
   EXPECT_TRUE(a.log->wait_for("link_up peer=b"));
 }
 
-// The flood continues until the link is up. Every second connection starts a handshake.
+// The flood comes from the same host as node a, and continues until the link is up. Every second
+// connection starts a handshake.
 TEST_F(TlsLinks, ComeUpDuringAFloodOfUnfinishedHandshakes) {
   auto b = test::start_node(system, cluster, "b");
   std::string client_hello;
@@ -156,7 +157,7 @@ TEST_F(TlsLinks, ComeUpDuringAFloodOfUnfinishedHandshakes) {
   test::running_node a;
   for (int i = 0; i < 1000 || a.log->count("link_up peer=b") == 0; ++i) {
     if (i == 500) a = test::start_node(system, cluster, "a");
-    auto& added = flood.emplace_back(cluster.nodes[1].address.port, "127.0.0.2");
+    auto& added = flood.emplace_back(cluster.nodes[1].address.port);
     if (i % 2 == 0) added.send(std::as_bytes(std::span{client_hello}));
     if (flood.size() < 400) continue;
     flood.front().await_close();

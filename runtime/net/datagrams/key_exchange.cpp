@@ -216,11 +216,11 @@ std::string key_exchange::startup_obstacle(const peer_state& other, time_point n
   const auto& name = other.settings.name;
   if (keyring_.has_session(node_id_of(name))) return {};
   if (!other.tls_error.empty()) return "cannot authenticate " + name + ": " + other.tls_error;
-  // The first dial may have come before the peer listened, so only a second round is evidence.
   const auto rounds = other.unanswered / other.addresses.size();
   std::lock_guard lock{mutex_};
   const bool is_quiet = now - std::max(started_at_, other.unauthenticated_at) >= quiet_period_;
   if (rounds >= 1 && is_quiet) return {};
+  // The first dial may have come just before the peer started to listen.
   if (rounds < 2 || is_quiet) return std::string{waiting_for_keys};
   return "cannot authenticate " + name + ": the peer sends datagrams, but accepts no TLS on " +
          to_string(other.settings.addresses.front()) +

@@ -53,6 +53,8 @@ for piece in "$work"/*.toml; do
   code=0
   "$where" "${program#* }" --config "$piece.whole" >"$work/told" 2>&1 || code=$?
   checked=$((checked + 1))
+  # A command looks for the certificates only after accepting the configuration.
+  if grep -q 'set UNDERSTUDY_TLS' "$work/told"; then continue; fi
   [ $code != 2 ] || { wrong=1; head -n 1 "$piece"; cat "$work/told"; }
 done
 echo "$checked configuration snippets"

@@ -50,7 +50,11 @@ constexpr std::string_view mutant_names =
     "rejection_not_recorded evicted_request_executed remote_execution_ignored "
     "no_op_write_not_logged pipelined_read_not_logged expired_by_one_clock causal_order_ignored "
     "echo_applied tie_by_arrival timestamp_from_wall_clock origin_kept chunk_covers_all_slots "
-    "counter_reset_ignored message_handled_twice message_erased_undelivered blocked_message_skipped delivery_not_on_quorum uncommitted_message_relayed restored_sender_ignored timer_kept_after_firing timer_fires_early failed_effect_dropped outbox_unbounded crashes_ignored watch_reads_uncommitted actor_request_repeated ";
+    "counter_reset_ignored message_handled_twice message_erased_undelivered "
+    "blocked_message_skipped delivery_not_on_quorum uncommitted_message_relayed "
+    "undurable_message_relayed restored_sender_ignored timer_kept_after_firing timer_fires_early "
+    "failed_effect_dropped outbox_unbounded crashes_ignored watch_reads_uncommitted "
+    "actor_request_repeated ";
 static_assert(std::ranges::count(mutant_names, ' ') == static_cast<std::ptrdiff_t>(bug::count));
 
 namespace {

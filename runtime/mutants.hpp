@@ -5,8 +5,8 @@
 /// In a normal build, mutant() is the constant false, so the compiler removes the bugs. A build
 /// with -DUNDERSTUDY_MUTANTS=ON enables the bug named in the environment variable
 /// UNDERSTUDY_MUTANT. Each mutant is placed in the code next to the rule that the mutant breaks.
-/// The tests of leader-follower, leader-leader, leaderless, entities or the change log must fail for every
-/// mutant.
+/// The tests of leader-follower, leader-leader, leaderless, entities or the change log must fail
+/// for every mutant.
 
 namespace understudy {
 
@@ -158,6 +158,7 @@ enum class bug : unsigned char {
   blocked_message_skipped,
   delivery_not_on_quorum,
   uncommitted_message_relayed,
+  undurable_message_relayed,
   restored_sender_ignored,
   timer_kept_after_firing,
   timer_fires_early,

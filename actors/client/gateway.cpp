@@ -13,6 +13,8 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t gateway_pending_max = 10'000;
+/// A larger request starts a new batch, so that no batch exceeds the size of a frame.
+constexpr std::size_t gateway_shared_words_max = 1024;
 constexpr duration gateway_drain_timeout = std::chrono::seconds{1};
 
 class gateway final : public node_actor {
@@ -76,13 +78,15 @@ class gateway final : public node_actor {
   void execute(const execute_batch& batch) {
     if (is_stopping()) {
       for (const auto& request : batch.requests)
-        request.callback({outcome_kind::rejected, message::Reason::STOPPING, "the node is shutting down"});
+        request.callback(
+            {outcome_kind::rejected, message::Reason::STOPPING, "the node is shutting down"});
       return;
     }
     std::vector<const execute_request*> group;
     for (const auto& request : batch.requests) {
       if (start_pagination(request)) continue;
-      if (!group.empty() && !can_share_batch(group.front()->options, request.options))
+      const bool is_large = body_of(request).targetSize().wordCount > gateway_shared_words_max;
+      if (!group.empty() && (is_large || !can_share_batch(group.front()->options, request.options)))
         submit(std::exchange(group, {}));
       group.push_back(&request);
     }

@@ -16,6 +16,8 @@ constexpr duration effect_backoff_min = 100ms;
 constexpr duration effect_backoff_max = 60s;
 /// How long the index hides an active effect. If the relay restarts, the effect then reappears.
 constexpr duration effect_lease = 5s;
+/// Keeps a fetch small enough to share a batch with its barrier (see outbox_client::fetch()).
+constexpr std::ptrdiff_t effects_per_fetch_max = 32;
 
 std::int64_t monotonic_ms(time_point time) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(time.time_since_epoch()).count();
@@ -83,7 +85,10 @@ std::optional<time_point> effect_runner::start_due(std::uint32_t partition) {
         next_ms = std::min(next_ms.value_or(INT64_MAX), std::max(now_ms, *queue.next_wake_ms()));
     }
   });
-  if (!names.empty()) fetch(partition, names);
+  for (auto first = names.begin(); first != names.end();) {
+    const auto last = first + std::min(names.end() - first, effects_per_fetch_max);
+    fetch(partition, {std::exchange(first, last), last});
+  }
   if (!next_ms) return std::nullopt;
   return time_point{std::chrono::milliseconds{*next_ms}};
 }

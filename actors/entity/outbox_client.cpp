@@ -39,7 +39,9 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
                      group = service + '/' + std::to_string(partition),
                      is_scan = request.isRebuildIndex()](const call_outcome& result) {
     if (result.kind != outcome_kind::done) {
-      if (!is_scan && result.reason != message::Reason::STOPPING)
+      // A scan is expected to fail while the local replica starts.
+      if (is_scan ? result.reason == message::Reason::FAILED
+                  : result.reason != message::Reason::STOPPING)
         report_blocked(group + ": " + result.text, {});
       return on_reply(nullptr);
     }

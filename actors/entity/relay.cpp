@@ -7,7 +7,9 @@
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
-#include <set>
+#include <cstdlib>
+
+#include "messages/status.capnp.h"
 
 namespace understudy::entities {
 
@@ -21,6 +23,7 @@ constexpr duration relay_pass_interval = 5ms;
 constexpr duration relay_retry_delay = 100ms;
 /// The time until the next attempt of a message or timer that must wait for an upgrade or a crash.
 constexpr duration relay_blocked_delay = 1s;
+constexpr std::int64_t relay_clock_tolerance_ms = 100;
 constexpr std::size_t timers_per_request_max = 512;
 
 /// One step that is in flight, or that waits for its retry.
@@ -34,11 +37,21 @@ struct channel_progress : relay_step {
   std::optional<std::pair<std::int64_t, std::uint64_t>> delivered;
 };
 
+/// What the relay knows about one multi-writer replica.
+struct replica_readiness {
+  bool is_serving = true;
+  unsigned unanswered = 0;  ///< The number of status requests since the last reply.
+
+  bool is_ready() const { return is_serving && unanswered < 3; }
+};
+
 struct partition_progress {
   bool is_leader = false;
-  std::uint64_t generation = 0;  ///< The reset of the replica at the last WatchLeader.
+  std::uint64_t generation = 0;  ///< The latest reset of the local replica that the relay has seen.
   /// How far the partition's clock, by which timers are due, is ahead of this node's estimate.
   std::int64_t clock_lead_ms = 0;
+  bool needs_clock = false;  ///< True if `clock_lead_ms` may be out of date.
+  std::map<node_id, replica_readiness> replicas;
   relay_step scan;
   relay_step timers;
   std::map<std::string, channel_progress> channels;
@@ -58,18 +71,15 @@ class relay final : public node_actor {
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) partition_by_replica_[replica_of(i)] = i;
     if (owner_.is_multi_writer) post(node().registry->find(monitor_key()), watch_nodes{handle()});
     tick();
-    return serve(dispatch_table{{on<message::LeaderChanged>([this](auto notice,
-                                                                   const understudy::sender& from) {
-                   if (const auto found = partition_by_replica_.find(from.actor);
-                       found != partition_by_replica_.end())
-                     partitions_[found->second].is_leader = notice.getLeader() == node().id.value;
-                   wake_at(now());
-                 })}},
-                 {[this](const wake_relay&) { wake_at(now()); },
-                  [this](const node_status_changed& change) {
-                    is_alive_[change.node] = change.state == node_state::alive;
-                    wake_at(now());
-                  }});
+    return serve(
+        dispatch_table{
+            {on<message::LeaderChanged>(std::bind_front(&relay::on_leader_changed, this)),
+             on<message::ServiceStatus>(std::bind_front(&relay::on_replica_status, this))}},
+        {[this](const wake_relay&) { wake_at(now()); },
+         [this](const node_status_changed& change) {
+           is_alive_[change.node] = change.state == node_state::alive;
+           wake_at(now());
+         }});
   }
 
  private:
@@ -116,16 +126,26 @@ class relay final : public node_actor {
     wake_at(step.not_before);
   }
 
-  /// Runs once per second. The pass also follows a wall clock that has jumped.
+  /// Runs once per second.
   void tick() {
-    for (std::uint32_t i = 0; i < owner_.partitions; ++i)
+    // The partitions' clocks do not follow a step of the wall clocks at once, but drift towards
+    // them.
+    const auto wall_offset_ms = node().cluster_time_ms() - now().time_since_epoch() / 1ms;
+    const bool has_stepped =
+        std::abs(wall_offset_ms - std::exchange(wall_offset_ms_, wall_offset_ms)) >
+        relay_clock_tolerance_ms;
+    for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
+      auto& progress = partitions_[i];
+      progress.needs_clock |=
+          has_stepped || std::abs(progress.clock_lead_ms) > relay_clock_tolerance_ms;
       owner_.index.with(i, [&](const partition_work& work) {
-        // A replica that restarts loses its subscribers.
-        if (work.has_pending_work()) watch_leader(i);
-        std::erase_if(partitions_[i].channels, [&](const auto& each) {
+        // A leader-follower replica that restarts loses its subscribers.
+        if (work.has_pending_work()) query_replicas(i);
+        std::erase_if(progress.channels, [&](const auto& each) {
           return !each.second.is_running && !work.channels.contains(each.first);
         });
       });
+    }
     client_.expire_blocked();
     effects_.prune();
     update_metrics();
@@ -139,16 +159,48 @@ class relay final : public node_actor {
     return replica_key(owner_.name(), {partition, owner_.partitions});
   }
 
-  void watch_leader(std::uint32_t partition) {
+  /// Asks the local replica for the leader or, with several writers, asks the replicas up to the
+  /// local replica whether they are serving.
+  void query_replicas(std::uint32_t partition) {
     if (!owner_.is_multi_writer)
-      (void)send_frame<message::WatchLeader>(
+      return (void)send_frame<message::WatchLeader>(
           {node().id, replica_of(partition)}, {}, [](auto) {}, 4);
+    for (const auto replica : node().view()->replicas_of(owner_.name(), partition)) {
+      ++partitions_[partition].replicas[replica].unanswered;
+      (void)send_frame<message::StatusRequest>(
+          {replica, replica_of(partition)}, {}, [](auto) {}, 4);
+      if (replica == node().id) break;
+    }
+  }
+
+  void on_leader_changed(message::LeaderChanged::Reader notice, const understudy::sender& from) {
+    const auto found = partition_by_replica_.find(from.actor);
+    if (found == partition_by_replica_.end()) return;
+    auto& progress = partitions_[found->second];
+    const bool is_leader = notice.getLeader() == node().id.value;
+    if (std::exchange(progress.is_leader, is_leader) == is_leader) return;
+    progress.needs_clock = true;
+    wake_at(now());
+  }
+
+  /// A replica that is catching up, or whose disk is full, does not learn of new work.
+  void on_replica_status(message::ServiceStatus::Reader reported, const understudy::sender& from) {
+    const auto found = partition_by_replica_.find(from.actor);
+    if (found == partition_by_replica_.end()) return;
+    const bool has_role =
+        reported.getRole() == message::Role::LEADER || reported.getRole() == message::Role::REPLICA;
+    partitions_[found->second].replicas[from.node] = {has_role && !reported.getDiskFull()};
+    wake_at(now());
   }
 
   bool is_driver(std::uint32_t partition) {
-    if (!owner_.is_multi_writer) return partitions_[partition].is_leader;
-    for (const auto replica : node().view()->replicas_of(owner_.name(), partition))
-      if (replica == node().id || is_alive_[replica]) return replica == node().id;
+    auto& progress = partitions_[partition];
+    if (!owner_.is_multi_writer) return progress.is_leader;
+    for (const auto replica : node().view()->replicas_of(owner_.name(), partition)) {
+      const bool is_ready = progress.replicas[replica].is_ready();
+      if (replica == node().id) return is_ready;
+      if (is_ready && is_alive_[replica]) return false;
+    }
     return false;
   }
 
@@ -158,7 +210,7 @@ class relay final : public node_actor {
     const auto [generation, needs_scan] = owner_.index.with(partition, [](auto& work) {
       return std::pair{work.generation, work.scan_cursor.has_value()};
     });
-    if (std::exchange(progress.generation, generation) != generation) watch_leader(partition);
+    if (std::exchange(progress.generation, generation) != generation) query_replicas(partition);
     if (!needs_scan || !try_start(progress.scan)) return;
     client_.submit_to(
         owner_.name(), partition, {.reads = {read_policy::kind::local}, .read_only = true},
@@ -180,10 +232,11 @@ class relay final : public node_actor {
       if (try_start(partitions_[partition].channels[channel])) fetch_messages(partition, channel);
   }
 
-  /// Erases the delivered messages and fetches the next ones. Both requests share a batch. If only
-  /// the first fails, the receiver gets duplicates and ignores them.
+  /// Erases the delivered messages and fetches the next ones. Both requests share a batch, so their
+  /// outcomes arrive in order.
   void fetch_messages(std::uint32_t partition, const std::string& channel) {
-    const auto delivered = std::exchange(partitions_[partition].channels.at(channel).delivered, {});
+    auto& progress = partitions_[partition].channels.at(channel);
+    const auto delivered = progress.delivered;
     if (delivered || owner_.is_multi_writer)
       client_.submit(
           partition,
@@ -194,13 +247,22 @@ class relay final : public node_actor {
             acknowledge.getThrough().setCreatedMillis(delivered->first);
             acknowledge.getThrough().setNumber(delivered->second);
           },
-          [](const outbox_reply*) {});
+          [this, partition, channel, delivered](const outbox_reply* reply) {
+            auto& channels = partitions_[partition].channels;
+            if (const auto found = channels.find(channel);
+                reply && found != channels.end() && found->second.delivered == delivered)
+              found->second.delivered.reset();
+          });
     client_.fetch(
         partition, [&](auto request) { request.setFetchMessages(channel); },
-        [this, partition, channel](const outbox_reply* reply) {
-          if (reply != nullptr && (*reply)->getRecords().size() > 0)
+        [this, partition, channel,
+         had_delivered = delivered.has_value()](const outbox_reply* reply) {
+          auto& fetching = partitions_[partition].channels.at(channel);
+          // If erasing has failed, as on a full disk, the fetched messages are old.
+          if (reply == nullptr || fetching.delivered) return end(fetching, relay_retry_delay);
+          if ((*reply)->getRecords().size() > 0)
             return deliver(partition, channel, (*reply)->getRecords());
-          end(partitions_[partition].channels.at(channel), reply ? 0ms : relay_retry_delay);
+          end(fetching, had_delivered ? 0ms : relay_retry_delay);
         });
   }
 
@@ -236,27 +298,34 @@ class relay final : public node_actor {
   void fire_timers(std::uint32_t partition) {
     auto& progress = partitions_[partition];
     const auto local_ms = node().cluster_time_ms();
-    std::vector<std::string> names;
+    std::optional<std::vector<std::string>> names;
     owner_.index.with(partition, [&](partition_work& work) {
       progress.clock_lead_ms =
           std::max(progress.clock_lead_ms, std::exchange(work.latest_timer_set_ms, 0) - local_ms);
       const auto next_ms = work.timers.next_wake_ms();
       if (!next_ms) return;
       const auto now_ms = local_ms + progress.clock_lead_ms;
-      if (*next_ms <= now_ms && try_start(progress.timers))
-        names = work.timers.due(now_ms, timers_per_request_max);
-      else if (*next_ms > now_ms && *next_ms <= now_ms + 1000)  // Later timers wait for tick().
+      if (*next_ms > now_ms && *next_ms <= now_ms + 1000)  // Later timers wait for tick().
         wake_at(now() + std::chrono::milliseconds{*next_ms - now_ms});
+      if ((*next_ms <= now_ms || progress.needs_clock) && try_start(progress.timers))
+        names = work.timers.due(now_ms, timers_per_request_max);
     });
-    if (names.empty()) return;
+    if (!names) return;
+    progress.needs_clock = false;
     client_.submit(
         partition,
         [&](auto request) {
-          auto listed = request.initFireTimers(static_cast<unsigned>(names.size()));
-          for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of(names[i]));
+          auto listed = request.initFireTimers(static_cast<unsigned>(names->size()));
+          for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of((*names)[i]));
         },
         [this, partition, local_ms](const outbox_reply* reply) {
-          end(partitions_[partition].timers, reply ? 0ms : relay_retry_delay);
+          auto& fired = partitions_[partition];
+          fired.needs_clock |= reply == nullptr;
+          // Without progress, the local index lags behind the replica that has executed the
+          // request.
+          end(fired.timers, reply == nullptr            ? relay_retry_delay
+                            : (*reply)->getTotal() == 0 ? 2 * relay_pass_interval
+                                                        : 0ms);
           if (reply != nullptr) on_timers_fired(partition, **reply, local_ms);
         });
   }
@@ -302,6 +371,7 @@ class relay final : public node_actor {
   std::optional<time_point> next_pass_;
   time_point last_pass_ = now() - relay_pass_interval;
   std::uint32_t first_partition_ = 0;
+  std::int64_t wall_offset_ms_ = 0;  ///< The wall time minus the monotonic time, at the last tick.
 };
 
 }  // namespace

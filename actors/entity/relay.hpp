@@ -3,7 +3,7 @@
 /// fires timers, and starts effects (effect_runner.hpp).
 ///
 /// Every node runs a relay for each service with entities. A relay works on the partitions that its
-/// node leads. With leader-leader and leaderless replication, the first reachable replica takes
+/// node leads. With leader-leader and leaderless replication, the first serving replica takes
 /// that part. This choice only avoids wasted work: the relay keeps no durable state, and every step
 /// is an OutboxRequest that is safe to repeat and safe to send from a deposed leader.
 ///
@@ -16,8 +16,8 @@
 /// level the services have. Otherwise a failover could undo a message that has left, or undo the
 /// handling of a message that the sender has erased.
 ///
-/// Receives: wake_relay, LeaderChanged, node_status_changed. Sends: WatchLeader, and requests
-/// through the node's gateways.
+/// Receives: wake_relay, LeaderChanged, ServiceStatus, node_status_changed. Sends: WatchLeader,
+/// StatusRequest, and requests through the node's gateways.
 
 #include <understudy/actor.hpp>
 

@@ -11,7 +11,6 @@
 #include <algorithm>
 #include <deque>
 #include <map>
-#include <set>
 #include <tuple>
 
 namespace understudy::entities {
@@ -26,6 +25,9 @@ constexpr duration hub_cost_per_step = 200us;
 constexpr duration hub_burst = 500ms;
 /// The pause after the notifications of one entity, for each notified watcher.
 constexpr duration entity_pause_per_watcher = 250us;
+/// A further pause for each byte of the state, which limits the time spent on encoding large
+/// states.
+constexpr duration entity_pause_per_byte = 1us;
 constexpr duration watch_poll_interval = 100ms;
 constexpr duration watch_retry_delay = 250ms;
 constexpr unsigned ticks_per_keep_alive = 5;
@@ -49,6 +51,7 @@ struct watched_entity {
   std::uint64_t reads_started = 0;
   std::uint64_t reads_finished = 0;
   std::uint64_t local_reads = 0;  ///< The value of local_read_count() when the latest read started.
+  bool is_remote = false;         ///< True if another node has served the latest read.
   bool is_dirty = false;          ///< True if the entity needs a read that has not started yet.
   bool is_busy = false;  ///< True while a read is queued or running, and during the pause after it.
 
@@ -167,14 +170,17 @@ class watch_hub final : public node_actor {
     charge(notified);
 
     // If another node has served the read, the local commit hook may never report a change.
-    const bool has_replica = watched->local_read_count() != watched->local_reads;
-    watched->is_dirty |= !is_done || !has_replica;
-    const duration pause = !is_done ? watch_retry_delay : !has_replica ? watch_poll_interval : 0ms;
-    after(std::max(pause, entity_pause_per_watcher * static_cast<std::int64_t>(notified)),
-          [this, watched] {
-            watched->is_busy = false;
-            if (watched->is_dirty && !watched->watchers.empty()) mark_dirty(watched);
-          });
+    watched->is_remote = watched->local_read_count() == watched->local_reads;
+    watched->is_dirty |= !is_done || watched->is_remote;
+    duration pause = !is_done ? watch_retry_delay : watched->is_remote ? watch_poll_interval : 0ms;
+    if (notified > 0)
+      pause = std::max(pause, entity_pause_per_watcher * static_cast<std::int64_t>(notified) +
+                                  entity_pause_per_byte *
+                                      static_cast<std::int64_t>(watched->value->bytes.size()));
+    after(pause, [this, watched] {
+      watched->is_busy = false;
+      if (watched->is_dirty && !watched->watchers.empty()) mark_dirty(watched);
+    });
   }
 
   // -- Notifying
@@ -212,7 +218,8 @@ class watch_hub final : public node_actor {
   void tick() {
     const bool sends_keep_alive = ++tick_count_ % ticks_per_keep_alive == 0;
     for (const auto& owner : node().entity_host->services()) owner.is_watched = false;
-    std::set<std::pair<std::string, std::uint32_t>> probed;
+    // For each partition, whether its first entity is read from another node.
+    std::map<std::pair<std::string, std::uint32_t>, bool> probed;
     std::size_t count = 0;
     std::erase_if(entities_, [&](const auto& each) {
       auto& watched = *each.second;
@@ -221,7 +228,9 @@ class watch_hub final : public node_actor {
       if (watched.watchers.empty()) return true;
       count += watched.watchers.size();
       watched.owner->is_watched = true;
-      if (probed.emplace(watched.owner->name(), watched.partition).second) mark_dirty(each.second);
+      const auto [first, is_first] =
+          probed.try_emplace({watched.owner->name(), watched.partition}, watched.is_remote);
+      if (is_first || first->second) mark_dirty(each.second);
       if (sends_keep_alive)
         for (const auto& slot : watched.watchers) slot.target->keep_alive();
       return false;

@@ -41,5 +41,6 @@ struct DeadLetterList {
     to @3 :Text;
     type @4 :Text;
     failure @5 :Text;
+    crashed @6 :Bool;
   }
 }

@@ -5,6 +5,7 @@
 #include "actors/entity/watch_hub.hpp"
 #include "actors/node/partitions/replica_factory.hpp"
 #include "runtime/entity/builtin_requests.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <algorithm>
 #include <set>
@@ -48,7 +49,12 @@ void observe_commit(const commit_event& event) {
   const auto partition = event.partition.index;
   if (event.is_reset) {
     owner->index.reset(partition);
-    owner->index.continue_scan(partition, event.records);  // The relay scans the further chunks.
+    try {
+      owner->index.continue_scan(partition, event.records);  // The relay scans the further chunks.
+    } catch (...) {
+      (void)rejection_from_exception();  // A merge function has failed. The relay retries and
+                                         // reports.
+    }
   }
   bool has_work = event.is_reset;
   const bool is_watched = owner->is_watched;
@@ -96,6 +102,7 @@ app attach_entities(const app& application, const cluster_config& config,
   entities::entity_host::settings settings{
       .services = {},
       .actors = plain_actors_of(application),
+      .node_name = node.name,
       .incarnation = node.incarnation,
       .frame_bytes = config.link.max_frame,
       .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk),

@@ -52,7 +52,7 @@ class outbox_step {
       case OutboxRequest::FIRE_TIMERS: fire_timers(request.getFireTimers()); break;
       case OutboxRequest::FETCH_EFFECTS: fetch_effects(request.getFetchEffects()); break;
       case OutboxRequest::FINISH_EFFECT: finish_effect(request.getFinishEffect()); break;
-      case OutboxRequest::BARRIER: outbox_.erase(section::serial, "barrier"); break;
+      case OutboxRequest::BARRIER: write_barrier(); break;
       case OutboxRequest::LIST_DEAD_LETTERS: list_dead_letters(); break;
       case OutboxRequest::REPLAY_DEAD_LETTER: replay(request.getReplayDeadLetter().cStr()); break;
       case OutboxRequest::DISCARD_DEAD_LETTER:
@@ -66,9 +66,17 @@ class outbox_step {
  private:
   /// Adds the next chunk of records to the local work index. The request changes no record.
   void rebuild_index(std::uint64_t incarnation) {
-    if (incarnation != host_.incarnation()) throw rejected{"the local replica is not serving yet"};
+    if (incarnation != host_.incarnation())
+      throw overload_error{"the local replica is not serving yet"};
     view_.read_only();
     owner_.index.continue_scan(partition_, view_);
+  }
+
+  /// Changes a record that only this replica writes, so the write never conflicts.
+  void write_barrier() {
+    if (mutant(bug::undurable_message_relayed)) return;
+    outbox_.put(section::barrier, host_.node_name(),
+                serialize<message::ChannelPosition>([](auto) {}));
   }
 
   /// Handles the messages after the channel's inbox position in order, and advances the position in
@@ -95,6 +103,12 @@ class outbox_step {
         inbox.setNumber(sent->getNumber());
         inbox.setCreatedMillis(sent->getCreatedMillis());
         inbox.setHandledCount(inbox.getHandledCount() + 1);
+      } else if (sent->getNumber() > inbox.getNumber() && !owner_.is_multi_writer) {
+        events_.push_back(fmt::format(
+            "{} ignores message {} from {}, because the message is older than the last handled "
+            "message; if the sender was restored from a backup, check its clock",
+            group_name(owner_.name(), view_.partition()), sent->getNumber(),
+            channel_name::parse(source).group()));
       }
       through.setNumber(sent->getNumber());
       through.setCreatedMillis(sent->getCreatedMillis());
@@ -118,6 +132,7 @@ class outbox_step {
 
   /// Fires the timers that are due. Erasing a timer and running its handler are one log entry.
   void fire_timers(capnp::List<capnp::Data>::Reader names) {
+    if (names.size() == 0) view_.read_only();  // The relay only asks for the time.
     std::vector<record_bytes> waiting;
     for (const auto each : names) {
       if (dispatcher_.is_batch_full()) break;
@@ -136,6 +151,7 @@ class outbox_step {
       }
       if (!mutant(bug::timer_kept_after_firing)) outbox_.erase(section::timer, name);
       dispatcher_.handle(work, *timer);
+      reply_.setTotal(reply_.getTotal() + 1);
     }
     set_records(reply_, waiting);
   }

@@ -283,7 +283,7 @@ void dispatcher::fail(work_id work, message::StoredMessage::Reader pending,
 }
 
 void dispatcher::park(work_id work, message::StoredMessage::Reader pending) {
-  add_dead_letter(work, pending, "the handler crashed its node twice");
+  add_dead_letter(work, pending, crashed_twice_text);
 }
 
 void dispatcher::send_answer(message::StoredMessage::Reader pending,

@@ -15,6 +15,9 @@ namespace understudy::entities {
 /// Returns the name of an entity or effect for people, such as `account[ann]`.
 std::string describe(message::EntityAddress::Reader address);
 
+/// The failure text of a dead letter that was parked.
+inline constexpr std::string_view crashed_twice_text = "the handler crashed its node twice";
+
 class dispatcher {
  public:
   dispatcher(const entity_host& host, const hosted_service& owner, record_view& records)
@@ -29,8 +32,8 @@ class dispatcher {
   /// types occur during a rolling upgrade, and must wait for a node that knows them.
   std::string reason_to_wait(work_id work, message::StoredMessage::Reader pending) const;
   /// Handles a message or timer that need not wait. Sends the answer if the sender wants one.
-  /// Stores a dead letter if the handler fails and there is no answer, or if the message has crashed
-  /// two nodes.
+  /// Stores a dead letter if the handler fails and there is no answer, or if the message has
+  /// crashed two nodes.
   void handle(work_id work, message::StoredMessage::Reader pending);
   /// Handles a dead letter again, or restarts its effect. Propagates the handler's exception.
   void replay(message::StoredMessage::Reader letter);
@@ -44,7 +47,9 @@ class dispatcher {
 
   outbox& hidden_records() { return outbox_; }
   /// Returns true if the changes have reached the size at which a request should stop.
-  bool is_batch_full() const { return state_bytes_ + outbox_.written_bytes() >= host_.batch_bytes(); }
+  bool is_batch_full() const {
+    return state_bytes_ + outbox_.written_bytes() >= host_.batch_bytes();
+  }
   /// Returns one sentence for each dead letter that this object has stored.
   const std::vector<std::string>& events() const { return events_; }
 
@@ -60,11 +65,15 @@ class dispatcher {
   void run_message(message::StoredMessage::Reader pending);
   /// Runs a handler, checks its result, and only then writes the changes.
   void run_handler(const target& to, detail::invocation& run, bool is_client_request);
-  prepared_message prepare(const detail::receiver_info& sender, const detail::outgoing_message& outgoing) const;
+  prepared_message prepare(const detail::receiver_info& sender,
+                           const detail::outgoing_message& outgoing) const;
   void check_backlog(const prepared_message& prepared) const;
-  void store(const detail::receiver_info& sender, std::string_view key, const prepared_message& prepared);
-  void send_answer(message::StoredMessage::Reader pending, const outbox::message_filler& set_result);
-  void add_dead_letter(work_id work, message::StoredMessage::Reader pending, std::string_view reason);
+  void store(const detail::receiver_info& sender, std::string_view key,
+             const prepared_message& prepared);
+  void send_answer(message::StoredMessage::Reader pending,
+                   const outbox::message_filler& set_result);
+  void add_dead_letter(work_id work, message::StoredMessage::Reader pending,
+                       std::string_view reason);
 
   const entity_host& host_;
   const hosted_service& owner_;

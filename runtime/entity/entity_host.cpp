@@ -15,8 +15,10 @@ const detail::receiver_info* hosted_service::find(std::string_view receiver) con
   return found == all.end() ? nullptr : &*found;
 }
 
-std::uint32_t hosted_service::partition_of_entity(std::string_view entity, std::string_view key) const {
-  return partitions == 1 ? 0 : definition.owning_partition(stored_entity_key(entity, key), partitions);
+std::uint32_t hosted_service::partition_of_entity(std::string_view entity,
+                                                  std::string_view key) const {
+  return partitions == 1 ? 0
+                         : definition.owning_partition(stored_entity_key(entity, key), partitions);
 }
 
 std::string stored_entity_key(std::string_view entity, std::string_view key) {
@@ -25,6 +27,7 @@ std::string stored_entity_key(std::string_view entity, std::string_view key) {
 
 entity_host::entity_host(settings from)
     : actors_(std::move(from.actors)),
+      node_name_(std::move(from.node_name)),
       incarnation_(from.incarnation),
       frame_bytes_(from.frame_bytes),
       crashes_(std::move(from.crashes)),
@@ -41,8 +44,9 @@ entity_host::entity_host(settings from)
 located_receiver entity_host::locate(std::string_view class_id) const {
   if (const auto found = by_class_.find(class_id); found != by_class_.end()) return found->second;
   const auto name = detail::class_name(class_id);
-  throw rejected{"the class " + name + " is not part of the program: register it with service::add<" +
-                 name + ">(), or with on_each_node<" + name + ">() if it is a plain actor"};
+  throw rejected{"the class " + name +
+                 " is not part of the program: register it with service::add<" + name +
+                 ">(), or with on_each_node<" + name + ">() if it is a plain actor"};
 }
 
 const hosted_service* entity_host::find_service(std::string_view name) const {
@@ -60,7 +64,8 @@ std::size_t entity_host::message_bytes_max() const {
   return std::min<std::size_t>(1u << 20, frame_bytes_ / 32);
 }
 
-work_id entity_host::task_work(const hosted_service& owner, std::size_t index, std::uint32_t partition) {
+work_id entity_host::task_work(const hosted_service& owner, std::size_t index,
+                               std::uint32_t partition) {
   return key_hash(composite_key(owner.name(), partition, "task", index));
 }
 

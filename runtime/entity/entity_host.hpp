@@ -67,7 +67,8 @@ class entity_host {
   struct settings {
     std::vector<service_settings> services;
     std::vector<detail::receiver_info> actors = {};
-    std::uint64_t incarnation = 0;       ///< See node_context::incarnation.
+    std::string node_name = {};
+    std::uint64_t incarnation = 0;        ///< See node_context::incarnation.
     std::size_t frame_bytes = 64u << 20;  ///< The maximum size of a frame between nodes.
     std::shared_ptr<crash_ledger> crashes = {};
     std::shared_ptr<busy_heartbeat> heartbeat = {};
@@ -86,6 +87,7 @@ class entity_host {
   /// channel_name::writer. The id changes with each reset of the replica, because a restarted
   /// replica may have lost entries whose numbers other replicas have seen.
   std::uint64_t writer_of(const hosted_service& owner, std::uint32_t partition) const;
+  const std::string& node_name() const { return node_name_; }
   std::uint64_t incarnation() const { return incarnation_; }
 
   /// Returns the maximum size of a message, and of the reply in an answer.
@@ -108,6 +110,7 @@ class entity_host {
   std::deque<hosted_service> services_;
   std::vector<detail::receiver_info> actors_;
   std::map<std::string, located_receiver, std::less<>> by_class_;
+  std::string node_name_;
   std::uint64_t incarnation_;
   std::size_t frame_bytes_;
   std::shared_ptr<crash_ledger> crashes_;

@@ -16,6 +16,7 @@
 /// | serial  | WRITER                               | ChannelPosition |
 /// | effect  | SERVICE/EFFECT/TIME-NUMBER-WRITER    | StoredMessage   |
 /// | dead    | ID                                   | StoredMessage   |
+/// | barrier | NODE                                 | ChannelPosition |
 
 #include <cstdint>
 #include <optional>
@@ -27,7 +28,17 @@ namespace understudy::entities {
 /// The key namespace of hidden records. No entity type can have this name.
 inline constexpr const char* hidden_kind = ".outbox";
 
-enum class section : unsigned char { tail, head, message, inbox, timer, serial, effect, dead };
+enum class section : unsigned char {
+  tail,
+  head,
+  message,
+  inbox,
+  timer,
+  serial,
+  effect,
+  dead,
+  barrier
+};
 
 /// One end of an ordered channel, written as `SERVICE/PARTITION/WRITER`. The sender names a channel
 /// after the receiving partition, and the receiver names the channel after the sending partition.

@@ -36,7 +36,8 @@ struct outgoing_message {
   bool is_for_effect = false;
 };
 
-/// Throws `rejected` if `entity` has no handler for `timer`, or if the timer's name is too long.
+/// Throws `rejected` if `entity` has no handler for `timer`, or if the timer's time or name is
+/// invalid.
 void check_timer(const receiver_info& entity, const outgoing_message& timer);
 
 /// The result of an earlier message, as an answer handler receives it.

@@ -26,13 +26,15 @@ constexpr std::size_t crash_file_bytes_max = 1u << 20;
 constexpr std::array<int, 5> fatal_signals{SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL};
 std::array<struct sigaction, fatal_signals.size()> previous_actions;
 
+/// True once the process is exiting. The threads of effects may then fault on destroyed objects.
+std::atomic<bool> is_exiting{false};
 thread_local const char* current_crash_file = nullptr;
 thread_local work_id current_work = 0;
 
 /// Appends the current thread's work to the file. Uses only async-signal-safe functions.
 void record_crash() {
   const char* path = std::exchange(current_crash_file, nullptr);
-  if (path == nullptr) return;
+  if (path == nullptr || is_exiting) return;
   const int descriptor = ::open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   if (descriptor < 0) return;
   const crash_entry entry{.work = current_work};
@@ -54,7 +56,10 @@ bool install_crash_handlers() {
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
   for (std::size_t i = 0; i < fatal_signals.size(); ++i)
     ::sigaction(fatal_signals[i], &action, &previous_actions[i]);
-  return std::atexit(record_crash) == 0;
+  return std::atexit([] {
+           record_crash();
+           is_exiting = true;
+         }) == 0;
 }
 
 /// The stack on which a thread handles the SIGSEGV of a stack overflow.
@@ -113,7 +118,8 @@ void crash_ledger::set_crashes(node_id node, std::vector<work_id> crashes) {
     crashes.erase(crashes.begin(), crashes.end() - crashes_per_node_max);
   const std::lock_guard lock{mutex_};
   if (!crashes.empty()) has_crashes_ = true;
-  if (auto& known = nodes_[node]; known.work != crashes) known = {std::move(crashes), clock_->now()};
+  if (auto& known = nodes_[node]; known.work != crashes)
+    known = {std::move(crashes), clock_->now()};
 }
 
 std::vector<work_id> crash_ledger::crashes_of(node_id node) const {
@@ -125,7 +131,8 @@ std::vector<work_id> crash_ledger::crashes_of(node_id node) const {
 void crash_ledger::forget(const std::vector<work_id>& resumed) {
   const std::lock_guard lock{mutex_};
   for (auto& [node, crashes] : nodes_)
-    std::erase_if(crashes.work, [&](work_id each) { return std::ranges::count(resumed, each) > 0; });
+    std::erase_if(crashes.work,
+                  [&](work_id each) { return std::ranges::count(resumed, each) > 0; });
 }
 
 std::string crash_ledger::encode(const std::vector<work_id>& crashes) {

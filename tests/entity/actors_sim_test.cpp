@@ -6,6 +6,7 @@
 namespace courier {
 namespace {
 
+using namespace std::chrono_literals;
 using testing::ElementsAre;
 
 auto add_one(courier_cluster& cluster, const std::string& node, const char* key = "k") {

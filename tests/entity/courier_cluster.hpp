@@ -9,7 +9,6 @@
 
 namespace courier {
 
-using namespace std::chrono_literals;
 using testing::HasSubstr;
 
 inline us::app courier_app() {

@@ -9,6 +9,7 @@
 namespace courier {
 namespace {
 
+using namespace std::chrono_literals;
 using us::replication_pattern;
 
 us::entities::outbox_status outbox_at(courier_cluster& cluster, const std::string& node) {
@@ -188,6 +189,15 @@ TEST(Timers, FollowThePartitionsClockWhenTheWallClocksJump) {
     EXPECT_EQ(cluster.state<source>("k").getRings(), 1u) << jump.count();
     EXPECT_EQ(cluster.state<source>("k").getEarlyRings(), 0u) << jump.count();
   }
+}
+
+TEST(Timers, StayOnTimeWhenTheWallClocksStepBackAfterTheyWereSet) {
+  courier_cluster cluster;
+  cluster.arm("k", 15'000);
+  cluster.advance(2s);
+  for (const auto& name : cluster.nodes()) cluster.node(name).clock().jump(-1h);
+  cluster.advance(15s);
+  EXPECT_EQ(cluster.state<source>("k").getRings(), 1u);
 }
 
 // The relay has chosen the timer, but the entity moves the timer before the relay's request
@@ -455,6 +465,41 @@ INSTANTIATE_TEST_SUITE_P(Patterns, MultiWriterEntitySweep,
                                       ? "leaderless"
                                       : "leader_leader";
                          });
+
+TEST(MultiWriterEntity, StartsNoEffectBeforeItsWriteQuorum) {
+  courier_cluster cluster{{.replication = replication_pattern::leader_leader,
+                           .acknowledge = us::acknowledgement::quorum}};
+  const auto outside = cluster.probe(us::ref<mailer>{});
+  cluster.advance(1s);
+  for (const auto* name : {"b", "c"}) cluster.node(name).disk().hang();
+  EXPECT_FALSE(cluster.client_at("a").call<Mail>(us::ref<source>{"k"}).wait().done());
+  EXPECT_TRUE(outside.empty());
+  cluster.run_liveness_phase();
+  EXPECT_FALSE(outside.empty());
+}
+
+TEST(MultiWriterEntity, WorksOnWhenTheFirstReplicasDiskIsFull) {
+  for (const auto pattern : {replication_pattern::leader_leader, replication_pattern::leaderless})
+    for (const std::string full : {"a", "b", "c"}) {
+      courier_cluster cluster{{.replication = pattern}};
+      cluster.advance(1s);
+      auto& disk = cluster.node(full).disk();
+      disk.capacity(disk.used_bytes());
+      auto& client = cluster.client_at(full == "a" ? "b" : "a");
+      for (int i = 0; i < 12; ++i)  // Uses up the space that the log has reserved.
+        client
+            .call<Emit>(us::ref<source>{"filler"},
+                        [](auto emit) {
+                          emit.setTo(std::string(1000, 'x'));
+                          emit.setCount(40);
+                        })
+            .wait();
+      cluster.advance(3s);
+      ASSERT_TRUE(client.call<Arm>(us::ref<source>{"k"}).wait().done());
+      cluster.advance(5s);
+      EXPECT_GE(client.read(us::ref<source>{"k"}).wait().reply().getRings(), 1u) << full;
+    }
+}
 
 TEST(LeaderlessEntity, FiresNoTimerOnTheMinoritySide) {
   courier_cluster cluster{

@@ -162,6 +162,9 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
     if (const auto refusal = access.check_by_default(request)) return reply.send(*refusal);
   if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
   if (is_description) return reply.send({200, describe_services(services_, service_configs_)});
+  // Dead letters contain private messages.
+  if (request.path.starts_with(dead_letters_path) && !access.allows(user_role::operate))
+    return reply.send(access.refuse("the role operate"));
   if (request.path.starts_with(dead_letters_path))
     return handle_dead_letters(
         node_, std::string_view{request.path}.substr(dead_letters_path.size()), request, reply);

@@ -95,11 +95,12 @@ std::string dead_letter_json(const entities::entity_host& host, const std::strin
                      : letter.getNumber() == 0 ? "timer"
                                                : "message";
   return fmt::format(
-      R"({{"id":{},"kind":"{}","from":{},"to":{},"type":{},"body":{},"failure":{},"failed_ms":{}}})",
+      R"({{"id":{},"kind":"{}","from":{},"to":{},"type":{},"body":{},"failure":{},"failed_ms":{},"crashed":{}}})",
       to_json(id), kind, to_json(entities::describe(letter.getSender())),
       to_json(entities::describe(to)),
       to_json(handler ? handler->name() : fmt::format("@{:#x}", letter.getType())), body,
-      to_json(letter.getFailure().cStr()), letter.getFailedMillis());
+      to_json(letter.getFailure().cStr()), letter.getFailedMillis(),
+      letter.getFailure().cStr() == entities::crashed_twice_text);
 }
 
 std::optional<http_response> failure_of(const call_outcome& result) {

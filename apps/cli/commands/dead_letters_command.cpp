@@ -59,8 +59,15 @@ class dead_letter_client {
       if (!response) return report_failure(response.error().text);
       if ((*response).status != 200) return print_response(*response);
       capnp::MallocMessageBuilder arena;
-      for (const auto each : parse(*response, arena).getDeadLetters())
-        if (tried.insert(each.getId()).second) code = std::max(code, apply(action, each.getId()));
+      for (const auto each : parse(*response, arena).getDeadLetters()) {
+        const std::string id = each.getId();
+        if (!tried.insert(id).second) continue;
+        const bool is_dangerous = each.getCrashed() && action == "replay";
+        code = std::max(
+            code, is_dangerous ? report_failure(id + ": skipped, because it has crashed two nodes; "
+                                                     "deploy the fix, then replay it by its ID")
+                               : apply(action, id));
+      }
     }
     return code;
   }
@@ -103,7 +110,10 @@ int run_dead_letters_command(const app& application, const cluster_config& confi
   if (options.action == "resume") return resume_tasks(config);
   std::vector<std::string> names;
   for (const auto& each : application.services)
-    if (options.service.empty() ? !each.receivers().empty() : each.name() == options.service)
+    if (options.service.empty()
+            ? std::ranges::count(each.receivers(), detail::receiver_kind::entity,
+                                 &detail::receiver_info::kind) > 0
+            : each.name() == options.service)
       names.push_back(each.name());
   if (names.empty())
     return usage_error(options.service.empty() ? application.name + " has no entities"

@@ -22,8 +22,10 @@
 
 #include "runtime/entity/handler_table.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <limits>
 #include <string>
 #include <string_view>
 
@@ -151,7 +153,9 @@ class entity {
   /// Sets a durable timer that is due after `delay`. See the other overload.
   template <class Message>
   typename Message::Builder timer(std::chrono::milliseconds delay, std::string name = {}) {
-    return timer<Message>(now_ms() + delay.count(), std::move(name));
+    const auto delay_ms_max = std::numeric_limits<std::int64_t>::max() - now_ms();
+    return timer<Message>(now_ms() + std::clamp<std::int64_t>(delay.count(), 0, delay_ms_max),
+                          std::move(name));
   }
   /// Cancels this entity's timer with the message type `Message` and `name`, if there is one.
   template <class Message>

@@ -1,9 +1,9 @@
 file(GLOB_RECURSE runtime_sources CONFIGURE_DEPENDS *.cpp)
-list(FILTER runtime_sources EXCLUDE REGEX "/runtime/(live|net|simulation|checkers|storage/rocks|crdt)/")
+list(FILTER runtime_sources EXCLUDE REGEX "/runtime/(live|net|simulation|checkers|storage/rocks|crdt|json)/")
 understudy_library(runtime SOURCES ${runtime_sources}
                    LINK understudy::messages CAF::io fmt::fmt
                    LINK_PRIVATE ${XXHASH_LIBRARY} ${LDNS_LIBRARY} OpenSSL::Crypto prometheus-cpp::core
                                 tomlplusplus::tomlplusplus)
-foreach(folder live simulation checkers storage/rocks crdt)
+foreach(folder live simulation checkers storage/rocks crdt json)
   add_subdirectory(${folder})
 endforeach()

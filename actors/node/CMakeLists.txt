@@ -4,7 +4,7 @@ understudy_schemas(TARGET us_node_schemas FILES cluster_status.capnp)
 target_link_libraries(us_node_schemas PUBLIC us_schemas)
 file(GLOB node_sources CONFIGURE_DEPENDS *.cpp admin/*.cpp partitions/*.cpp status/*.cpp)
 understudy_library(node SOURCES ${node_sources}
-                   LINK understudy::actors understudy::live understudy::rocks us_node_schemas
+                   LINK understudy::actors understudy::json understudy::live understudy::rocks us_node_schemas
                    LINK_PRIVATE CapnProto::capnp-json fmt::fmt)
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_VERSION="${PROJECT_VERSION}"
                            UNDERSTUDY_VERSION_MAJOR=${PROJECT_VERSION_MAJOR}

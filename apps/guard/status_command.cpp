@@ -1,9 +1,9 @@
 #include "actors/node/admin/admin_client.hpp"
-#include "actors/node/admin/json.hpp"
 #include "actors/node/status/cluster_status.hpp"
 #include "actors/replica/reporting.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
+#include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
 #include <fmt/format.h>

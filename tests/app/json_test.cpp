@@ -1,6 +1,6 @@
 // Unit tests for the conversion between JSON and Cap'n Proto messages: exact 64-bit integers,
 // binary data, escapes and error messages.
-#include "actors/node/admin/json.hpp"
+#include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
 #include <gtest/gtest.h>

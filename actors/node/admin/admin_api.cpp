@@ -7,10 +7,10 @@
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
-#include "actors/node/admin/json.hpp"
 #include "actors/node/status/group_requests.hpp"
 #include "actors/node/status/partition_status.hpp"
 #include "actors/singleton/keys.hpp"
+#include "runtime/json/json.hpp"
 
 #include <capnp/dynamic.h>
 

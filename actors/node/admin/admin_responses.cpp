@@ -1,6 +1,6 @@
 #include "actors/node/admin/admin_responses.hpp"
 
-#include "actors/node/admin/json.hpp"
+#include "runtime/json/json.hpp"
 
 #include <charconv>
 

@@ -2,9 +2,9 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/node/admin/admin_responses.hpp"
-#include "actors/node/admin/json.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/builtin_requests.hpp"
+#include "runtime/json/json.hpp"
 
 #include <capnp/dynamic.h>
 

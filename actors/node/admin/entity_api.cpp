@@ -3,10 +3,10 @@
 #include "actors/client/gateway.hpp"
 #include "actors/client/subscription.hpp"
 #include "actors/node/admin/admin_responses.hpp"
-#include "actors/node/admin/json.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/json/json.hpp"
 
 #include <fmt/format.h>
 

@@ -1,8 +1,8 @@
 #include "actors/node/status/cluster_status.hpp"
 
 #include "actors/node/admin/admin_client.hpp"
-#include "actors/node/admin/json.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "runtime/json/json.hpp"
 
 #include <algorithm>
 #include <map>

@@ -2,7 +2,7 @@
 
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_responses.hpp"
-#include "actors/node/admin/json.hpp"
+#include "runtime/json/json.hpp"
 
 #include <algorithm>
 #include <memory>

@@ -1,9 +1,9 @@
 #include "actors/node/status/node_status.hpp"
 
 #include "actors/node/admin/admin_api.hpp"
-#include "actors/node/admin/json.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "runtime/json/json.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 
 #include <capnp/message.h>

@@ -1,9 +1,9 @@
 // The subcommand `dead-letters`: lists, replays and discards the messages that have failed.
 
 #include "actors/node/admin/admin_client.hpp"
-#include "actors/node/admin/json.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
+#include "runtime/json/json.hpp"
 
 #include <fmt/format.h>
 

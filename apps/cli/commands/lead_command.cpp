@@ -1,8 +1,8 @@
 #include "actors/node/admin/admin_client.hpp"
-#include "actors/node/admin/json.hpp"
 #include "actors/node/status/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/config/command_line.hpp"
+#include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
 

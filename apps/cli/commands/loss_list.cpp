@@ -1,9 +1,9 @@
 #include "apps/cli/commands/loss_list.hpp"
 
-#include "actors/node/admin/json.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "messages/text.hpp"
 #include "runtime/config/patterns.hpp"
+#include "runtime/json/json.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/net/http/entity_path.hpp"
 

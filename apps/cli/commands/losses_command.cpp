@@ -1,6 +1,6 @@
-#include "actors/node/admin/json.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/loss_list.hpp"
+#include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
 #include <fmt/chrono.h>

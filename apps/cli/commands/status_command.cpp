@@ -1,9 +1,9 @@
-#include "actors/node/admin/json.hpp"
 #include "actors/node/status/cluster_status.hpp"
 #include "actors/node/status/partition_status.hpp"
 #include "actors/replica/reporting.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
+#include "runtime/json/json.hpp"
 #include "runtime/node/wall_clocks.hpp"
 
 #include <capnp/message.h>

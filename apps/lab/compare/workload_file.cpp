@@ -1,6 +1,6 @@
 #include "apps/lab/compare/workload_file.hpp"
 
-#include "actors/node/admin/json.hpp"
+#include "runtime/json/json.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
 #include <capnp/dynamic.h>

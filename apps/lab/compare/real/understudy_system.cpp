@@ -4,9 +4,9 @@
 #include <understudy/lab.hpp>
 
 #include "actors/active_passive/address_follows_leader.hpp"
-#include "actors/node/admin/json.hpp"
 #include "actors/replica/reporting.hpp"
 #include "messages/text.hpp"
+#include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

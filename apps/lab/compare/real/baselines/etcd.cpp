@@ -1,6 +1,6 @@
-#include "actors/node/admin/json.hpp"
 #include "apps/lab/compare/real/baselines/baselines.hpp"
 #include "messages/text.hpp"
+#include "runtime/json/json.hpp"
 #include "runtime/net/http/message.hpp"
 
 #include <capnp/message.h>

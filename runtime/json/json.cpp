@@ -1,6 +1,6 @@
-#include "actors/node/admin/json.hpp"
+#include "runtime/json/json.hpp"
 
-#include "actors/node/admin/json_diagnostics.hpp"
+#include "runtime/json/json_diagnostics.hpp"
 
 #include <capnp/compat/json.h>
 #include <kj/encoding.h>

@@ -1,4 +1,4 @@
-#include "actors/node/admin/json_diagnostics.hpp"
+#include "runtime/json/json_diagnostics.hpp"
 
 #include <capnp/compat/json.capnp.h>
 #include <capnp/compat/json.h>

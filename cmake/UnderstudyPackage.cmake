@@ -7,7 +7,7 @@ include(GNUInstallDirs)
 
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/understudy)
 
-foreach(library messages runtime crdt json live rocks simulator checkers actors node app testkit compare)
+foreach(library messages runtime crdt json live client rocks simulator checkers actors node app testkit compare)
   if(TARGET us_${library})
     set_target_properties(us_${library} PROPERTIES EXPORT_NAME ${library})
     list(APPEND package_targets us_${library})

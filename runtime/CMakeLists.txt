@@ -4,6 +4,6 @@ understudy_library(runtime SOURCES ${runtime_sources}
                    LINK understudy::messages CAF::io fmt::fmt
                    LINK_PRIVATE ${XXHASH_LIBRARY} ${LDNS_LIBRARY} OpenSSL::Crypto prometheus-cpp::core
                                 tomlplusplus::tomlplusplus)
-foreach(folder live simulation checkers storage/rocks crdt json)
+foreach(folder live simulation checkers storage/rocks crdt json net/client)
   add_subdirectory(${folder})
 endforeach()

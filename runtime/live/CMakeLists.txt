@@ -1,6 +1,7 @@
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(NLROUTE REQUIRED IMPORTED_TARGET libnl-route-3.0)
 file(GLOB_RECURSE live_sources CONFIGURE_DEPENDS *.cpp ${PROJECT_SOURCE_DIR}/runtime/net/*.cpp)
+list(FILTER live_sources EXCLUDE REGEX "/runtime/net/client/")
 understudy_library(live SOURCES ${live_sources}
                    LINK understudy::runtime CAF::io
                    LINK_PRIVATE fmt::fmt PkgConfig::NLROUTE CapnProto::kj-http OpenSSL::SSL)

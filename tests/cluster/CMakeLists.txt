@@ -57,3 +57,11 @@ if(TARGET kv)
   target_compile_definitions(cluster_disks_test PRIVATE FAILING_FILES="$<TARGET_FILE:failing_files>")
   add_dependencies(cluster_disks_test kv failing_files)
 endif()
+
+understudy_schemas(TARGET tally_schemas FILES tally.capnp)
+understudy_executable(tally_program SOURCES tally_program.cpp LINK understudy::app tally_schemas)
+set_target_properties(tally_program PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+understudy_test(cluster_outside_client_test LABEL cluster SOURCES outside_client_test.cpp
+                LINK understudy::client understudy::process_cluster tally_schemas)
+target_compile_definitions(cluster_outside_client_test PRIVATE TALLY_PROGRAM="$<TARGET_FILE:tally_program>")
+add_dependencies(cluster_outside_client_test tally_program)

@@ -15,6 +15,11 @@ std::string environment_value(const char* name) {
   return value == nullptr ? "" : value;
 }
 
+/// Returns true if `text` is not empty and is safe to send in an HTTP header.
+bool has_form_of_secret(std::string_view text) {
+  return !text.empty() && std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
+}
+
 /// Returns the secret, or an empty string if the environment names no secret.
 result<std::string> secret_from_environment() {
   auto secret = environment_value("UNDERSTUDY_SECRET");
@@ -31,19 +36,19 @@ result<std::string> secret_from_environment() {
   }
   secret.erase(secret.find_last_not_of(" \r\n") + 1);
   secret.erase(0, secret.rfind('\n') + 1);
-  if (!secret.empty() && std::ranges::all_of(secret, [](char c) { return c > ' ' && c <= '~'; }))
-    return secret;
+  if (has_form_of_secret(secret)) return secret;
   return failure{errc::invalid_config, (path.empty() ? "UNDERSTUDY_SECRET" : path) +
                                            ": the last line is not a secret; store the output of "
                                            "`users add` there"};
 }
 
-result<tls_files> client_tls_files(const cluster_config& cluster, const std::string& directory) {
+result<tls_files> client_tls_files(const cluster_config& cluster, const std::string& directory,
+                                   const std::string& setting) {
   if (!directory.empty()) {
     if (::access((directory + "/tls.crt").c_str(), F_OK) == 0) return read_tls_files(directory);
     const auto authorities = read_pem_file(directory + "/ca.crt");
     if (authorities) return tls_files{*authorities};
-    return failure{errc::invalid_config, authorities.error().text + "; check UNDERSTUDY_TLS"};
+    return failure{errc::invalid_config, authorities.error().text + "; check " + setting};
   }
   for (const auto& node : cluster.nodes)
     if (const auto authorities = read_pem_file(node.tls + "/ca.crt"))
@@ -56,14 +61,22 @@ result<tls_files> client_tls_files(const cluster_config& cluster, const std::str
 
 }  // namespace
 
-result<client_credentials> client_credentials::from_environment(const cluster_config& cluster) {
+result<client_credentials> client_credentials::from_environment(const cluster_config& cluster,
+                                                                const std::string& secret,
+                                                                const std::string& tls_directory) {
   client_credentials credentials;
-  const auto secret = secret_from_environment();
-  if (!secret) return secret.error();
-  if (!(*secret).empty()) credentials.authorization_ = "Bearer " + *secret;
-  const auto directory = environment_value("UNDERSTUDY_TLS");
+  if (!secret.empty() && !has_form_of_secret(secret))
+    return failure{errc::invalid_config,
+                   "the secret contains white space or other invalid characters; pass only the "
+                   "last line that `users add` prints"};
+  const auto chosen = secret.empty() ? secret_from_environment() : secret;
+  if (!chosen) return chosen.error();
+  if (!(*chosen).empty()) credentials.authorization_ = "Bearer " + *chosen;
+  const auto directory =
+      tls_directory.empty() ? environment_value("UNDERSTUDY_TLS") : tls_directory;
   if (directory.empty() && !cluster.uses_tls()) return credentials;
-  const auto files = client_tls_files(cluster, directory);
+  const auto files = client_tls_files(cluster, directory,
+                                      tls_directory.empty() ? "UNDERSTUDY_TLS" : "tls_directory");
   const auto tls = files ? tls_credentials::for_client(*files) : files.error();
   if (!tls) return tls.error();
   credentials.tls_ = *tls;

@@ -29,12 +29,14 @@ class client_credentials {
   /// - UNDERSTUDY_SECRET_FILE: a file whose last line is the user's secret.
   /// - UNDERSTUDY_SECRET: the secret itself, as an alternative to the file.
   /// - UNDERSTUDY_TLS: a directory with ca.crt, and for a login by certificate also with tls.crt
-  /// and
-  ///   tls.key. The default is only the ca.crt of the first node whose `tls` directory is readable.
+  ///   and tls.key. The default is only the ca.crt of the first readable `tls` directory of a node.
   ///
   /// The connections use TLS if the nodes have the key `tls`, or if UNDERSTUDY_TLS is set.
+  /// A non-empty `secret` or `tls_directory` replaces the corresponding variables.
   /// @returns the credentials, or one line that names the variable or file and the next step.
-  static result<client_credentials> from_environment(const cluster_config& cluster);
+  static result<client_credentials> from_environment(const cluster_config& cluster,
+                                                     const std::string& secret = {},
+                                                     const std::string& tls_directory = {});
 
   /// Performs the TLS handshake on the connected `stream`, and resolves to the encrypting stream.
   /// Resolves to `stream` itself if the credentials do not use TLS. The server's certificate must

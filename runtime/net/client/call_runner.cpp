@@ -1,0 +1,86 @@
+#include "runtime/net/client/call_runner.hpp"
+
+namespace understudy::outside {
+
+kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access& access,
+                                           kj::TimePoint deadline) {
+  const auto timed_out = [this, &access] {
+    return abandon(message::Reason::TIMED_OUT, "request timed out after " +
+                                                   std::to_string(access.timeout.count()) + " ms" +
+                                                   (last_error_.empty() ? "" : ": " + last_error_));
+  };
+  if (pool.timer().now() >= deadline) return timed_out();
+  return attempt_until_final(pool, access)
+      .exclusiveJoin(pool.timer().atTime(deadline).then([this, &pool, timed_out] {
+        if (at_.is_sent) pool.report_failure(at_.node);
+        return timed_out();
+      }));
+}
+
+call_outcome call_runner::abandon(message::Reason reason, const std::string& text) const {
+  if (!is_in_doubt_ && !is_write_in_flight()) return {outcome_kind::rejected, reason, text};
+  // The reason `failed` would make call_result::handler_failed() claim a rejection.
+  return {outcome_kind::unknown,
+          reason == message::Reason::FAILED ? message::Reason::TIMED_OUT : reason,
+          "the request may or may not have been executed: " + text};
+}
+
+kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
+                                                           const cluster_access& access) {
+  return kj::evalNow(
+             [&] { return attempt_once(pool, access.attempt_timeout.count() * kj::MILLISECONDS); })
+      .catch_(
+          [this, &pool](const kj::Exception& error) { return on_connection_error(pool, error); })
+      .then([this, &pool, &access](attempt_result ended) -> kj::Promise<call_outcome> {
+        auto& last = ended.outcome;
+        if (last.kind == outcome_kind::done) return std::move(last);
+        const bool is_unreadable_reply = last.kind == outcome_kind::unknown && !ended.is_retryable;
+        if (is_unreadable_reply && is_write_in_flight()) return std::move(last);
+        is_in_doubt_ |= last.kind == outcome_kind::unknown && is_write_in_flight();
+        at_.is_sent = false;
+        at_.close();
+        if (ended.is_retryable) pool.report_failure(at_.node);
+        // Poison requests: a request that may have crashed two nodes is not sent to a third node.
+        if (!ended.is_retryable || (is_in_doubt_ && resend_ == resend_rule::never) ||
+            lost_connections_ >= 2)
+          return abandon(last.reason, last.text);
+        last_error_ = std::move(last.text);
+        return pool.timer().afterDelay(pool.backoff(failures_++)).then([this, &pool, &access] {
+          return attempt_until_final(pool, access);
+        });
+      });
+}
+
+kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Duration timeout) {
+  at_.node = pool.current_node();
+  resend_ = resend_rule::read;
+  return pool.timer()
+      .timeoutAfter(timeout, pool.route(at_, call_))
+      .then([this, &pool, timeout](
+                std::variant<routed_call, attempt_result> routing) -> kj::Promise<attempt_result> {
+        auto* routed = std::get_if<routed_call>(&routing);
+        if (routed == nullptr) return std::get<attempt_result>(std::move(routing));
+        resend_ = routed->resend;
+        auto answered = pool.send(at_, std::move(routed->request))
+                            .then([this, &pool](http_response head) {
+                              return pool.read_body(at_, std::move(head));
+                            })
+                            .then([this](const http_response& response) {
+                              return interpret_response(response, reply_);
+                            });
+        // A write that cannot be resent waits for its node until the deadline of the call.
+        if (resend_ == resend_rule::never) return answered;
+        return pool.timer().timeoutAfter(timeout, kj::mv(answered));
+      });
+}
+
+attempt_result call_runner::on_connection_error(const node_pool& pool, const kj::Exception& error) {
+  const bool is_timeout = error.getType() == kj::Exception::Type::OVERLOADED;
+  if (is_write_in_flight() && !is_timeout) ++lost_connections_;
+  return {{outcome_kind::unknown,
+           is_timeout ? message::Reason::TIMED_OUT : message::Reason::UNREACHABLE,
+           pool.describe(at_.node, error)},
+          true};
+}
+
+}  // namespace understudy::outside

@@ -1,0 +1,42 @@
+#pragma once
+/// Carries one call through its attempts, on the client's thread.
+///
+/// A write is *in doubt* once a node may have received the write without reporting the outcome.
+/// Only a reply ends the doubt. A later rejection does not, even by the handler, because the
+/// earlier attempt may still wait in a stopped node and be executed afterwards.
+
+#include "runtime/net/client/node_pool.hpp"
+
+namespace understudy::outside {
+
+class call_runner {
+ public:
+  call_runner(encoded_call call, capnp::StructSchema reply)
+      : call_(std::move(call)), reply_(reply) {}
+
+  /// Resolves to the outcome by `deadline`. The runner must outlive the promise.
+  kj::Promise<call_outcome> run(node_pool& pool, const cluster_access& access,
+                                kj::TimePoint deadline);
+  /// Returns the outcome of a call that ends now, without a reply.
+  call_outcome abandon(message::Reason reason, const std::string& text) const;
+  /// Closes the connection. The promise of run() must have been destroyed.
+  void disconnect() { at_.close(); }
+
+ private:
+  kj::Promise<call_outcome> attempt_until_final(node_pool& pool, const cluster_access& access);
+  kj::Promise<attempt_result> attempt_once(node_pool& pool, kj::Duration timeout);
+  attempt_result on_connection_error(const node_pool& pool, const kj::Exception& error);
+  bool is_write_in_flight() const { return resend_ != resend_rule::read && at_.is_sent; }
+
+  encoded_call call_;
+  capnp::StructSchema reply_;
+  node_pool::attempt at_;
+  /// The rule of the request in `at_`. The request for the service directory is a read.
+  resend_rule resend_ = resend_rule::read;
+  bool is_in_doubt_ = false;
+  unsigned failures_ = 0;
+  unsigned lost_connections_ = 0;
+  std::string last_error_;
+};
+
+}  // namespace understudy::outside

@@ -1,0 +1,67 @@
+#pragma once
+/// The thread of understudy::client, and the bounded queue through which other threads hand calls
+/// and watches to that thread.
+///
+/// Each accepted call is completed exactly once, on the client's thread. At most 64 calls run at a
+/// time, each on its own connection. The other calls wait in order of arrival. All calls have the
+/// same timeout, so a waiting call never expires before a running call.
+
+#include "runtime/net/client/call_runner.hpp"
+#include "runtime/net/socket.hpp"
+
+#include <future>
+#include <list>
+#include <mutex>
+#include <thread>
+
+namespace understudy::outside {
+
+class client_thread final : public detail::call_transport,
+                            public std::enable_shared_from_this<client_thread> {
+ public:
+  /// Throws std::system_error if the process has no file descriptor left.
+  explicit client_thread(cluster_access access);
+
+  /// Starts the thread, which keeps this object alive until stop().
+  void start();
+  /// Makes the thread complete all calls and exit. Waits for the exit, unless a callback calls
+  /// stop().
+  void stop();
+
+  std::shared_ptr<detail::call_state> start_call(detail::call_request request) override;
+  void start_watch(std::shared_ptr<detail::watch_state> watch) override;
+
+ private:
+  struct pending_call {
+    call_runner runner;
+    std::size_t bytes;
+    kj::TimePoint deadline;
+    std::shared_ptr<detail::call_state> state;
+    std::promise<void> completed;
+  };
+  using call_list = std::list<std::unique_ptr<pending_call>>;
+
+  void run();
+  void run_event_loop();
+  kj::Promise<void> serve(kj::AsyncInputStream& wakeups, node_pool& pool, kj::TaskSet& tasks);
+  void start_waiting_calls(node_pool& pool, kj::TaskSet& tasks);
+  void complete(pending_call& call, call_outcome result) const;
+  void wake() const;
+
+  const cluster_access access_;
+  const owned_socket wakeup_;  ///< An eventfd.
+  std::thread thread_;
+
+  // Only the client's thread uses these members.
+  call_list running_;
+  std::uint64_t wakeup_count_ = 0;
+
+  std::mutex mutex_;  ///< Guards the members below. Never held during a callback.
+  call_list waiting_;
+  std::size_t waiting_bytes_ = 0;
+  std::vector<std::shared_ptr<detail::watch_state>> new_watches_;
+  std::size_t watch_count_ = 0;
+  bool is_stopping_ = false;
+};
+
+}  // namespace understudy::outside

@@ -1,0 +1,133 @@
+#include "runtime/net/client/node_pool.hpp"
+
+#include "runtime/net/http/kj_support.hpp"
+#include "runtime/net/http/tls_stream.hpp"
+
+namespace understudy::outside {
+
+namespace {
+
+/// A node closes a connection after 75 s without a request. The client stops using a connection
+/// much earlier, because a request that crosses the node's close would be in doubt.
+constexpr auto idle_time_max = 30 * kj::SECONDS;
+
+}  // namespace
+
+node_pool::node_pool(const cluster_access& access, kj::AsyncIoProvider& io)
+    : access_(access), io_(io) {}
+
+void node_pool::report_failure(std::size_t node) {
+  if (node != current_) return;
+  idle_.clear();
+  current_ = (current_ + 1) % access_.nodes.size();
+}
+
+kj::Duration node_pool::backoff(unsigned failures) {
+  const auto limit_ms = std::min(500, 4 << std::min(failures, 7u));
+  return std::uniform_int_distribution{limit_ms / 2, limit_ms}(random_)*kj::MILLISECONDS;
+}
+
+kj::Promise<std::variant<routed_call, attempt_result>> node_pool::route(attempt& at,
+                                                                        const encoded_call& call) {
+  using routing = std::variant<routed_call, attempt_result>;
+  if (auto cached = directory_.route(call)) return routing{std::move(*cached)};
+  return send(at, {"GET", "/api/v1/services", ""})
+      .then([this, &at](http_response head) { return read_body(at, std::move(head)); })
+      .then([this, &call](const http_response& response) -> routing {
+        auto parsed = service_directory::parse(response.body);
+        if (response.status != 200 || !parsed) return interpret_failure(response);
+        directory_ = std::move(*parsed);
+        auto routed = directory_.route(call);
+        if (routed) return std::move(*routed);
+        return final_rejection(message::Reason::UNKNOWN_TYPE, routed.error().text);
+      });
+}
+
+kj::Promise<http_response> node_pool::send(attempt& at, http_request request) {
+  at.is_sent = false;
+  auto owned = kj::heap(std::move(request));
+  std::erase_if(idle_,
+                [&](const auto& each) { return timer().now() - each->idle_since > idle_time_max; });
+  while (at.node == current_ && !idle_.empty()) {
+    at.link = kj::mv(idle_.back());
+    idle_.pop_back();
+    try {
+      auto sent = write_request(at, *owned);
+      return sent.attach(kj::mv(owned));
+    } catch (const kj::Exception&) {
+      // KJ throws before it writes anything if the node has closed the idle connection.
+      if (at.is_sent) throw;
+    }
+  }
+  auto sent =
+      connect(access_.nodes[at.node]).then([this, &at, &unsent = *owned](kj::Own<connection> link) {
+        at.link = kj::mv(link);
+        return write_request(at, unsent);
+      });
+  return sent.attach(kj::mv(owned));
+}
+
+kj::Promise<kj::Own<node_pool::connection>> node_pool::connect(const node_address& node) {
+  auto connected = kj::evalNow([&] {
+                     return io_.getNetwork().parseAddress(node.admin.host.c_str(), node.admin.port);
+                   })
+                       .then([](kj::Own<kj::NetworkAddress> peer) {
+                         return peer->connect().attach(kj::mv(peer));
+                       })
+                       .then([this, &node](kj::Own<kj::AsyncIoStream> socket) {
+                         return access_.credentials.secure(kj::mv(socket), node.certificate_name);
+                       })
+                       .then([this](kj::Own<kj::AsyncIoStream> stream) {
+                         auto http = kj::newHttpClient(kj_header_table(), *stream);
+                         return kj::heap(connection{kj::mv(stream), kj::mv(http), timer().now()});
+                       });
+  return timer().timeoutAfter(access_.attempt_timeout.count() * kj::MILLISECONDS,
+                              kj::mv(connected));
+}
+
+kj::Promise<http_response> node_pool::write_request(attempt& at, http_request& request) {
+  const auto& node = access_.nodes[at.node];
+  if (!node.identity.empty()) request.headers["Understudy-Node"] = node.identity;
+  if (const auto& login = access_.credentials.authorization(); !login.empty())
+    request.headers["Authorization"] = login;
+  auto started =
+      at.link->http->request(request.method == "POST" ? kj::HttpMethod::POST : kj::HttpMethod::GET,
+                             encode_target(request).c_str(),
+                             kj_headers_of(request, to_string(node.admin)), request.body.size());
+  at.is_sent = true;
+  // A failed write is ignored, because a node may reject a request before reading the body.
+  auto writing = request.body.empty()
+                     ? kj::Promise<void>{kj::READY_NOW}
+                     : started.body->write(request.body.data(), request.body.size());
+  return started.response
+      .then([&at](kj::HttpClient::Response head) {
+        at.body = kj::mv(head.body);
+        return make_response_head(head.statusCode, *head.headers);
+      })
+      .attach(writing.attach(kj::mv(started.body)).eagerlyEvaluate([](kj::Exception&&) {}));
+}
+
+kj::Promise<http_response> node_pool::read_body(attempt& at, http_response head) {
+  return at.body->readAllText(response_bytes_max)
+      .then([this, &at, response = std::move(head)](kj::String body) mutable {
+        response.body.assign(body.cStr(), body.size());
+        at.body = nullptr;
+        at.link->idle_since = timer().now();
+        if (at.node == current_) idle_.push_back(kj::mv(at.link));
+        return std::move(response);
+      });
+}
+
+// KJ's descriptions can quote the bytes of a message, so only TLS errors are passed on.
+std::string node_pool::describe(std::size_t node, const kj::Exception& error) const {
+  const std::string cause = error.getDescription().cStr();
+  const auto address = to_string(access_.nodes[node].admin);
+  if (cause.starts_with(tls_exception_prefix)) return address + ": " + cause;
+  if (error.getType() == kj::Exception::Type::OVERLOADED)
+    return address + " did not respond in time";
+  if (error.getType() == kj::Exception::Type::DISCONNECTED)
+    return address + " refused or closed the connection";
+  return address + " cannot be resolved, or sent an incomplete, invalid or oversized response";
+}
+
+}  // namespace understudy::outside

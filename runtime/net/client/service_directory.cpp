@@ -1,0 +1,110 @@
+#include "runtime/net/client/service_directory.hpp"
+
+#include "runtime/entity/receiver_info.hpp"
+#include "runtime/net/client/responses.hpp"
+#include "runtime/net/http/entity_path.hpp"
+
+namespace understudy::outside {
+
+namespace {
+
+capnp::List<capnp::JsonValue>::Reader array_at(capnp::JsonValue::Reader object, const char* name) {
+  const auto value = member_of(object, name);
+  return value.isArray() ? value.getArray() : capnp::List<capnp::JsonValue>::Reader{};
+}
+
+std::set<std::string> strings_at(capnp::JsonValue::Reader object, const char* name) {
+  std::set<std::string> strings;
+  for (const auto each : array_at(object, name)) strings.insert(string_of(each));
+  return strings;
+}
+
+/// Adds the options of `call` to `request` and chooses the resend rule. `cannot_write` is true for
+/// the read of a state and for a const handler.
+routed_call apply_options(http_request request, const encoded_call& call,
+                          const std::string& replication, bool cannot_write) {
+  if (replication == "none") return {std::move(request), resend_rule::never};
+  const auto& options = call.options;
+  auto reads = options.reads;
+  // The parameter `reads` makes a node reject writes, except in a leaderless service. A request
+  // counts as a read only if the node enforces that the request does not write.
+  const bool is_leaderless = replication == "leaderless";
+  const bool forbids_writes = !is_leaderless && (options.read_only || !reads.allows_writes());
+  const bool has_level = reads.mode != read_policy::kind::configured;
+  if (!has_level && replication == "leader-leader") reads.mode = read_policy::kind::local;
+  if (forbids_writes || (is_leaderless && has_level))
+    request.query.emplace("reads", to_string(reads));
+  if (auto token = format_read_token(reads.min_index, reads.min_vector); !token.empty())
+    request.query.emplace("after", std::move(token));
+  if (cannot_write || forbids_writes) return {std::move(request), resend_rule::read};
+
+  if (options.acknowledge) request.query.emplace("acknowledge", name_of(*options.acknowledge));
+  if (options.if_match != 0)
+    request.headers["If-Match"] = '"' + std::to_string(options.if_match) + '"';
+  const bool has_one_leader = replication == "leader-follower";
+  if (options.idempotency_key != 0)
+    request.headers["Idempotency-Key"] = std::to_string(options.idempotency_key);
+  else if (has_one_leader)
+    request.headers["Idempotency-Key"] = call.random_key;
+  return {std::move(request), has_one_leader ? resend_rule::deduplicated : resend_rule::never};
+}
+
+}  // namespace
+
+std::optional<service_directory> service_directory::parse(std::string_view json) {
+  capnp::MallocMessageBuilder arena;
+  const auto root = parse_json(json, arena);
+  if (!member_of(root, "services").isArray()) return std::nullopt;
+  service_directory directory;
+  for (const auto described : array_at(root, "services")) {
+    const auto name = string_of(member_of(described, "name"));
+    directory.services_[name] = {string_of(member_of(described, "replication")),
+                                 strings_at(described, "requests")};
+    for (const auto entity : array_at(described, "entities")) {
+      const auto is_public = member_of(entity, "public_state");
+      directory.entities_[string_of(member_of(entity, "class"))] = {
+          name, string_of(member_of(entity, "name")),
+          is_public.isBoolean() && is_public.getBoolean(), strings_at(entity, "requests"),
+          strings_at(entity, "read_only")};
+    }
+  }
+  return directory;
+}
+
+result<routed_call> service_directory::route(const encoded_call& call) const {
+  if (call.to.receiver_class != nullptr) return route_to_entity(call);
+  const auto& name = call.to.key;
+  const auto found = services_.find(name);
+  if (found == services_.end())
+    return failure{errc::not_found, "the cluster has no service or singleton " + name};
+  if (!found->second.requests.contains(call.request_name))
+    return failure{errc::not_found, "service " + name + " has no request " + call.request_name};
+  return apply_options({"POST", "/api/v1/services/" + name + "/" + call.request_name, call.json},
+                       call, found->second.replication, false);
+}
+
+result<routed_call> service_directory::route_to_entity(const encoded_call& call) const {
+  const auto found = entities_.find(call.to.receiver_class);
+  if (found == entities_.end())
+    return failure{errc::not_found, "the class " + detail::class_name(call.to.receiver_class) +
+                                        " is not an entity type of this cluster; a client outside "
+                                        "the cluster cannot call plain actors, and must use the "
+                                        "same class name and namespace as the cluster's program"};
+  const auto& entity = found->second;
+  const auto& request = call.request_name;
+  if (request.empty() && !entity.has_public_state)
+    return failure{errc::not_found,
+                   "the state of " + entity.name +
+                       " is private; to publish the state, declare `static constexpr bool "
+                       "public_state = true;` in the entity's class"};
+  if (!request.empty() && !entity.requests.contains(request))
+    return failure{errc::not_found,
+                   entity.name + " has no public request " + request +
+                       "; a client outside the cluster can send only the types in `requests`"};
+  return apply_options(
+      make_entity_request(entity.service, entity.name, call.to.key, request, call.json), call,
+      services_.at(entity.service).replication,
+      request.empty() || entity.read_only_requests.contains(request));
+}
+
+}  // namespace understudy::outside

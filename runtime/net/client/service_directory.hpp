@@ -1,0 +1,63 @@
+#pragma once
+/// Turns typed calls into HTTP requests, with the description from GET /api/v1/services. Performs
+/// no I/O.
+
+#include "runtime/entity/call_transport.hpp"
+#include "runtime/net/http/message.hpp"
+
+#include <map>
+#include <set>
+#include <string>
+
+namespace understudy::outside {
+
+/// Says whether a request that a node may have received can be sent again.
+enum class resend_rule {
+  read,          ///< Yes, because the request changes nothing.
+  deduplicated,  ///< Yes, because the leader recognizes the request's Idempotency-Key.
+  never,         ///< No, because another node could execute the request a second time.
+};
+
+struct routed_call {
+  http_request request;
+  resend_rule resend;
+};
+
+/// A call_request whose body has been converted to JSON.
+struct encoded_call {
+  detail::call_address to;
+  std::string request_name = {};  ///< Empty to read the state of an entity.
+  std::string json = {};
+  submit_options options = {};
+  /// The Idempotency-Key for a leader-follower service if `options` has no key.
+  std::string random_key = {};
+};
+
+class service_directory {
+ public:
+  /// Returns nullopt if `json` is not a description of services.
+  static std::optional<service_directory> parse(std::string_view json);
+
+  /// Returns the request for `call`, or the reason why an outside client cannot make the call.
+  result<routed_call> route(const encoded_call& call) const;
+
+ private:
+  struct service_entry {
+    std::string replication;
+    std::set<std::string> requests;
+  };
+  struct entity_entry {
+    std::string service;
+    std::string name;
+    bool has_public_state;
+    std::set<std::string> requests;
+    std::set<std::string> read_only_requests;
+  };
+
+  result<routed_call> route_to_entity(const encoded_call& call) const;
+
+  std::map<std::string, service_entry> services_;
+  std::map<std::string, entity_entry> entities_;  ///< By mangled class name.
+};
+
+}  // namespace understudy::outside

@@ -278,6 +278,9 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
         outbox_step{*host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
       },
       [](auto request) { return key_set{.partition = request.getPartition()}; }));
+  for (auto& each : requests)
+    if (auto* forwarder = each.run.target<forwarding_handler>())
+      forwarder->target = std::make_shared<const service>(bound);
   return bound;
 }
 

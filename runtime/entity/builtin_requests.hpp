@@ -1,14 +1,28 @@
 #pragma once
 /// The requests that the framework adds to a service with entities: message::Invoke, which calls or
-/// reads an entity, and message::OutboxRequest, with which the relay moves messages, fires timers and
-/// completes effects. Each is an ordinary request, so every replication pattern executes it with
-/// its usual quorums. Every OutboxRequest is safe to repeat and safe to send from any node.
+/// reads an entity, and message::OutboxRequest, with which the relay moves messages, fires timers
+/// and completes effects. Each is an ordinary request, so every replication pattern executes it
+/// with its usual quorums. Every OutboxRequest is safe to repeat and safe to send from any node.
 
 #include "runtime/entity/entity_host.hpp"
 
 #include <memory>
 
 namespace understudy::entities {
+
+/// A handler for `service::request_type::run` that executes other requests of its own service, as
+/// the lab's write tracking does. bind_service() replaces `target` by the node's copy of the
+/// service, so that the handler can also execute calls of entities.
+struct forwarding_handler {
+  std::shared_ptr<const service> target;
+  void (*run)(const service& target, record_view&, capnp::AnyPointer::Reader,
+              capnp::MessageBuilder& reply);
+
+  void operator()(record_view& view, capnp::AnyPointer::Reader request,
+                  capnp::MessageBuilder& reply) const {
+    run(*target, view, request, reply);
+  }
+};
 
 /// Returns the definition of `owner` for the replicas and the gateway of one node. The copy has the
 /// built-in requests if the service has entities. The copy's periodic tasks do not run after they

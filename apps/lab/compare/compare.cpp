@@ -17,12 +17,22 @@ namespace understudy::compare {
 
 namespace {
 
-/// Returns the combinations that match the name filters, have a service in `spec`, and can run on
+/// Returns false if the nodes would refuse to start, because `combo` can repeat the messages and
+/// timers of an entity that does not tolerate repeats.
+bool supports(const understudy::service& target, const combination& combo) {
+  return combo.replication == replication_pattern::leader_follower ||
+         std::ranges::none_of(target.receivers(), [](const detail::receiver_info& each) {
+           return each.uses_messages && !each.tolerates_repeats;
+         });
+}
+
+/// Returns the combinations that match the name filters, suit a service in `spec`, and can run on
 /// this machine. Throws std::invalid_argument if no combination remains.
 std::vector<combination> select_combinations(const experiment& spec) {
   std::vector<combination> found;
   for (const auto& each : spec.real_processes ? real_combinations() : combinations()) {
     if (!(each.is_stateful() ? spec.service : spec.stateless_service)) continue;
+    if (each.is_stateful() && !supports(spec.service(), each)) continue;
     if (spec.real_processes && !real_skip_reason(each).empty()) continue;
     const auto matches = [&](const std::string& filter) {
       return each.name().find(filter) != std::string::npos;

@@ -1,14 +1,18 @@
 #include "apps/lab/compare/workload_file.hpp"
 
+#include "messages/text.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
 #include <capnp/dynamic.h>
 #include <capnp/message.h>
 
+#include <algorithm>
 #include <charconv>
 #include <string_view>
 #include <utility>
+
+#include "messages/entity.capnp.h"
 
 namespace understudy::compare {
 
@@ -68,30 +72,70 @@ std::string request_names(const service& target) {
   return names;
 }
 
-workload::request_spec read_request_spec(const toml_reader& reader, const service& target) {
-  reader.allow_only({"request", "body", "reads", "share"});
-  const auto name = reader.string("request");
-  const auto* type = target.find(std::string_view{name});
-  if (type == nullptr)
-    reader.fail("request", target.name() + " has no request " + name + "; its requests are " +
-                               request_names(target));
+using body_generator = decltype(workload::request_spec::fill);
+
+/// Returns the generator for the key `body`, which must be the JSON form of `schema`.
+body_generator read_body(const toml_reader& reader, capnp::StructSchema schema) {
   const body_template body{reader.string("body")};
-  const auto fill = [body, schema = type->request](capnp::AnyPointer::Builder out,
-                                                   random_source& random) {
+  const auto fill = [body, schema](capnp::AnyPointer::Builder out, random_source& random) {
     return from_json(body.render(random), out.initAs<capnp::DynamicStruct>(schema));
   };
   sim::random_stream trial_random{1};
   capnp::MallocMessageBuilder trial;
   if (const auto filled = fill(trial.getRoot<capnp::AnyPointer>(), trial_random); !filled)
     reader.fail("body", filled.error().text);
+  // The trial above validated the body. Later bodies differ only in the random numbers.
+  return [fill](capnp::AnyPointer::Builder out, random_source& random) { (void)fill(out, random); };
+}
+
+unsigned read_share(const toml_reader& reader) {
+  return static_cast<unsigned>(reader.integer_or("share", 1, 1'000'000, 1));
+}
+
+/// Reads the call of an entity, or the read of an entity's state if the table has no `request`.
+workload::request_spec read_entity_call(const toml_reader& reader, const service& target) {
+  reader.allow_only({"entity", "key", "request", "body", "share"});
+  const auto name = reader.string("entity");
+  const auto entity = std::ranges::find(target.receivers(), name, &detail::receiver_info::name);
+  if (entity == target.receivers().end() || entity->kind != detail::receiver_kind::entity)
+    reader.fail("entity", target.name() + " has no entity type " + name);
+  const body_template key{reader.string("key")};
+  if (reader.string("key").empty()) reader.fail("key", "the key of an entity must not be empty");
+  const detail::handler_info* handler = nullptr;
+  if (reader.has("request")) {
+    handler = entity->find_public(reader.string("request"));
+    if (handler == nullptr)
+      reader.fail("request", name + " has no public request " + reader.string("request"));
+  } else if (!entity->public_state) {
+    reader.fail("entity", "the state of " + name + " is private; name a request");
+  }
+  const auto type = handler ? handler->type() : 0;
+  const auto body = handler ? read_body(reader, handler->request) : nullptr;
+  return {
+      capnp::typeId<understudy::message::Invoke>(),
+      handler && !handler->is_read_only ? request_record::kind::write : request_record::kind::read,
+      read_share(reader),
+      [name, key, type, body](capnp::AnyPointer::Builder out, random_source& random) {
+        auto call = out.initAs<understudy::message::Invoke>();
+        call.setEntity(name);
+        call.setKey(data_of(key.render(random)));
+        call.setType(type);
+        if (body) body(call.getBody(), random);
+      }};
+}
+
+workload::request_spec read_request_spec(const toml_reader& reader, const service& target) {
+  if (reader.has("entity") || target.requests().empty()) return read_entity_call(reader, target);
+  reader.allow_only({"request", "body", "reads", "share"});
+  const auto name = reader.string("request");
+  const auto* type = target.find(std::string_view{name});
+  if (type == nullptr)
+    reader.fail("request", target.name() + " has no request " + name + "; its requests are " +
+                               request_names(target));
   return {
       type->id,
       reader.boolean_or("reads", false) ? request_record::kind::read : request_record::kind::write,
-      static_cast<unsigned>(reader.integer_or("share", 1, 1'000'000, 1)),
-      [fill](capnp::AnyPointer::Builder out, random_source& random) {
-        // The trial above validated the body. Later bodies differ only in the random numbers.
-        (void)fill(out, random);
-      }};
+      read_share(reader), read_body(reader, type->request)};
 }
 
 }  // namespace

@@ -10,6 +10,8 @@
 #include <set>
 #include <utility>
 
+#include "messages/entity.capnp.h"
+
 namespace understudy::compare {
 
 using namespace std::chrono_literals;
@@ -57,6 +59,10 @@ std::shared_ptr<tracked_request> load_generator::make_request(const workload::re
   const auto payload = std::make_shared<tracked_request>();
   payload->type = spec.type;
   payload->body = capnp::messageToFlatArray(message);
+  if (spec.type == capnp::typeId<understudy::message::Invoke>()) {
+    const auto call = body.asReader().getAs<understudy::message::Invoke>();
+    payload->key = std::string{call.getEntity()} + '/' + std::string{text_of(call.getKey())};
+  }
   const auto* type = service_.find(spec.type);
   if (type != nullptr && type->keys_of)
     if (const auto keys = type->keys_of(body.asReader()).keys; keys.size() == 1)

@@ -2,6 +2,7 @@
 
 #include "messages/text.hpp"
 #include "runtime/crdt/merge_plan.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -67,8 +68,9 @@ class change_detecting_view final : public record_view {
 /// is the Cap'n Proto struct that holds the write IDs.
 template <class Record>
 void execute_tracked(const understudy::service& inner, record_view& records,
-                     message::TrackedRequest::Reader request,
-                     message::TrackedReply::Builder reply) {
+                     capnp::AnyPointer::Reader envelope, capnp::MessageBuilder& reply_message) {
+  const auto request = envelope.getAs<message::TrackedRequest>();
+  auto reply = reply_message.initRoot<message::TrackedReply>();
   record<Record> stored{records, write_ids_key(request.getKey())};
   write_id_set ids{stored.read().getWriteIds()};
   ids.write(reply.initWriteIds(ids.range_count()));
@@ -101,11 +103,13 @@ template <class Record>
 understudy::service wrap_service(const understudy::service& inner) {
   auto outer = inner;  // The copy keeps the service's record kinds and merge functions.
   outer.kind<Record>(kind_name);
-  outer.on_raw<message::TrackedRequest, message::TrackedReply>(
-      [inner](record_view& records, message::TrackedRequest::Reader request,
-              message::TrackedReply::Builder reply) {
-        execute_tracked<Record>(inner, records, request, reply);
-      });
+  detail::service_access::requests(outer).push_back(
+      {.id = capnp::typeId<message::TrackedRequest>(),
+       .request = capnp::Schema::from<message::TrackedRequest>(),
+       .reply = capnp::Schema::from<message::TrackedReply>(),
+       .run = entities::forwarding_handler{std::make_shared<const understudy::service>(inner),
+                                           execute_tracked<Record>},
+       .label = "a request of the lab"});
   return outer;
 }
 

@@ -7,6 +7,7 @@
 #include "actors/replica/reporting.hpp"
 #include "messages/text.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/net/http/entity_path.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -16,6 +17,7 @@
 #include <fstream>
 #include <stdexcept>
 
+#include "messages/entity.capnp.h"
 #include "messages/status.capnp.h"
 
 namespace understudy::compare {
@@ -37,6 +39,18 @@ bool run_as_node_called = false;
 /// Encodes `bytes` as a JSON array of numbers, because a JSON string must be valid UTF-8.
 std::string json_bytes(kj::ArrayPtr<const kj::byte> bytes) {
   return fmt::format("[{}]", fmt::join(bytes, ","));
+}
+
+/// Returns the HTTP request for an entity call that read_workload() has validated.
+http_request to_entity_request(const understudy::service& owner,
+                               understudy::message::Invoke::Reader call) {
+  const std::string name = call.getEntity();
+  const std::string key{text_of(call.getKey())};
+  const auto entity = std::ranges::find(owner.receivers(), name, &detail::receiver_info::name);
+  const auto* handler = entity->find(call.getType());
+  if (handler == nullptr) return make_entity_request(owner.name(), name, key, "", "");
+  return make_entity_request(owner.name(), name, key, handler->name(),
+                             to_json(call.getBody().getAs<capnp::DynamicStruct>(handler->request)));
 }
 
 }  // namespace
@@ -98,10 +112,12 @@ http_request understudy_system::to_http_request(const tracked_request& request) 
             fmt::format(R"({{"key":{},"writeId":"{}","type":"{}","body":{}}})",
                         json_bytes(data_of(request.key)), request.write_id, request.type,
                         json_bytes(request.body.asBytes()))};
+  capnp::FlatArrayMessageReader body{request.body};
+  if (request.type == capnp::typeId<understudy::message::Invoke>())
+    return to_entity_request(service_, body.getRoot<understudy::message::Invoke>());
   const auto* type = service_.find(request.type);
   if (type == nullptr)
     throw std::invalid_argument{"the workload has a request type that the service does not handle"};
-  capnp::FlatArrayMessageReader body{request.body};
   return {"POST", path + type->request.getShortDisplayName().cStr(),
           to_json(body.getRoot<capnp::DynamicStruct>(type->request))};
 }

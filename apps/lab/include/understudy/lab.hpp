@@ -10,9 +10,11 @@
 ///   load.writes<Add>([](Add::Builder add, understudy::random_source& random) {...});
 ///   load.reads<Get>([](Get::Builder get, understudy::random_source& random) {...});
 ///
-///   auto table = understudy::compare::run({.service = counter_service, .load = load, .nodes = 5});
+///   auto table = understudy::compare::run({.service = my_service, .load = load, .nodes = 5});
 ///   EXPECT_EQ(table["leader-follower quorum, active-active"].lost, 0u);
 /// @endcode
+///
+/// The workload of a service with entities comes from a file: see load_experiment().
 ///
 /// To build a command-line program instead, call understudy::compare::main(). The service needs no
 /// instrumentation. The lab detects lost writes through a unique ID that is stored together with
@@ -192,6 +194,12 @@ struct comparison {
 ///   [[ask]]                         # replaces the program's workload (docs/lab.md)
 ///   request = "PutNote"
 ///   body = '{"name":"note-{1..200}"}'
+///
+///   [[ask]]                         # a call of an entity; without `request`, a read of its state
+///   entity = "ticket"
+///   key = "ticket-{1..500}"
+///   request = "Hold"
+///   body = '{"customer":"ann"}'
 ///
 ///   [racks]                         # named groups of nodes, for use in faults
 ///   cellar = ["a", "b"]

@@ -1,17 +1,10 @@
-@0xb0c4d7e85f19a326;
-using Cxx = import "/capnp/c++.capnp";
+@0x8963af6f1fb5d7cd;
 using Merge = import "/understudy/merge.capnp";
-$Cxx.namespace("counter");
 
-struct Add {            # Request: adds an amount to the named counter.
-  name @0 :Text;
-  amount @1 :Int64;
-}
-
-struct Get {            # Request: returns the value of the named counter.
-  name @0 :Text;
-}
-
-struct Total {          # The reply, and the record that is stored for each counter.
+struct Total {          # The state of one counter, and the reply to Add.
   value @0 :Int64 $Merge.counter;   # A CRDT counter: concurrent additions are summed.
+}
+
+struct Add {            # Request: adds an amount to the counter.
+  amount @0 :Int64;
 }

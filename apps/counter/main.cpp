@@ -1,6 +1,6 @@
 #include <understudy/app.hpp>
 
-#include "apps/counter/counter_service.hpp"
+#include "apps/counter/counter.hpp"
 
 int main(int argc, char** argv) {
   return understudy::main(argc, argv, counter_service);

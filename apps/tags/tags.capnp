@@ -1,18 +1,11 @@
-@0xd5a83f0e716b92c4;
-using Cxx = import "/capnp/c++.capnp";
+@0xae7e290bdda9b9c6;
 using Merge = import "/understudy/merge.capnp";
-$Cxx.namespace("tags");
 
-struct Tag {            # Request: adds tags to the named item and removes tags from the item.
-  name @0 :Text;
-  add @1 :List(Text);
-  remove @2 :List(Text);
-}
-
-struct Look {           # Request: returns the tags of the named item.
-  name @0 :Text;
-}
-
-struct Item {           # The reply, and the record that is stored for each item.
+struct Item {           # The state of one item.
   tags @0 :List(Text) $Merge.set;   # A CRDT set: concurrent changes merge tag by tag.
+}
+
+struct Tag {            # Request: adds tags to the item and removes tags from the item.
+  add @0 :List(Text);
+  remove @1 :List(Text);
 }

@@ -6,8 +6,9 @@ understudy_test(app_test LABEL unit
 if(TARGET counter)
   understudy_test(app_cluster_test LABEL cluster SOURCES cluster_test.cpp program.cpp
                   LINK understudy::app)
-  target_compile_definitions(app_cluster_test PRIVATE COUNTER_PROGRAM="$<TARGET_FILE:counter>")
-  add_dependencies(app_cluster_test counter)
+  target_compile_definitions(app_cluster_test PRIVATE COUNTER_PROGRAM="$<TARGET_FILE:counter>"
+                                                      KV_PROGRAM="$<TARGET_FILE:kv>")
+  add_dependencies(app_cluster_test counter kv)
   understudy_test(app_losses_test LABEL cluster SOURCES losses_test.cpp program.cpp
                   LINK understudy::app counter_schemas)
   target_compile_definitions(app_losses_test PRIVATE COUNTER_PROGRAM="$<TARGET_FILE:counter>")

@@ -24,6 +24,7 @@ struct Cluster : testing::Test {
   test::temporary_directory directory;
   std::string file = directory.path() + "/counter.toml";
   std::vector<std::uint16_t> ports = understudy::free_ports(6);
+  std::string service_name = "counter";
 
   Cluster() { write_config("demo"); }
 
@@ -32,7 +33,8 @@ struct Cluster : testing::Test {
   void write_config(const std::string& cluster, const std::string& admin = "",
                     const std::string& service = "") {
     std::ofstream out{file};
-    out << "[cluster]\ninsecure = true\nname = \"" << cluster << "\"\n[service.counter]\n"
+    out << "[cluster]\ninsecure = true\nname = \"" << cluster << "\"\n[service." << service_name
+        << "]\n"
         << service;
     for (unsigned i = 0; i < 3; ++i) {
       std::string name(1, static_cast<char>('a' + i));
@@ -53,7 +55,7 @@ struct Cluster : testing::Test {
     return test::run(counter, command_line(command, std::move(more)));
   }
   test::run_result add(const std::string& amount) {
-    return run("call", {"Add", R"({"name":"x","amount":)" + amount + "}"});
+    return run("call", {"counter", "x", "Add", R"({"amount":)" + amount + "}"});
   }
 
   // Waits for the startup line of `node` and returns the pid in that line. An empty `node` matches
@@ -74,14 +76,14 @@ TEST_F(Cluster, ServesRequestsAndShutsDownGracefully) {
   EXPECT_EQ(added.code, 0) << added.output;
   EXPECT_EQ(added.output, "{\"value\":2}\n");
   for (auto node : {"a", "b", "c"}) {
-    auto got = run("call", {"--node", node, "counter", "Get", R"({"name":"x"})"});
+    auto got = run("call", {"--node", node, "counter", "x"});
     EXPECT_EQ(got.output, "{\"value\":2}\n") << node;
   }
-  auto read = run("call", {"--node", "c", "--reads", "0ms", "Get", R"({"name":"x"})"});
+  auto read = run("call", {"--node", "c", "--reads", "0ms", "counter", "x"});
   EXPECT_THAT(read.output, HasSubstr("{\"value\":2}\n"));
   EXPECT_THAT(read.output, HasSubstr("staleness at most "))
       << "c serves the read and reports the staleness";
-  auto changes = run("call", {"--reads", "local", "Add", R"({"name":"x","amount":1})"});
+  auto changes = run("call", {"--reads", "local", "counter", "x", "Add", R"({"amount":1})"});
   EXPECT_EQ(changes.code, 2);
   EXPECT_THAT(changes.output, HasSubstr("notReadOnly"));
   auto status = run("status");
@@ -202,10 +204,10 @@ TEST_F(Cluster, ShutsDownGracefullyWhenTheTerminalCloses) {
 TEST_F(Cluster, ReportsInvalidRequests) {
   program process{counter, command_line("run")};
   ASSERT_TRUE(process.line_with("c is up")) << process.output();
-  EXPECT_EQ(run("call", {"Add", R"({"nam":"x"})"}).code, 2);
-  EXPECT_EQ(run("call", {"Sub", "{}"}).output,
-            "{\"error\":\"service counter has no request Sub\"}\n");
-  EXPECT_EQ(run("call", {"--node", "z", "Add", "{}"}).code, 2);
+  EXPECT_EQ(run("call", {"counter", "x", "Add", R"({"amont":1})"}).code, 2);
+  EXPECT_EQ(run("call", {"counter", "x", "Sub", "{}"}).output,
+            "{\"error\":\"counter has no public request Sub\"}\n");
+  EXPECT_EQ(run("call", {"--node", "z", "counter", "x"}).code, 2);
 }
 
 TEST_F(Cluster, FailsToStartWhenAPortIsInUse) {
@@ -234,18 +236,20 @@ TEST_F(Cluster, RejectsTheDataDirectoryOfAnotherCluster) {
 }
 
 // Without this check, the unreplicated service would start empty and silently ignore the data on
-// disk.
+// disk. The test runs kv, because entities never run without replication.
 TEST_F(Cluster, RejectsReplicationNoneOnExistingReplicatedData) {
+  service_name = "kv";
+  write_config("demo");
   {
-    program process{counter, command_line("run", {"--node", "a"})};
+    program process{KV_PROGRAM, command_line("run", {"--node", "a"})};
     ASSERT_TRUE(process.line_with("a is up")) << process.output();
     process.signal(SIGTERM);
     EXPECT_EQ(process.wait(), 0) << process.output();
   }
   write_config("demo", "", "replication = \"none\"\n");
-  const auto refused = run("run", {"--node", "a"});
+  const auto refused = test::run(KV_PROGRAM, command_line("run", {"--node", "a"}));
   EXPECT_EQ(refused.code, 1);
-  EXPECT_THAT(refused.output, HasSubstr("holds counter of replication = \"leader-follower\""));
+  EXPECT_THAT(refused.output, HasSubstr("holds kv of replication = \"leader-follower\""));
 }
 
 TEST_F(Cluster, FailsToStartIfTheDataDirectoryCannotBeCreated) {
@@ -265,7 +269,7 @@ TEST_F(Cluster, VerifiesTheIdentityOfTheRespondingNode) {
   EXPECT_THAT(status, ContainsRegex("a +up"));
   for (const auto* other : {"b", "c"}) {
     EXPECT_THAT(status, ContainsRegex(std::string{other} + " +unreachable +another node responds"));
-    const auto called = run("call", {"--node", other, "Add", R"({"name":"x","amount":1})"});
+    const auto called = run("call", {"--node", other, "counter", "x", "Add", R"({"amount":1})"});
     EXPECT_EQ(called.code, 1);
     EXPECT_THAT(called.output, HasSubstr("this is node a of cluster demo"));
   }
@@ -284,7 +288,7 @@ TEST_F(Cluster, PrefersConfigOptionThenEnvironmentThenDefaultFile) {
       {"lead", "--node", "a"},
       {"members", "remove", "--node", "a"},
       {"losses", "--data", directory.path(), "--replay"},
-      {"call", "Add", "{}"}};
+      {"call", "counter", "x"}};
   const auto file_of = [](const test::run_result& command) {
     return command.output.substr(0, command.output.find(':'));
   };

@@ -2,6 +2,7 @@
 // acknowledged but never replicated must be listed, exported and replayed from the loss journal.
 #include <understudy/record.hpp>
 
+#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/net/free_ports.hpp"
 #include "runtime/net/http/http_client.hpp"
@@ -18,6 +19,7 @@
 #include <regex>
 
 #include "apps/counter/counter.capnp.h"
+#include "messages/entity.capnp.h"
 
 namespace {
 
@@ -59,8 +61,8 @@ class Losses : public testing::Test {
   }
   /// Adds `amount` to the counter `name` through `node`. Exits with 0 if the cluster has a leader.
   test::run_result add(int amount, const std::string& node, const std::string& name = "x") {
-    return run("call", {"--node", node, "Add",
-                        R"({"name":")" + name + R"(","amount":)" + std::to_string(amount) + "}"});
+    return run("call", {"--node", node, "counter", name, "Add",
+                        R"({"amount":)" + std::to_string(amount) + "}"});
   }
   /// Reads the counter `name` by adding 0. Fails the test and returns -1 if the request fails.
   int value(const std::string& node, const std::string& name = "x") {
@@ -88,9 +90,9 @@ class Losses : public testing::Test {
   std::unique_ptr<test::program> add_by_quorum(int amount, const std::string& node) {
     const auto before = last_index(node);
     auto client = std::make_unique<test::program>(
-        counter, std::vector<std::string>{
-                     "call", "--config", file_, "--node", node, "--acknowledge", "quorum", "Add",
-                     R"({"name":"x","amount":)" + std::to_string(amount) + "}"});
+        counter, std::vector<std::string>{"call", "--config", file_, "--node", node,
+                                          "--acknowledge", "quorum", "counter", "x", "Add",
+                                          R"({"amount":)" + std::to_string(amount) + "}"});
     EXPECT_TRUE(eventually([&] {
       const auto now = last_index(node);
       return !now.empty() && now != before;
@@ -134,17 +136,17 @@ class Losses : public testing::Test {
 
 understudy::loss lost_add(std::uint64_t index, int amount, const std::string& from) {
   capnp::MallocMessageBuilder memory;
-  auto request = memory.initRoot<::counter::Add>();
-  request.setName("x");
-  request.setAmount(amount);
+  memory.initRoot<Add>().setAmount(amount);
+  const auto call = understudy::entities::make_invoke(
+      "counter", "x", capnp::typeId<Add>(), memory.getRoot<capnp::AnyPointer>().asReader());
   understudy::loss lost_write;
   lost_write.key = {{9}, {index}, 0};
   lost_write.service = "counter";
   lost_write.origin_node = from;
   lost_write.node = "a";
-  lost_write.keys = {"x"};
-  lost_write.type = capnp::typeId<::counter::Add>();
-  lost_write.body = understudy::to_bytes(memory);
+  lost_write.keys = {understudy::entities::stored_entity_key("counter", "x")};
+  lost_write.type = capnp::typeId<understudy::message::Invoke>();
+  lost_write.body = understudy::to_bytes(*call);
   return lost_write;
 }
 
@@ -154,7 +156,8 @@ void Losses::expect_replay_skips_modified_keys(const std::string& node) {
   const auto x = value(node);
   const auto replayed = losses({data(node), "--replay", "--config", file_});
   EXPECT_EQ(replayed.code, 1);
-  EXPECT_THAT(replayed.output, HasSubstr("skipped (records may have been modified since: keys x)"));
+  EXPECT_THAT(replayed.output,
+              HasSubstr("skipped (records may have been modified since: keys counter[x])"));
   EXPECT_THAT(replayed.output, HasSubstr("2 replayed, 0 failed\n1 skipped: "));
   EXPECT_EQ(value(node, "y"), 11);
   EXPECT_EQ(value(node), x);
@@ -202,7 +205,7 @@ void Losses::expect_copies_and_uncertain_need_flags(const std::string& node) {
     return losses(flags).output;
   };
   EXPECT_THAT(losses({data}).output, HasSubstr("1 acknowledged and uncertain: "));
-  EXPECT_THAT(replay({}), HasSubstr("entry 2 of counter: skipped (uncertain: keys x)\n"));
+  EXPECT_THAT(replay({}), HasSubstr("entry 2 of counter: skipped (uncertain: keys counter[x])\n"));
   EXPECT_THAT(replay({}), HasSubstr("0 replayed, 0 failed\n1 skipped: "));
   EXPECT_THAT(losses({data, "--replay", "--copies", "--config", file_}).output,
               HasSubstr("entry 1 of counter: skipped (records may have been modified since"));
@@ -225,8 +228,8 @@ TEST_F(Losses, AreListedExportedAndReplayed) {
   for (const std::string node : {"a", "b", "c"})
     if (node != old) others.push_back(node);
   // The first write must survive, so a follower has to store the write before it is killed.
-  const auto first =
-      run("call", {"--node", old, "--acknowledge", "quorum", "Add", R"({"name":"x","amount":1})"});
+  const auto first = run(
+      "call", {"--node", old, "--acknowledge", "quorum", "counter", "x", "Add", R"({"amount":1})"});
   ASSERT_EQ(first.code, 0) << first.output;
   for (const auto& node : others) kill(node);
   const auto acknowledged = add(10, old);
@@ -247,7 +250,7 @@ TEST_F(Losses, AreListedExportedAndReplayed) {
            std::string::npos;
   })) << listed.output;
   EXPECT_THAT(listed.output, HasSubstr("counter  acknowledged  lost"));
-  EXPECT_THAT(listed.output, HasSubstr("from " + old + " at " + old + "  Add  keys x"));
+  EXPECT_THAT(listed.output, HasSubstr("from " + old + " at " + old + "  Add  keys counter[x]"));
 
   EXPECT_THAT(run("status", {}).output,
               HasSubstr("the loss journal of " + old + " for counter: 3 acknowledged"));

@@ -33,7 +33,7 @@ if(TARGET kv)
                   SOURCES clocks_test.cpp LINK understudy::process_cluster ${HIREDIS_LIBRARY} Threads::Threads)
   target_compile_definitions(cluster_clocks_test PRIVATE WRONG_CLOCK="$<TARGET_FILE:wrong_clock>")
   add_dependencies(cluster_clocks_test kv wrong_clock)
-  understudy_executable(slow_service SOURCES slow_service.cpp LINK understudy::app counter_schemas)
+  understudy_executable(slow_service SOURCES slow_service.cpp LINK understudy::app record_counter_schemas)
   set_target_properties(slow_service PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   understudy_test(cluster_slow_handler_test LABEL cluster
                   SOURCES slow_handler_test.cpp LINK understudy::process_cluster Threads::Threads)

@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <poll.h>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace {
 

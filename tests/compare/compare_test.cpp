@@ -1,14 +1,19 @@
 // Tests understudy::compare::run() with the counter service in simulation. Each test degrades one
 // metric on purpose, by a fault or by misbehaving clients, and checks that only the affected
 // strategies show the degradation.
+#include <understudy/entity.hpp>
 #include <understudy/lab.hpp>
 
-#include "apps/counter/counter_service.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "apps/counter/counter.capnp.h"
+#include <cstdio>
+#include <fstream>
+#include <unistd.h>
+
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy::compare {
 namespace {
@@ -251,6 +256,32 @@ TEST(Compare, EveryNamedPlanHasADescription) {
     EXPECT_EQ(each.plan.length, 10s) << each.name;
     EXPECT_EQ(each.plan.faults.empty(), each.name == "nothing");
   }
+}
+
+struct timed_counter : entity<counter::Total> {
+  using requests = list<counter::Add>;
+  using messages = list<counter::Get>;
+  void on(counter::Add::Reader add) {
+    edit().setValue(read().getValue() + add.getAmount());
+    timer<counter::Get>(1s);
+  }
+  void on(counter::Get::Reader) { erase(); }
+};
+
+TEST(Compare, TracksTheCallsOfEntities) {
+  const auto file = testing::TempDir() + "entities-" + std::to_string(::getpid()) + ".toml";
+  std::ofstream{file} << "[[ask]]\nentity = 'timed'\nkey = 'k{1..20}'\nrequest = 'Add'\n"
+                         "body = '{\"amount\":1}'\n";
+  auto base = counters({leader_fault(fault_kind::partition, 2s)});
+  base.service = [] { return service{"counter"}.add<timed_counter>("timed"); };
+  base.name_filters.emplace_back(leader_leader);
+  const auto spec = load_experiment(file, base);
+  std::remove(file.c_str());
+  ASSERT_TRUE(spec) << spec.error().text;
+  const auto table = run(*spec);
+  EXPECT_GT(table[async].lost, 0u);
+  EXPECT_EQ(table[quorum].lost, 0u);
+  EXPECT_EQ(table.rows.size(), 2u) << "leader-leader replication can repeat the timer";
 }
 
 }  // namespace

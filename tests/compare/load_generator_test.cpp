@@ -7,7 +7,7 @@
 
 #include <map>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy::compare {
 namespace {

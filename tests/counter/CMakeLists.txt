@@ -1,2 +1,2 @@
 understudy_test(counter_test LABEL sim SOURCES counter_test.cpp
-                LINK understudy::testkit understudy::counter_service)
+                LINK understudy::testkit counter_schemas)

@@ -1,8 +1,6 @@
-if(TARGET us_counter_service)
-  understudy_test(leader_address_sim_test LABEL sim
-                  SOURCES leader_address_sim_test.cpp vip_cluster.cpp
-                  LINK understudy::testkit understudy::counter_service)
-endif()
+understudy_test(leader_address_sim_test LABEL sim
+                SOURCES leader_address_sim_test.cpp vip_cluster.cpp
+                LINK understudy::testkit understudy::record_counter)
 if(TARGET kv)
   find_library(HIREDIS_LIBRARY hiredis REQUIRED)
   understudy_test(leader_address_net_test LABEL net

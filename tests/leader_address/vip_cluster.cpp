@@ -1,7 +1,7 @@
 #include "tests/leader_address/vip_cluster.hpp"
 
 #include "actors/node/program.hpp"
-#include "apps/counter/counter_service.hpp"
+#include "tests/support/record_counter.hpp"
 
 namespace understudy::test {
 

@@ -4,15 +4,15 @@
 
 #include <understudy/testing.hpp>
 
-#include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <algorithm>
 #include <functional>
 #include <string>
 #include <vector>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 
@@ -35,8 +35,8 @@ inline bool all_lead(simulated_cluster& cluster, duration limit = std::chrono::s
 }
 
 inline call_result<counter::Total> add(simulated_cluster& cluster, const std::string& node,
-                                          const std::string& name, std::int64_t amount = 1,
-                                          const submit_options& what = {}) {
+                                       const std::string& name, std::int64_t amount = 1,
+                                       const submit_options& what = {}) {
   return cluster.client_at(node).call<counter::Add, counter::Total>(
       [&](counter::Add::Builder to) {
         to.setName(name);

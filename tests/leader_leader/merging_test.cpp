@@ -1,9 +1,9 @@
 // Tests the resolution of concurrent writes to one record: by a CRDT type in the schema, by the
 // service's merge function, or by returning siblings.
-#include "apps/tags/tags_service.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
+#include "tests/support/record_tags.hpp"
 
-#include "apps/tags/tags.capnp.h"
+#include "tests/support/record_tags.capnp.h"
 
 namespace understudy {
 namespace {

@@ -7,7 +7,7 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
-#include "apps/counter/counter_service.hpp"
+#include "tests/support/record_counter.hpp"
 #include "tests/testkit/simulated_kv.hpp"
 
 #include <gmock/gmock.h>
@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy::leaderless {
 

@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy::append_workload {
 
@@ -137,8 +137,7 @@ class runner {
   }
 
  private:
-  call_result<counter::Get> submit(const std::string& node, const std::string& name,
-                                      write_id id) {
+  call_result<counter::Get> submit(const std::string& node, const std::string& name, write_id id) {
     return cluster_.client_at(node).call<counter::Add, counter::Get>([&](auto add) {
       add.setName(name);
       add.setAmount(id);

@@ -4,15 +4,15 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/partitions/partition_manager.hpp"
-#include "apps/counter/counter_service.hpp"
 #include "runtime/ports/whole_file.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
 
 #include <map>
 #include <numeric>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 namespace {

@@ -2,7 +2,7 @@
 // over the nodes, without unnecessary leadership transfers.
 #include <understudy/testing.hpp>
 
-#include "apps/counter/counter_service.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <map>
 

@@ -11,7 +11,7 @@
 
 #include <algorithm>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 namespace {

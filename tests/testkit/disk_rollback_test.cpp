@@ -4,10 +4,10 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
-#include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "tests/support/record_counter.hpp"
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 namespace {

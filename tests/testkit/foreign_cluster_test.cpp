@@ -2,14 +2,14 @@
 // this cluster, a node mounts a foreign disk, or a node's address changes.
 #include <understudy/testing.hpp>
 
-#include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <gtest/gtest.h>
 
 #include <set>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 namespace {

@@ -4,7 +4,7 @@
 // Usage: simulation_memory_bench [VIRTUAL_MINUTES=60]
 #include <understudy/simulated_cluster.hpp>
 
-#include "apps/counter/counter_service.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <chrono>
 #include <cstdio>
@@ -13,7 +13,7 @@
 #include <string>
 #include <unistd.h>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace {
 

@@ -1,12 +1,12 @@
 // Tests, for every replication pattern in simulation, what an operator sees during bootstrap and
 // how an operator recovers from full disks.
-#include "apps/counter/counter_service.hpp"
 #include "runtime/coverage.hpp"
+#include "tests/support/record_counter.hpp"
 #include "tests/testkit/simulated_kv.hpp"
 
 #include <gmock/gmock.h>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 namespace {

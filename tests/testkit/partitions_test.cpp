@@ -2,12 +2,12 @@
 // clients see one service.
 #include <understudy/testing.hpp>
 
-#include "apps/counter/counter_service.hpp"
 #include "runtime/service/partition.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <map>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 namespace {

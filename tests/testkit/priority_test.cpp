@@ -3,12 +3,12 @@
 // leader_follower/sweep_test.cpp tests priorities under random faults.
 #include <understudy/testing.hpp>
 
-#include "apps/counter/counter_service.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <algorithm>
 #include <map>
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 namespace {

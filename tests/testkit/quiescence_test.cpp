@@ -2,12 +2,12 @@
 // detects a failure as fast as the node-level heartbeat monitor.
 #include <understudy/testing.hpp>
 
-#include "apps/counter/counter_service.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <caf/send.hpp>
 
-#include "apps/counter/counter.capnp.h"
 #include "messages/leader_follower.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 namespace {
@@ -42,7 +42,7 @@ class QuiescentGroups : public testing::Test {
         return name;
   }
   call_result<Total> add(const std::string& at, std::uint32_t partition,
-                            const submit_options& options = {}) {
+                         const submit_options& options = {}) {
     return cluster_.client_at(at).call<Add, Total>(
         [&](Add::Builder add) {
           add.setName(name_in(partition));

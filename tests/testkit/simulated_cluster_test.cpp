@@ -1,9 +1,9 @@
 // Tests the public testkit API: simulated_cluster and simulated_client.
 #include <understudy/testing.hpp>
 
-#include "apps/counter/counter_service.hpp"
+#include "tests/support/record_counter.hpp"
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy {
 namespace {

@@ -2,8 +2,8 @@
 // plan and the command that replays the run.
 #include <understudy/testing.hpp>
 
-#include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/faults/shrink.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest-spi.h>

@@ -1,8 +1,8 @@
 // Tests the trace recorder and the HTML trace page, which show the roles, frames and faults of a
 // simulated run.
 #include "actors/testkit/trace_page.hpp"
-#include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/gtest.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
 

@@ -43,7 +43,7 @@ cat >"$work/add.lua" <<'LUA'
 local requests, count = {}, 0
 function init()
   for i = 1, 1000 do
-    requests[i] = wrk.format("POST", nil, nil, '{"name":"key:' .. i .. '","amount":1}')
+    requests[i] = wrk.format("POST", wrk.path .. "/key:" .. i .. "/Add", nil, '{"amount":1}')
   end
 end
 function request()
@@ -54,7 +54,7 @@ LUA
 
 measure_http() { # Sets `http`.
   start_cluster counter
-  wrk -t 1 -c 64 -d "${seconds}s" -s "$work/add.lua" "http://127.0.0.1:747$leader/api/v1/services/counter/Add" >"$work/wrk"
+  wrk -t 1 -c 64 -d "${seconds}s" -s "$work/add.lua" "http://127.0.0.1:747$leader/api/v1/services/counter/counter" >"$work/wrk"
   ! grep -E 'Non-2xx|Socket errors' "$work/wrk" >&2 || fail "some HTTP requests failed"
   http=$(awk '/^Requests\/sec/ { printf "%d", $2 }' "$work/wrk")
   finish

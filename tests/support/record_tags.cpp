@@ -1,9 +1,9 @@
-#include "apps/tags/tags_service.hpp"
+#include "tests/support/record_tags.hpp"
 
 #include <set>
 #include <string>
 
-#include "apps/tags/tags.capnp.h"
+#include "tests/support/record_tags.capnp.h"
 
 using tags::Item;
 using tags::Look;

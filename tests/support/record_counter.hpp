@@ -1,5 +1,6 @@
 #pragma once
-/// The tutorial's service: named counters. `Add` increments a counter, and `Get` reads a counter.
+/// A record-level service for tests: named counters. `Add` increments a counter, and `Get` reads
+/// one.
 
 #include <understudy/service.hpp>
 

@@ -1,5 +1,5 @@
 #pragma once
-/// An example service that stores a set of tags for each named item. The set is a CRDT, so
+/// A test service that stores a set of tags for each named item. The set is a CRDT, so
 /// concurrent writes on different nodes are merged (see docs/conflicts.md).
 
 #include <understudy/service.hpp>

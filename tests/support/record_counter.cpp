@@ -1,6 +1,6 @@
-#include "apps/counter/counter_service.hpp"
+#include "tests/support/record_counter.hpp"
 
-#include "apps/counter/counter.capnp.h"
+#include "tests/support/record_counter.capnp.h"
 
 using counter::Add;
 using counter::Get;

@@ -95,11 +95,12 @@ bench: build
 format: deps
 	@$(SOURCES) | xargs clang-format -i
 
-# clang-tidy needs one compile command per file, with clang's flags. etcd_load.cpp is skipped because it requires gRPC.
+# clang-tidy needs one compile command per file, with clang's flags. etcd_load.cpp is skipped because it requires gRPC,
+# and the starter and the package test because they compile only against an installation.
 tidy: deps
 	@cmake -S . -B $(BUILD)-tidy -G Ninja -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_GROUPS=OFF >/dev/null
 	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy
-	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
+	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
 
 clean:
 	@rm -rf $(BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-mutants $(BUILD)-tidy

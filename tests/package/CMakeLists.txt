@@ -1,10 +1,9 @@
-# Builds a user's project with find_package(understudy) against an installation. The project
-# consists of the unchanged sources of the tutorial.
+# Builds apps/starter with find_package(understudy) against an installation.
 if(TARGET us_app AND TARGET counter)
   add_test(NAME package_test
            COMMAND ${CMAKE_COMMAND} -DBUILD=${CMAKE_BINARY_DIR} -DSOURCE=${PROJECT_SOURCE_DIR}
-                   -DGENERATOR=${CMAKE_GENERATOR} -DBUILD_TYPE=${CMAKE_BUILD_TYPE}
+                   -DBUILD_TYPE=${CMAKE_BUILD_TYPE}
                    -DCOMPILER=${CMAKE_CXX_COMPILER} "-DSANITIZE=${UNDERSTUDY_SANITIZE}"
                    -P ${CMAKE_CURRENT_SOURCE_DIR}/package_test.cmake)
-  set_tests_properties(package_test PROPERTIES LABELS unit TIMEOUT 600)
+  set_tests_properties(package_test PROPERTIES LABELS unit TIMEOUT 600 FIXTURES_SETUP starter)
 endif()

@@ -1,5 +1,5 @@
-# Installs the build, then builds a project outside the source tree, as a user would. Runs the
-# project's service, test and `lab compare` program.
+# Installs the build, then builds a copy of apps/starter outside the source tree, as a user would. Runs the
+# project's service, tests and `lab compare` program, and checks the compiler's errors for mistakes.cpp.
 set(prefix ${BUILD}/package/installed)
 set(shop ${BUILD}/package/shop)
 
@@ -13,7 +13,7 @@ function(run)
 endfunction()
 
 file(REMOVE_RECURSE ${prefix} ${shop})
-file(COPY ${SOURCE}/tests/package/shop DESTINATION ${BUILD}/package)
+file(COPY ${SOURCE}/apps/starter/ DESTINATION ${shop} PATTERN build EXCLUDE PATTERN data EXCLUDE)
 
 run(${CMAKE_COMMAND} --install ${BUILD} --prefix ${prefix})
 run(${CMAKE_COMMAND} -DCOMPILER=${COMPILER} -DPREFIX=${prefix} -DWORK=${BUILD}/package/headers
@@ -22,23 +22,35 @@ set(flags)
 if(SANITIZE)
   set(flags "-fsanitize=${SANITIZE}")
 endif()
-run(${CMAKE_COMMAND} -S . -B build -G ${GENERATOR} -DCMAKE_BUILD_TYPE=${BUILD_TYPE} -DCMAKE_PREFIX_PATH=${prefix}
-    "-DCMAKE_CXX_FLAGS=${flags}")
-run(${CMAKE_COMMAND} --build build)
-run(build/shop_test)
-run(build/shop_lab --config cellar.toml)
+set(make ${CMAKE_COMMAND} -E env CXX=${COMPILER} CXXFLAGS=${flags} make PREFIX=${prefix} BUILD_TYPE=${BUILD_TYPE})
+run(${make} shop test lab)
 if(NOT output MATCHES "leader-follower quorum, active-active +[0-9]")
   message(FATAL_ERROR "no table:\n${output}")
 endif()
-execute_process(COMMAND ${CMAKE_COMMAND} --build build --target wrong_handlers WORKING_DIRECTORY ${shop}
-                RESULT_VARIABLE result OUTPUT_VARIABLE told ERROR_VARIABLE told)
-foreach(text "a handler names the types of its parameters" "a handler is not 'mutable'"
-        "a handler of one record needs a function before it")
-  string(FIND "${told}" "${text}" at)
-  if(result EQUAL 0 OR at EQUAL -1)
+
+execute_process(COMMAND ${CMAKE_COMMAND} -E env LC_ALL=C ${COMPILER} -std=c++20 -fsyntax-only -I${prefix}/include -I.
+                        -Ibuild/schemas ${SOURCE}/tests/package/mistakes.cpp
+                WORKING_DIRECTORY ${shop} OUTPUT_VARIABLE told ERROR_VARIABLE told)
+set(expected_errors
+    "an entity has no data members"
+    "the class lists a message M, but has no public member function"
+    "the receiver does not list this message"
+    "the class receives nothing"
+    "a handler names the types of its parameters"
+    "a handler is not 'mutable'"
+    "a handler of one record needs a function before it")
+foreach(text IN LISTS expected_errors)
+  if(NOT told MATCHES " error: [^\n]*${text}")
     message(FATAL_ERROR "the compiler does not say \"${text}\":\n${told}")
   endif()
 endforeach()
+string(REGEX MATCHALL ": error: " errors "${told}")
+list(LENGTH errors error_count)
+list(LENGTH expected_errors mistake_count)
+if(NOT error_count EQUAL mistake_count)
+  message(FATAL_ERROR "${mistake_count} mistakes cause ${error_count} errors:\n${told}")
+endif()
+
 # Exit code 1 means that no node is running. Exit code 2 would mean an invalid configuration file.
 execute_process(COMMAND build/shop status --config shop.toml WORKING_DIRECTORY ${shop} RESULT_VARIABLE result
                 OUTPUT_VARIABLE told ERROR_VARIABLE told)

@@ -51,8 +51,8 @@ std::vector<std::string> project_includes(std::string_view text) {
   return found;
 }
 
-/// A separate example project, which follows its own include conventions.
-constexpr std::string_view users_project = "tests/package/shop/";
+/// A separate project, which includes its own headers without a folder.
+constexpr std::string_view users_project = "apps/starter/";
 
 std::vector<source_file> load(const fs::path& root) {
   std::vector<source_file> files;
@@ -62,10 +62,12 @@ std::vector<source_file> load(const fs::path& root) {
     for (const auto& entry : fs::recursive_directory_iterator{root / folder, follow}) {
       if (!entry.is_regular_file() || !is_source(entry.path())) continue;
       auto path = entry.path().lexically_relative(root).generic_string();
-      if (path.starts_with(users_project)) continue;
       auto text = read_text(entry.path());
       auto code = blank_comments_and_literals(text);
       auto includes = project_includes(text);
+      if (path.starts_with(users_project) || path.starts_with("tests/package/"))
+        for (auto& include : includes)
+          if (include.find('/') == std::string::npos) include.insert(0, users_project);
       files.push_back({std::move(path), std::move(text), std::move(code), std::move(includes)});
     }
   }

@@ -1,6 +1,6 @@
 #include <understudy/lab.hpp>
 
-#include "shop_service.hpp"
+#include "shop.hpp"
 
 int main(int argc, char** argv) {
   return understudy::compare::main(argc, argv, {.service = shop_service});

@@ -1,6 +1,6 @@
 #include <understudy/app.hpp>
 
-#include "shop_service.hpp"
+#include "shop.hpp"
 
 int main(int argc, char** argv) {
   return understudy::main(argc, argv, shop_service);

@@ -1,0 +1,15 @@
+cmake_minimum_required(VERSION 3.22)
+project(shop LANGUAGES CXX)
+find_package(understudy REQUIRED)
+
+understudy_schemas(TARGET shop_schemas FILES shop.capnp)
+
+add_executable(shop main.cpp)
+target_link_libraries(shop PRIVATE understudy::app shop_schemas)
+
+add_executable(shop_lab shop_lab.cpp)
+target_link_libraries(shop_lab PRIVATE understudy::compare shop_schemas)
+
+find_package(GTest REQUIRED)
+add_executable(shop_test shop_test.cpp)
+target_link_libraries(shop_test PRIVATE understudy::testkit understudy::compare shop_schemas GTest::gtest_main)

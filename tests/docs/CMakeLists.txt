@@ -23,3 +23,4 @@ foreach(page README security first-service services partitions active-active act
            COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/page_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${file})
   set_tests_properties(docs_${page}_test PROPERTIES LABELS cluster TIMEOUT 300 SKIP_RETURN_CODE 77)
 endforeach()
+set_tests_properties(docs_first-service_test PROPERTIES FIXTURES_REQUIRED starter)

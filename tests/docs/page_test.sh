@@ -48,6 +48,8 @@ cd "$work"
 mkdir build steps
 ln -s "$build/bin" "$build/tests" build/
 ln -s "$source/apps" "$source/demo.toml" .
+# The tutorial works in a copy of the starter project, which the package test has built.
+[ "$page" != docs/first-service.md ] || { ln -s "$build/package/shop/build/shop" build/ && ln -s apps/starter/shop.toml .; }
 : >cluster.log
 last=
 

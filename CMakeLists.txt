@@ -26,6 +26,7 @@ set(UNDERSTUDY_SANITIZE "" CACHE STRING "Sanitizers for every target: 'address,u
 
 include(UnderstudyTarget)   # Compiler options, and the functions that define libraries and programs.
 include(UnderstudySchemas)  # understudy_schemas(), which compiles .capnp files into a library.
+include(UnderstudyEmbed)    # understudy_embed(), which compiles other files into a program.
 set(UNDERSTUDY_SCHEMAS ${PROJECT_SOURCE_DIR}/runtime/include)  # The import path for "/understudy/merge.capnp".
 
 if(UNDERSTUDY_MUTANTS)

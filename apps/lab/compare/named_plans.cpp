@@ -1,6 +1,6 @@
 #include "apps/lab/compare/named_plans.hpp"
 
-#include "apps/lab/compare/data_files.hpp"
+#include "apps/lab/compare/data_file.hpp"
 #include "runtime/config/toml_file.hpp"
 #include "runtime/simulation/faults/plan_duration.hpp"
 #include "runtime/simulation/faults/plan_file.hpp"

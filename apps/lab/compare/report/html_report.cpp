@@ -1,7 +1,7 @@
 #include "apps/lab/compare/report/html_report.hpp"
 
 #include "actors/testkit/trace_page.hpp"
-#include "apps/lab/compare/data_files.hpp"
+#include "apps/lab/compare/data_file.hpp"
 #include "apps/lab/compare/report/columns.hpp"
 #include "apps/lab/compare/report/units.hpp"
 

@@ -204,7 +204,34 @@ engine_ptr rocks_engine_if_used(const cluster_config& config) {
   return any ? rocks_engine() : nullptr;
 }
 
+/// Returns true if browsers request `path` unchanged, without escaping or removing anything.
+bool is_plain_path(std::string_view path) {
+  constexpr std::string_view allowed =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./";
+  constexpr auto none = std::string_view::npos;
+  return path.starts_with('/') && !path.ends_with('/') && path.find_first_not_of(allowed) == none &&
+         path.find("//") == none && path.find("/.") == none;
+}
+
 }  // namespace
+
+void validate_pages(const app& application) {
+  for (const auto& [path, file] : application.pages) {
+    const auto subject = "page \"" + path + "\": ";
+    if (!is_plain_path(path))
+      throw std::invalid_argument{
+          subject +
+          "invalid path; use a path such as /shop or /shop/logo.png, whose segments consist of "
+          "letters, digits, '-', '_' and '.', and do not start with '.'"};
+    const auto top = path.substr(0, path.find('/', 1));
+    if (top == "/api" || top == "/healthz" || top == "/readyz" || top == "/metrics")
+      throw std::invalid_argument{subject + top +
+                                  " belongs to the built-in HTTP API; choose another path"};
+    const auto is_printable = [](char c) { return c >= ' ' && c <= '~'; };
+    if (file.content_type.empty() || !std::ranges::all_of(file.content_type, is_printable))
+      throw std::invalid_argument{subject + "invalid content type; use a type such as text/html"};
+  }
+}
 
 void validate_services(const app& application) {
   for (const auto& each : callable_services(application)) {
@@ -232,6 +259,7 @@ node_program make_program(const app& application, const cluster_config& config,
   const auto reported = reported_services(application, config);
   validate_unique_names(reported);
   validate_services(application);
+  validate_pages(application);
   validate_entities(application, config);
   if (reported.size() > callable_services(application).size() && !make_vip_manager)
     throw std::invalid_argument{

@@ -29,13 +29,17 @@ using vip_manager_factory =
 
 /// Returns the program that each node runs. One supervisor owns the heartbeat monitor, the
 /// partition manager, the singleton managers, the frontends and the app's own actors.
-/// @throws std::invalid_argument if a service is invalid, if two services have the same name, or if
-/// a service has virtual IP addresses and `make_vip_manager` is empty.
+/// @throws std::invalid_argument if a service or page is invalid, if two services have the same
+/// name, or if a service has virtual IP addresses and `make_vip_manager` is empty.
 node_program make_program(const app& application, const cluster_config& config,
                           const vip_manager_factory& make_vip_manager = {});
 
 /// Throws std::invalid_argument if a service fails `service::validate()`.
 void validate_services(const app& application);
+
+/// Throws std::invalid_argument if a page has an invalid content type, or a path that is invalid or
+/// belongs to the built-in HTTP API. See app::pages.
+void validate_pages(const app& application);
 
 /// Checks that the data directory holds each service with the configured replication pattern,
 /// partition count and placement. A new directory records these settings for the next start.

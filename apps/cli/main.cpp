@@ -222,6 +222,7 @@ int main(int argc, char** argv, const app_factory& make_app) {
   add_commands(parser, cli, application);
   return parser.execute(argc, argv, [&] {
     validate_services(application);
+    validate_pages(application);
     return dispatch(parser, cli, application, make_app);
   });
 }

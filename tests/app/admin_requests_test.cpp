@@ -2,6 +2,7 @@
 // acknowledgement and read options, status codes, and rejection of invalid requests.
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
+#include "actors/node/program.hpp"
 #include "tests/app/admin_fixture.hpp"
 #include "tests/http/raw_http.hpp"
 
@@ -16,6 +17,30 @@ TEST_F(AdminApi, ExecutesARequestGivenAsJson) {
   EXPECT_EQ(response.status, 200) << response.body;
   EXPECT_THAT(response.body, HasSubstr("\"text\":\"hello\""));
   EXPECT_THAT(response.body, HasSubstr("\"signed\":-1"));
+}
+
+TEST_F(AdminApi, ServesAPageOnlyAtItsPathAndOnlyForGet) {
+  const std::string bytes{"\x89PNG\0\xff", 6};
+  understudy::admin_api with_page{node, {things()}};
+  with_page.add_page("/shop/logo.png", {200, bytes, "image/png"});
+  serve(with_page);
+  EXPECT_EQ(get("/shop/logo.png").body, bytes);
+  EXPECT_EQ(get("/shop").status, 404);
+  EXPECT_EQ(send_request({"POST", "/shop/logo.png", "{}"}).status, 404);
+  server.reset();
+}
+
+TEST(Pages, NeedAPlainPathOutsideTheBuiltInApi) {
+  const auto validate = [](const std::string& path, const std::string& type = "text/html") {
+    validate_pages({.name = "shop", .pages = {{path, {type, "hello"}}}});
+  };
+  for (const auto* path : {"/shop", "/shop/logo-2.png", "/apiary", "/shop/metrics"})
+    EXPECT_NO_THROW(validate(path)) << path;
+  for (const auto* path : {"", "/", "shop", "/shop/", "//shop", "/shop/../metrics", "/a b", "/a?b",
+                           "/api", "/api/v2/shop", "/healthz", "/readyz", "/metrics"})
+    EXPECT_THROW(validate(path), std::invalid_argument) << path;
+  for (const auto* type : {"", "text/html\r\nSet-Cookie: a"})
+    EXPECT_THROW(validate("/shop", type), std::invalid_argument) << type;
 }
 
 TEST_F(AdminApi, TreatsAnInternalRequestAsUnknown) {

@@ -21,12 +21,22 @@
 #include <caf/fwd.hpp>
 
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "messages/status.capnp.h"  // IWYU pragma: export
 
 namespace understudy {
+
+/// A static file that the nodes serve over HTTP, such as a web page. The CMake function
+/// `understudy_embed()` compiles files into a program.
+struct page {
+  /// The value of the Content-Type header, such as "text/html; charset=utf-8".
+  std::string content_type;
+  /// The bytes of the file.
+  std::string body;
+};
 
 /// The parts of a program. Every node of a cluster runs the same parts.
 struct app {
@@ -40,6 +50,11 @@ struct app {
   std::vector<singleton> singletons = {};
   /// The actors that run on every node. See `<understudy/plain_actor.hpp>`.
   std::vector<app_actor> actors = {};
+  /// The files that each node serves on its admin address to clients with the role `read`, keyed by
+  /// path, such as "/shop" or "/shop/logo.png". The segments of a path consist of letters, digits,
+  /// '-', '_' and '.', and do not start with '.'. The program refuses to start if a path is
+  /// invalid, or if its first segment is `api`, `healthz`, `readyz` or `metrics`.
+  std::map<std::string, page> pages = {};
   /// The names of additional top-level tables that the configuration file may contain.
   std::vector<std::string> config_tables = {};
   /// Reads the tables of `config_tables`, after the framework has parsed the rest of the file. The

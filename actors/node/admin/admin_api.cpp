@@ -156,9 +156,11 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
   const http_access access{*node_, request};
   if (is_service_request(request)) return handle_call(std::move(request), access, reply);
-  // A client needs the description before its first call, even if it may access only some keys.
+  // A client needs the description or a page before its first call, even if the client may access
+  // only some keys.
   const bool is_description = request.method == "GET" && request.path == "/api/v1/services";
-  if (!is_description || access.rights()->role < user_role::read)
+  const bool is_page = request.method == "GET" && pages_.contains(request.path);
+  if (!(is_description || is_page) || access.rights()->role < user_role::read)
     if (const auto refusal = access.check_by_default(request)) return reply.send(*refusal);
   if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
   if (is_description) return reply.send({200, describe_services(services_, service_configs_)});
@@ -194,6 +196,7 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
     return reply.send({200, node_->metrics->text(), "text/plain; version=0.0.4; charset=utf-8"});
   if (path == "/")
     return reply.send({200, std::string{dashboard_page}, "text/html; charset=utf-8"});
+  if (const auto found = pages_.find(path); found != pages_.end()) return reply.send(found->second);
   if (path.starts_with(services_path))
     return reply.send(error_response(405, "send requests with POST and a JSON body"));
   reply.send(error_response(404, "no such path"));

@@ -37,6 +37,12 @@ class admin_api {
     actions_[path] = std::move(action);
   }
 
+  /// Makes a GET request for `path` return `response` to any client with the role `read`. Call
+  /// before the first request.
+  void add_page(const std::string& path, http_response response) {
+    pages_[path] = std::move(response);
+  }
+
   /// Handles one request of the http_server. This object must outlive the server.
   void handle(http_request request, const http_reply& reply) const;
 
@@ -83,6 +89,7 @@ class admin_api {
   std::vector<reported_service> reported_;
   status_extension extension_;
   std::map<std::string, std::function<bool()>> actions_;  ///< Keyed by path.
+  std::map<std::string, http_response> pages_;            ///< Keyed by path.
   mutable call_batcher calls_;                            ///< Accessed only on the socket thread.
 };
 

@@ -56,8 +56,14 @@ class app_assembly final : public node_assembly {
   }
 
   std::shared_ptr<admin_api> make_api(const node_ptr& node) override {
-    return std::make_shared<admin_api>(node, reported_services(application_, config_),
-                                       config_.services, application_.add_status);
+    auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
+                                           config_.services, application_.add_status);
+    for (const auto& [path, file] : application_.pages)
+      api->add_page(path, {200,
+                           file.body,
+                           file.content_type,
+                           {{"Cache-Control", "no-cache"}, {"X-Content-Type-Options", "nosniff"}}});
+    return api;
   }
 
  private:

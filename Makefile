@@ -6,7 +6,7 @@ BUILD ?= build
 JOBS ?= $(shell nproc)
 CLUSTER ?= demo.toml
 PREFIX ?= /usr/local
-PROGRAMS = kv counter tags guard balance lab
+PROGRAMS = kv auction counter tags guard balance lab
 
 # Package names of Debian 12 and of contemporary Ubuntu releases. RUN_PACKAGES suffices to build the programs. PACKAGES
 # adds the dependencies of the tests and the development tools.
@@ -14,7 +14,8 @@ RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libc
   libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev redis-tools
 PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev dnsutils redis-server \
-  curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-14-dev clang-tidy clang-format doxygen
+  curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-14-dev clang-tidy clang-format doxygen \
+  python3 chromium chromium-driver
 
 SOURCES = git ls-files '*.cpp' '*.hpp'
 

@@ -117,8 +117,8 @@ TEST(Includes, KeepPatternsIndependentOfNodeAssembly) {
 }
 
 TEST(Includes, RestrictSampleProgramsToPublicHeaders) {
-  for (const std::string sample :
-       {"apps/balance/", "apps/counter/", "apps/kv/", "apps/starter/", "apps/tags/"}) {
+  for (const std::string sample : {"apps/auction/", "apps/balance/", "apps/counter/", "apps/kv/",
+                                   "apps/starter/", "apps/tags/"}) {
     ASSERT_TRUE(
         std::ranges::any_of(source_tree(), [&](const auto& file) { return file.in(sample); }));
     expect_includes(

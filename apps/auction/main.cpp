@@ -1,0 +1,14 @@
+#include <understudy/app.hpp>
+
+#include "apps/auction/embedded_file.hpp"
+#include "apps/auction/house.hpp"
+
+understudy::app auction_app() {
+  return {.name = "auction",
+          .services = {auction_house::house()},
+          .pages = {{"/auction", {"text/html", std::string{embedded_file("auction.html")}}}}};
+}
+
+int main(int argc, char** argv) {
+  return understudy::main(argc, argv, auction_app);
+}

@@ -1,0 +1,34 @@
+#!/usr/bin/env python3
+"""Takes the screenshot of apps/auction/README.md.
+
+Usage: screenshot.py AUCTION_PROGRAM OUTPUT.png [WIDTH HEIGHT light|dark]
+"""
+
+import base64
+import contextlib
+import pathlib
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+from harness import Browser, Cluster, wait_for
+
+program, output, width, height, scheme = sys.argv[1:] + ["760", "470", "light"][len(sys.argv) - 3:]
+with tempfile.TemporaryDirectory(prefix="auction-", ignore_cleanup_errors=True) as name, \
+        contextlib.closing(Cluster(pathlib.Path(program).resolve(), pathlib.Path(name))) as cluster, \
+        contextlib.closing(Browser(pathlib.Path(name))) as page:
+    for node in "abc":
+        cluster.start(node)
+    cluster.call("account/ann/Deposit", {"amount": 100})
+    cluster.call("auction/lot-0/Open", {"lastsMs": 120_000})
+    wait_for("node a to lead", lambda: cluster.leads_all_partitions("a"))
+    page.open(f"http://127.0.0.1:{cluster.ports['a']}/auction")
+    page.command("/goog/cdp/execute", {"cmd": "Emulation.setDeviceMetricsOverride", "params": {
+        "width": int(width), "height": int(height), "deviceScaleFactor": 1, "mobile": True}})
+    page.command("/goog/cdp/execute", {"cmd": "Emulation.setEmulatedMedia", "params": {
+        "features": [{"name": "prefers-color-scheme", "value": scheme}]}})
+    page.submit("#bid", 42)
+    page.expect("#lot-result", "Your bid of 42 was accepted.")
+    page.expect("#leader", "ann")
+    page.expect("#connection", "Live")
+    pathlib.Path(output).write_bytes(base64.b64decode(page.command("/screenshot")))

@@ -185,11 +185,11 @@ class relay final : public node_actor {
 
   /// A replica that is catching up, or whose disk is full, does not learn of new work.
   void on_replica_status(message::ServiceStatus::Reader reported, const understudy::sender& from) {
-    const auto found = partition_by_replica_.find(from.actor);
-    if (found == partition_by_replica_.end()) return;
+    if (reported.getPartition() >= owner_.partitions) return;
     const bool has_role =
         reported.getRole() == message::Role::LEADER || reported.getRole() == message::Role::REPLICA;
-    partitions_[found->second].replicas[from.node] = {has_role && !reported.getDiskFull()};
+    partitions_[reported.getPartition()].replicas[from.node] = {has_role &&
+                                                                !reported.getDiskFull()};
     wake_at(now());
   }
 

@@ -65,8 +65,8 @@ class call_result {
   bool exists() const { return !state_->reply().isNull(); }
 
   /// Calls `f(call_result)` when the call completes, or immediately if the call is complete.
-  /// Replaces an earlier callback. In an actor or a singleton, `f` runs in that actor's context, and
-  /// does not run if the actor has terminated. In a simulation, `f` must not access the nodes.
+  /// Replaces an earlier callback. In an actor or a singleton, `f` runs in that actor's context,
+  /// and does not run if the actor has terminated. In a simulation, `f` must not access the nodes.
   template <class F>
   void then(F f) const {
     // The state owns the callback, so a strong reference in the callback would form a cycle.
@@ -99,8 +99,8 @@ class update {
   bool exists() const { return !state_.isNull(); }
   /// Returns the entity's state, or the default values of `State` if the entity does not exist.
   typename State::Reader state() const { return state_.template getAs<State>(); }
-  /// Returns true if the watch has lost contact with the entity's replicas. state() is then the last
-  /// known state. The watch continues, and reports the current state when the contact returns.
+  /// Returns true if the watch has lost contact with the entity's replicas. state() is then the
+  /// last known state. The watch continues, and reports the current state when the contact returns.
   bool is_stale() const { return is_stale_; }
 
  private:
@@ -142,7 +142,8 @@ class caller {
                   "only an entity can send to an effect");
     static_assert(detail::receives<T, Request>,
                   "the receiver does not list this request in `requests` or `messages`");
-    return start<Request, detail::reply_of<T, Request>>({typeid(T).name(), to.key()}, fill, options);
+    return start<Request, detail::reply_of<T, Request>>({typeid(T).name(), to.key()}, fill,
+                                                        options);
   }
   /// Sends a `Request` to a singleton, or to a record-level handler of a service with any number of
   /// partitions. The parameters are as for the other overload.
@@ -157,8 +158,9 @@ class caller {
   call_result<typename T::state_type> read(const ref<T>& from, submit_options options = {}) {
     using state = typename T::state_type;
     options.read_only = true;
-    return call_result<state>{transport().start_call(
-        {.to = {typeid(T).name(), from.key()}, .reply = capnp::Schema::from<state>(), .options = options})};
+    return call_result<state>{transport().start_call({.to = {typeid(T).name(), from.key()},
+                                                      .reply = capnp::Schema::from<state>(),
+                                                      .options = options})};
   }
 
   /// Calls `f` with the committed state of an entity: first with the current state, and then after
@@ -168,6 +170,7 @@ class caller {
   /// @param f a function `f(State::Reader)`, or `f(const update<State>&)` to learn also whether the
   ///   entity exists and whether the state is stale.
   /// @throws std::invalid_argument if the key is invalid or the program has no such entity type.
+  ///   A client outside the cluster reports the latter to `client_options::on_error` instead.
   template <class T, class F>
   watch_handle watch(const ref<T>& of, F f) {
     using state = typename T::state_type;

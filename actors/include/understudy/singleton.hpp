@@ -19,8 +19,8 @@
 ///
 /// The nodes elect the node that runs the instance. They use the same election as an active-passive
 /// group, but move no virtual IP address. Each node runs a proxy, an actor that forwards requests
-/// to the instance. A client reaches the proxy on its own node through a service_client whose
-/// `target` is `singleton_key(name)`.
+/// to the instance. Any `caller` reaches the singleton with `call<Request,
+/// Reply>(service_ref{name})`.
 ///
 /// A crashed instance is restarted on the same node, with backoff. After too many crashes the
 /// singleton fails over to another node, and the first node becomes a standby again after a

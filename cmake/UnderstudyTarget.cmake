@@ -4,7 +4,7 @@
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM)
   # CCACHE_DEPEND avoids a second preprocessor run on a cache miss, which would add about 10% to the build time.
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_DEPEND=1
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_DEPEND=1 CCACHE_SLOPPINESS=pch_defines,time_macros
       CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE_PROGRAM})
 endif()
 
@@ -19,6 +19,8 @@ endif()
 function(understudy_compile_options target)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Werror $<$<CXX_COMPILER_ID:GNU>:-Wshadow=local>
                          $<$<CXX_COMPILER_ID:GNU>:-Wno-error=maybe-uninitialized -Wno-subobject-linkage>)
+  # GCC spends a tenth of its time on garbage collection unless its heap may grow to 768 MB first.
+  target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=786432>)
   if(UNDERSTUDY_SANITIZE)
     target_compile_options(${target} PRIVATE -fsanitize=${UNDERSTUDY_SANITIZE}
                            -fno-omit-frame-pointer -fno-sanitize-recover=all -Wno-error)
@@ -30,6 +32,30 @@ endfunction()
 # CMake's UNITY_BUILD is not used because it writes absolute paths, which prevent ccache hits in another clone.
 option(UNDERSTUDY_GROUPS "Compile sources in groups (unity build). clang-tidy needs OFF" ON)
 set(group_size_max 10)
+
+# Precompiled headers save a further fifth of GCC's time. They contain only third-party headers, so they are built once.
+# understudy_precompile(name headers...) creates the target NAME, and understudy_use_precompiled(target name) uses it.
+if(UNDERSTUDY_GROUPS AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  set(precompiles_headers ON)
+endif()
+set(common_headers <caf/actor_system.hpp> <caf/event_based_actor.hpp> <capnp/generated-header-support.h> <capnp/message.h>
+    <capnp/schema.h> <capnp/serialize.h> <algorithm> <chrono> <deque> <map> <set> <span> <variant>)
+
+function(understudy_precompile name)
+  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cpp CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cpp)
+  understudy_compile_options(${name})
+  target_precompile_headers(${name} PRIVATE ${ARGN})
+endfunction()
+understudy_precompile(us_precompiled ${common_headers})
+
+function(understudy_use_precompiled target name)
+  if(precompiles_headers)
+    target_precompile_headers(${target} REUSE_FROM ${name})
+    # With other flags than those of the precompiled header, GCC parses the headers as usual. ccache needs the last flag.
+    target_compile_options(${target} PRIVATE -Wno-error=invalid-pch -fpch-preprocess)
+  endif()
+endfunction()
 
 # understudy_groups(name size result sources...)
 # Sets `result` to generated source files that each include up to `size` of `sources`. If groups are disabled, sets
@@ -78,6 +104,7 @@ function(understudy_library name)
   target_link_libraries(us_${name} PUBLIC ${arg_LINK} PRIVATE ${arg_LINK_PRIVATE})
   target_compile_features(us_${name} PUBLIC cxx_std_20)
   understudy_compile_options(us_${name})
+  understudy_use_precompiled(us_${name} us_precompiled)
 endfunction()
 
 # Programs use mimalloc. All actors of a node allocate on one thread that is not the main thread, where glibc's allocator
@@ -87,10 +114,13 @@ if(NOT UNDERSTUDY_SANITIZE)
   find_package(mimalloc REQUIRED)
 endif()
 
-# understudy_executable(name SOURCES ... [LINK ...] [LIBC_ALLOCATOR])
+# understudy_executable(name SOURCES ... [LINK ...] [LIBC_ALLOCATOR] [PRECOMPILED target])
 # LIBC_ALLOCATOR keeps glibc's allocator. Use the option if a program must not read the clock, which mimalloc does.
 function(understudy_executable name)
-  cmake_parse_arguments(arg "LIBC_ALLOCATOR" "" "SOURCES;LINK" ${ARGN})
+  cmake_parse_arguments(arg "LIBC_ALLOCATOR" "PRECOMPILED" "SOURCES;LINK" ${ARGN})
+  if(NOT arg_PRECOMPILED)
+    set(arg_PRECOMPILED us_precompiled)
+  endif()
   understudy_groups(${name} ${group_size_max} groups ${arg_SOURCES})
   add_executable(${name} ${groups})
   target_link_libraries(${name} PRIVATE ${arg_LINK})
@@ -99,4 +129,5 @@ function(understudy_executable name)
   endif()
   target_include_directories(${name} PRIVATE ${UNDERSTUDY_INCLUDE_DIRS})
   understudy_compile_options(${name})
+  understudy_use_precompiled(${name} ${arg_PRECOMPILED})
 endfunction()

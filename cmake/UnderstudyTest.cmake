@@ -1,6 +1,9 @@
+find_package(GTest REQUIRED)
+understudy_precompile(us_precompiled_for_tests ${common_headers} <gmock/gmock.h> <gtest/gtest.h>)
+target_link_libraries(us_precompiled_for_tests PRIVATE GTest::gmock)
+
 # understudy_test(name LABEL unit|sim|cluster|net SOURCES ... LINK ... [TIMEOUT s])
 # Creates a GoogleTest executable and registers the executable as one ctest test with the given label.
-find_package(GTest REQUIRED)
 function(understudy_test name)
   cmake_parse_arguments(arg "LIBC_ALLOCATOR" "LABEL;TIMEOUT" "SOURCES;LINK;ENVIRONMENT" ${ARGN})
   if(NOT arg_TIMEOUT)
@@ -13,7 +16,8 @@ function(understudy_test name)
   if(arg_LIBC_ALLOCATOR)
     set(allocator LIBC_ALLOCATOR)
   endif()
-  understudy_executable(${name} ${allocator} SOURCES ${arg_SOURCES} LINK ${arg_LINK} OpenSSL::SSL GTest::gmock GTest::gtest_main)
+  understudy_executable(${name} ${allocator} PRECOMPILED us_precompiled_for_tests
+                        SOURCES ${arg_SOURCES} LINK ${arg_LINK} OpenSSL::SSL GTest::gmock GTest::gtest_main)
   # With -O1, tests compile 20% faster and run equally fast, because most of the work happens in the libraries.
   if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
     target_compile_options(${name} PRIVATE -O1)

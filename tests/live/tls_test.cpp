@@ -8,6 +8,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <openssl/ssl.h>
 
 #include <ctime>
 #include <filesystem>
@@ -157,6 +158,57 @@ TEST_F(Tls, ALongConnectionChangesItsKey) {
   EXPECT_EQ(sizes.size(), 2u) << "one record follows a KeyUpdate message";
   EXPECT_EQ(pair.at_server.size(), 300'000u);
   EXPECT_EQ(pair.to_client, "");
+}
+
+TEST_F(Tls, AFloodOfKeyUpdatesEndsTheConnection) {
+  tls_channel server{b, client_certificate::required};
+  const std::shared_ptr<SSL> client{SSL_new(a->context()), SSL_free};
+  SSL_set_bio(client.get(), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+  std::string plaintext;
+  const auto deliver = [&] {
+    std::string wire(BIO_ctrl_pending(SSL_get_wbio(client.get())), '\0'), reply;
+    BIO_read(SSL_get_wbio(client.get()), wire.data(), static_cast<int>(wire.size()));
+    server.receive(wire, plaintext, reply);
+    BIO_write(SSL_get_rbio(client.get()), reply.data(), static_cast<int>(reply.size()));
+  };
+  for (int flight = 0; flight < 2; ++flight) {
+    SSL_connect(client.get());
+    deliver();
+  }
+  for (int i = 0; i < 100; ++i) {
+    SSL_key_update(client.get(), SSL_KEY_UPDATE_NOT_REQUESTED);
+    SSL_write(client.get(), "x", 1);
+  }
+  deliver();
+  EXPECT_THAT(server.error(), HasSubstr("too many TLS key updates"));
+  EXPECT_EQ(plaintext, "xxxxxxxx") << "no record after the ninth update is processed";
+}
+
+TEST_F(Tls, CertificateNamesIgnoreCase) {
+  const auto mixed =
+      authority.issue("m", {{}, {"A.Node.TEST", "Ann.USER.test"}, valid_for_days(1)});
+  const channel_pair pair{credentials_in(mixed), b, "b.node.test"};
+  EXPECT_TRUE(pair.server.peer_has_name("a.node.test"));
+  EXPECT_EQ(pair.server.peer_user("test"), "ann");
+}
+
+TEST_F(Tls, AReloadAcceptsAnotherAuthorityOnlyAfterTheAuthorityWasTrusted) {
+  const auto store = value_or_throw(certificate_store::open(b_directory, "b.node.test"));
+  const auto install = [&](const std::string& authorities, const tls_files& files) {
+    std::ofstream{b_directory + "/ca.crt"} << authorities;
+    std::ofstream{b_directory + "/tls.crt"} << files.certificate.text;
+    std::ofstream{b_directory + "/tls.key"} << files.key.text;
+    (void)store->reload();
+    return store->reload_error();
+  };
+  const auto previous = value_or_throw(read_tls_files(b_directory));
+  const auto next = value_or_throw(read_tls_files(test_authority{}.issue_node("b")));
+  EXPECT_THAT(install(next.authorities.text, next), HasSubstr("the previous ca.crt"));
+  EXPECT_EQ(channel_pair(a, store->current(), "b.node.test").server.state(), tls_state::open);
+  const auto both = previous.authorities.text + next.authorities.text;
+  EXPECT_EQ(install(both, previous), "");
+  EXPECT_EQ(install(both, next), "");
+  EXPECT_EQ(install(next.authorities.text, next), "");
 }
 
 TEST_F(Tls, ASignedDatagramIsAcceptedOnceAndOnlyByItsReceiver) {

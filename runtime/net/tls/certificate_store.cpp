@@ -28,6 +28,14 @@ result<bool> certificate_store::load_if_changed() {
   if (*files == loaded_) return false;
   auto credentials = tls_credentials::for_node(*files, name_);
   if (!credentials) return credentials.error();
+  // The peers would reject a certificate from an authority that nobody has announced in ca.crt.
+  if (current() && files->certificate != loaded_.certificate &&
+      !tls_credentials::for_node({loaded_.authorities, files->certificate, files->key}, name_))
+    return failure{errc::invalid_input,
+                   files->certificate.path +
+                       " does not come from an authority in the previous ca.crt; rotate the "
+                       "authority in three steps, starting with both authorities in ca.crt and the "
+                       "previous certificate, or restart the node to accept these files"};
   loaded_ = std::move(*files);
   std::lock_guard lock{mutex_};
   current_ = std::move(*credentials);

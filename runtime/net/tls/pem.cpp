@@ -86,8 +86,10 @@ std::vector<std::string> alternative_names(const X509* certificate) {
     const auto* entry = sk_GENERAL_NAME_value(entries.get(), i);
     if (entry->type == GEN_DNS) {
       const auto* name = entry->d.dNSName;
-      for (auto& c : names.emplace_back(name->data, name->data + name->length))
+      for (auto& c : names.emplace_back(name->data, name->data + name->length)) {
         if (c <= ' ' || c > '~') c = '?';
+        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+      }
     } else if (entry->type == GEN_IPADD &&
                (entry->d.ip->length == 4 || entry->d.ip->length == 16)) {
       std::array<char, INET6_ADDRSTRLEN> text{};

@@ -43,11 +43,13 @@ class tls_acceptor::worker {
     std::string peer;
     time_point since = {};
     bool is_rejected = false;
+    std::size_t discarded_bytes = 0;  ///< The input since the rejection.
   };
   using queue = std::map<std::uint64_t, pending>;
 
   static constexpr std::uint64_t stop_serial = 0, listener_serial = 1;
   static constexpr std::size_t begun_max = 1024;
+  static constexpr std::size_t discarded_bytes_max = 64u << 10;
   static constexpr milliseconds client_timeout{5000}, turn_timeout{60'000};
   /// The time for which a connection is safe from being closed in favor of a new connection.
   static constexpr milliseconds silent_grace_period{100}, begun_grace_period{1000};
@@ -130,7 +132,9 @@ class tls_acceptor::worker {
     if (found == silent_.end()) return;
     const int descriptor = found->second.connection.socket.get();
     if (found->second.is_rejected) {
-      if (::recv(descriptor, buffer_.data(), buffer_.size(), 0) <= 0 ||
+      const auto received = ::recv(descriptor, buffer_.data(), buffer_.size(), 0);
+      if (received > 0) found->second.discarded_bytes += static_cast<std::size_t>(received);
+      if (received <= 0 || found->second.discarded_bytes >= discarded_bytes_max ||
           !watch(descriptor, serial, EPOLLIN))
         silent_.erase(found);
       return;
@@ -212,9 +216,11 @@ class tls_acceptor::worker {
     const auto name = connection.channel->peer_user(node_->cluster);
     if (name && node_->users && node_->users->current()->find({*name}) != nullptr)
       connection.client.user = *name;
-    else if (name && node_->users)
+    else if (node_->users && connection.channel->peer_has_certificate())
       log(peer_address_text(connection.socket.get()), "client_certificate_ignored",
-          "the certificate names the unknown user " + *name + "; run `users add`");
+          name ? "the certificate names the unknown user " + *name + "; run `users add`"
+               : "the certificate has no DNS name of the form USER" +
+                     user_certificate_name(node_->cluster, "") + "; run `certs user`");
     count("established");
     options_.on_established(std::make_shared<tls_connection>(std::move(connection)));
   }

@@ -18,6 +18,10 @@ constexpr std::size_t tls_handshake_bytes_max = 64u << 10;
 /// One AES-GCM key may protect about 2^24 records (RFC 8446, section 5.5). A link outlives that
 /// limit, and OpenSSL does not change the key by itself.
 constexpr std::uint64_t tls_records_per_key = 1u << 18;
+/// A KeyUpdate message has 27 bytes and costs a key derivation. The allowance grows with the amount
+/// of data, because a peer could otherwise hide a flood between single bytes of data.
+constexpr std::uint64_t tls_free_key_updates = 8;
+constexpr std::uint64_t tls_data_bytes_per_key_update = 1024;
 
 /// Explains the OpenSSL error `reason`. Returns null if there is no specific advice.
 const char* advice_for(int reason) {
@@ -75,6 +79,7 @@ void tls_channel::create_connection() {
   ensure(ssl != nullptr, "OpenSSL allocates a connection");
   SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
   SSL_set_app_data(ssl, this);
+  SSL_set_msg_callback(ssl, on_message);
   SSL_set_verify(
       ssl,
       SSL_VERIFY_PEER |
@@ -92,6 +97,20 @@ int tls_channel::on_certificate_checked(int is_valid, X509_STORE_CTX* context) {
             (self.server_name_.empty() ? "" : "for " + self.server_name_ + " ") +
             describe_verify_error(context));
   return 0;
+}
+
+void tls_channel::on_message(int is_sent, int, int content_type, const void* bytes,
+                             std::size_t size, SSL* ssl, void*) {
+  if (is_sent != 0 || content_type != SSL3_RT_HANDSHAKE || size == 0 ||
+      *static_cast<const unsigned char*>(bytes) != SSL3_MT_KEY_UPDATE)
+    return;
+  auto& self = *static_cast<tls_channel*>(SSL_get_app_data(ssl));
+  if (++self.received_key_updates_ <=
+      tls_free_key_updates + self.data_bytes_ / tls_data_bytes_per_key_update)
+    return;
+  self.fail("the peer sent too many TLS key updates; look for a flood");
+  // SSL_read() would otherwise process all remaining records before returning.
+  (void)BIO_reset(SSL_get_rbio(ssl));
 }
 
 tls_state tls_channel::receive(std::string_view bytes, std::string& plaintext,
@@ -123,8 +142,10 @@ void tls_channel::advance(std::string& plaintext) {
   if (state_ == tls_state::handshaking) {
     if (const int outcome = SSL_do_handshake(ssl); outcome != 1) return on_interrupted(outcome);
     state_ = tls_state::open;
-    if (const auto* certificate = SSL_get0_peer_certificate(ssl))
+    if (const auto* certificate = SSL_get0_peer_certificate(ssl)) {
+      peer_has_certificate_ = true;
       peer_names_ = alternative_names(certificate);
+    }
   }
   std::array<char, tls_record_bytes> record;
   // Each call returns one whole record, and OpenSSL does not read ahead.
@@ -132,6 +153,7 @@ void tls_channel::advance(std::string& plaintext) {
     const int size = SSL_read(ssl, record.data(), static_cast<int>(record.size()));
     if (size <= 0) return on_interrupted(size);
     plaintext.append(record.data(), static_cast<std::size_t>(size));
+    data_bytes_ += static_cast<std::size_t>(size);
   }
 }
 
@@ -157,6 +179,7 @@ void tls_channel::seal(std::string_view plaintext, std::string& outgoing) {
   while (!plaintext.empty() && (state_ == tls_state::open || state_ == tls_state::closed)) {
     const auto piece = plaintext.substr(0, tls_record_bytes);
     plaintext.remove_prefix(piece.size());
+    data_bytes_ += piece.size();
     ERR_clear_error();
     if (++sealed_records_ % tls_records_per_key == 0)
       SSL_key_update(connection_.get(), SSL_KEY_UPDATE_NOT_REQUESTED);

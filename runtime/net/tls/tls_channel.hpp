@@ -10,7 +10,8 @@
 /// certificate. A client's channel can therefore be open, and fail with the next received bytes.
 ///
 /// Bounds: a handshake may receive 64 KiB. A server allocates OpenSSL's state only when the first
-/// bytes arrive. The owner limits the duration and the number of handshakes. Not thread-safe.
+/// bytes arrive. The peer may send 8 KeyUpdate messages, and one more for each KiB of data in
+/// either direction. The owner limits the duration and the number of handshakes. Not thread-safe.
 
 #include "runtime/net/tls/tls_credentials.hpp"
 
@@ -70,10 +71,12 @@ class tls_channel {
   /// reply in cleartext.
   bool peer_sent_cleartext() const { return peer_sent_cleartext_; }
 
-  /// Returns the DNS names and IP addresses of the peer's verified certificate. The list is empty
-  /// before the handshake has succeeded, and for a client without a certificate.
+  /// Returns true if the handshake has succeeded and the peer has sent a certificate.
+  bool peer_has_certificate() const { return peer_has_certificate_; }
+  /// Returns the DNS names, in lower case, and the IP addresses of the peer's verified certificate.
+  /// The list is empty unless peer_has_certificate() is true.
   const std::vector<std::string>& peer_names() const { return peer_names_; }
-  /// Returns true if peer_names() contains exactly `name`.
+  /// Returns true if peer_names() contains `name`, which must be in lower case.
   bool peer_has_name(std::string_view name) const;
   /// Returns USER if the peer's certificate contains the name "USER.user.CLUSTER", else nullopt.
   std::optional<std::string> peer_user(std::string_view cluster) const;
@@ -89,6 +92,8 @@ class tls_channel {
   void fail(std::string reason);
   void take_output(std::string& outgoing);
   static int on_certificate_checked(int is_valid, x509_store_ctx_st* context);
+  static void on_message(int is_sent, int version, int content_type, const void* bytes,
+                         std::size_t size, ssl_st* ssl, void* argument);
 
   tls_credentials_ptr credentials_;
   client_certificate demand_ = client_certificate::required;
@@ -97,7 +102,10 @@ class tls_channel {
   tls_state state_ = tls_state::handshaking;
   std::size_t handshake_bytes_ = 0;
   std::uint64_t sealed_records_ = 0;
+  std::uint64_t data_bytes_ = 0;  ///< The plaintext of both directions.
+  std::uint64_t received_key_updates_ = 0;
   bool peer_sent_cleartext_ = false;
+  bool peer_has_certificate_ = false;
   std::string error_;
   std::vector<std::string> peer_names_;
 };

@@ -56,6 +56,9 @@ void user_directory::reload() {
 status user_directory::adopt(const result<std::string>& contents) {
   last_adopted_ = contents_or_error(contents);
   if (!contents) return contents.error();
+  // A failed copy or a full disk leaves an empty file, which would remove every user.
+  if (current() && (*contents).empty())
+    return failure{errc::invalid_config, file_ + " is empty; copy the users file again"};
   auto parsed = user_table::parse(*contents, file_, anonymous_);
   if (!parsed) return parsed.error();
   const std::lock_guard lock{mutex_};

@@ -2,6 +2,7 @@
 
 #include "runtime/config/toml_file.hpp"
 #include "runtime/service/key_set.hpp"
+#include "runtime/users/secret_mask.hpp"
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>
@@ -123,7 +124,7 @@ result<user_table> user_table::parse(std::string_view text, const std::string& f
   });
   if (parsed) return parsed;
   // The description of a syntax error quotes the input, which may be a secret pasted by mistake.
-  const auto& error = parsed.error().text;
+  const auto error = mask_secrets(parsed.error().text);
   constexpr std::string_view syntax_error = "not valid TOML";
   const auto at = error.find(syntax_error);
   return failure{errc::invalid_config, at == error.npos
@@ -135,9 +136,11 @@ result<user_table> user_table::parse(std::string_view text, const std::string& f
 std::string user_table::to_toml() const {
   std::string text = "# The `users` command rewrites this file and does not keep comments.\n";
   for (const auto& [name, entry] : users_) {
-    text += fmt::format("\n[user.{}]\nrole = \"{}\"\n", name, name_of(entry.role));
+    text += fmt::format("\n[user.{}]\n", name);
     if (!entry.prefixes.empty()) text += "prefixes = " + toml_array_of(entry.prefixes) + "\n";
     text += "secret_hashes = " + toml_array_of(entry.secret_hashes) + "\n";
+    // The required key comes last, so that a truncated file cannot yield a user without prefixes.
+    text += fmt::format("role = \"{}\"\n", name_of(entry.role));
   }
   return text;
 }

@@ -45,6 +45,23 @@ TEST(UsersFile, ReportsErrorsWithoutQuotingValues) {
     EXPECT_THAT(users_error_of(text), testing::HasSubstr(error));
 }
 
+TEST(UsersFile, HidesASecretThatIsUsedAsAKey) {
+  const auto secret = generate_secret();
+  for (const auto& text : {secret + " = 1\n", "[user." + secret + "]\nrole = \"read\"\n"})
+    EXPECT_THAT(users_error_of(text), testing::AllOf(testing::HasSubstr("[hidden]"),
+                                                     testing::Not(testing::HasSubstr(secret))));
+}
+
+TEST(UsersFile, GrantsNoMoreRightsWhenTruncated) {
+  user_table users;
+  ASSERT_TRUE(users.add({"ann", user_role::write, {"shop:"}, {hash_secret("x")}}));
+  for (auto text = users.to_toml(); !text.empty(); text.pop_back()) {
+    auto parsed = user_table::parse(text, "users.toml");
+    const auto* ann = parsed ? parsed->find({"ann"}) : nullptr;
+    EXPECT_FALSE(ann != nullptr && ann->allows(user_role::read)) << text;
+  }
+}
+
 TEST(Login, AcceptsBearerAndBasicAuthorization) {
   user_table users;
   const std::string secret(33, 'a');

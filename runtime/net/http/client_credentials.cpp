@@ -1,6 +1,7 @@
 #include "runtime/net/http/client_credentials.hpp"
 
 #include "runtime/net/http/tls_stream.hpp"
+#include "runtime/users/secret_mask.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -31,7 +32,9 @@ result<std::string> secret_from_environment() {
   if (!path.empty()) {
     const auto file = read_pem_file(path);
     if (!file)
-      return failure{errc::invalid_config, file.error().text + "; check UNDERSTUDY_SECRET_FILE"};
+      return failure{
+          errc::invalid_config,
+          mask_secrets(file.error().text) + "; set UNDERSTUDY_SECRET_FILE to the path of a file"};
     secret = (*file).text;
   }
   secret.erase(secret.find_last_not_of(" \r\n") + 1);

@@ -16,14 +16,15 @@
 #include <understudy/actor.hpp>
 
 #include "actors/client/partitioned_client.hpp"  // IWYU pragma: export
-#include "actors/client/service_client.hpp"  // IWYU pragma: export
-#include "actors/client/replica_loading.hpp"  // IWYU pragma: export
-#include "actors/node/frontend.hpp"           // IWYU pragma: export
-#include "messages/memory.hpp"                // IWYU pragma: export
-#include "runtime/caf/counted_broker.hpp"     // IWYU pragma: export
-#include "runtime/cluster/node_status.hpp"    // IWYU pragma: export
-#include "runtime/net/socket.hpp"             // IWYU pragma: export
-#include "runtime/net/tls/tls_acceptor.hpp"   // IWYU pragma: export
-#include "runtime/net/tls/tls_channel.hpp"    // IWYU pragma: export
-#include "runtime/users/user_directory.hpp"   // IWYU pragma: export
-#include "runtime/users/user_table.hpp"       // IWYU pragma: export
+#include "actors/client/replica_loading.hpp"     // IWYU pragma: export
+#include "actors/client/service_client.hpp"      // IWYU pragma: export
+#include "actors/node/frontend.hpp"              // IWYU pragma: export
+#include "messages/memory.hpp"                   // IWYU pragma: export
+#include "runtime/caf/counted_broker.hpp"        // IWYU pragma: export
+#include "runtime/cluster/node_status.hpp"       // IWYU pragma: export
+#include "runtime/net/log_limiter.hpp"           // IWYU pragma: export
+#include "runtime/net/socket.hpp"                // IWYU pragma: export
+#include "runtime/net/tls/tls_acceptor.hpp"      // IWYU pragma: export
+#include "runtime/net/tls/tls_channel.hpp"       // IWYU pragma: export
+#include "runtime/users/user_directory.hpp"      // IWYU pragma: export
+#include "runtime/users/user_table.hpp"          // IWYU pragma: export

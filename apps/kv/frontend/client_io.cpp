@@ -9,6 +9,8 @@ constexpr std::chrono::milliseconds write_retry_delay{2};
 constexpr std::chrono::milliseconds drain_linger_timeout{250};
 constexpr std::uint32_t stalled_seconds_max = 10;
 constexpr std::uint32_t login_seconds_max = 10;
+/// The TLS input that may yield no data before a login: 16 KiB, and one incomplete record.
+constexpr std::int64_t tls_overhead_bytes_max = 32 << 10;
 constexpr char clients_max_error[] = "-ERR max number of clients reached\r\n";
 constexpr char cleartext_error[] =
     "-ERR this port uses TLS; connect with TLS, for example with redis-cli --tls\r\n";
@@ -137,10 +139,14 @@ redis_client* client_io::oldest_without_login() {
 void client_io::on_data(const caf::io::new_data_msg& message) {
   auto* client = clients_.find(message.handle);
   if (client == nullptr) return;
+  const bool has_login = !server_.requires_login(client->protocol.client_session());
   const auto data =
-      client->socket.receive({message.buf.data(), message.buf.size()}, decrypted_,
-                             !server_.requires_login(client->protocol.client_session()));
+      client->socket.receive({message.buf.data(), message.buf.size()}, decrypted_, has_login);
   if (!data) return evict(*client, client->socket.tls()->error().c_str());
+  auto& overhead = client->tls_overhead_bytes;
+  overhead = has_login ? 0 : overhead + std::ssize(message.buf) - std::ssize(*data);
+  if (overhead > tls_overhead_bytes_max)
+    return evict(*client, "the client sent too much TLS input before a login");
   client->protocol.receive(*data);
   clients_.mark_ready(*client);
   backpressure_.on_input_received(*client);
@@ -214,8 +220,7 @@ void client_io::close_gracefully(redis_client& client) {
   const bool protocol_error = client.protocol.has_protocol_error();
   if (protocol_error) {
     evictions_.add();
-    node_.ports.log->write(understudy::severity::warning, "redis_protocol_error",
-                           {{"client", client.protocol.client_session().peer}});
+    log_disconnect(client, "redis_protocol_error", "the client's input is invalid or too long");
   }
   const bool may_be_sending = protocol_error || (draining_ && client.socket.active());
   if (client.detached() || !may_be_sending) return close(client);
@@ -225,11 +230,18 @@ void client_io::close_gracefully(redis_client& client) {
 
 /// Closes the connection and discards the unsent replies.
 void client_io::evict(redis_client& client, const char* reason) {
-  node_.ports.log->write(understudy::severity::warning, "redis_client_evicted",
-                         {{"client", client.protocol.client_session().peer}, {"reason", reason}});
+  log_disconnect(client, "redis_client_evicted", reason);
   evictions_.add();
   client.socket.discard_unsent();
   close(client);
+}
+
+/// Logs each reason once in ten minutes for each host, because anybody can cause a disconnect.
+void client_io::log_disconnect(redis_client& client, const char* name, const char* reason) {
+  const auto& peer = client.protocol.client_session().peer;
+  if (logged_.should_log(peer.substr(0, peer.rfind(':')) + reason, node_.ports.clock->now()))
+    node_.ports.log->write(understudy::severity::warning, name,
+                           {{"client", peer}, {"reason", reason}});
 }
 
 /// Usually destroys `client`, so the caller must not use the client afterwards.

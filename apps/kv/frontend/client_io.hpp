@@ -59,6 +59,7 @@ class client_io {
   void write_detached(redis_client& client);
   void close_gracefully(redis_client& client);
   void evict(redis_client& client, const char* reason);
+  void log_disconnect(redis_client& client, const char* name, const char* reason);
   void close(redis_client& client);
   void remove(redis_client& client);
   void quit_if_drained();
@@ -90,6 +91,7 @@ class client_io {
   bool draining_ = false;
   /// True once the node has logged that the number of clients has reached `clients_max`.
   bool limit_logged_ = false;
+  understudy::log_limiter logged_;
   understudy::metrics::gauge clients_gauge_;
   understudy::metrics::counter evictions_;
 };

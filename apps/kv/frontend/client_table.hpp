@@ -37,6 +37,8 @@ struct redis_client {
   // client_io
   bool write_retry_scheduled = false;
   std::uint32_t seconds_without_login = 0;
+  /// The received TLS bytes minus the decrypted bytes, while the client has no login.
+  std::int64_t tls_overhead_bytes = 0;
   // backpressure
   bool throttled = false;
   std::size_t accounted_input_bytes = 0;

@@ -50,12 +50,19 @@ TEST(ClientTls, TellsACleartextClientInOneLine) {
   EXPECT_THAT(cluster.output("a"), testing::Not(HasSubstr(cluster.secrets.at("admin"))));
 }
 
+/// Logs in, because the node closes a connection without a login after the first probe.
+void log_in_over_http(const secure_cluster& cluster, tls_client& client) {
+  client.send("GET /unknown HTTP/1.1\r\n" + cluster.bearer("reader") + "\r\n");
+  EXPECT_THAT(client.read_until("}"), StartsWith("HTTP/1.1 404"));
+}
+
 // h2o/h2o#1448: the failed handshake of one client closed other connections.
 TEST(ClientTls, KeepsBusyClientsWhileOtherHandshakesFail) {
   const secure_cluster cluster{{"a"}};
   std::vector<std::unique_ptr<tls_client>> busy;
   while (busy.size() < 64) busy.push_back(cluster.redis("writer"));
   tls_client http{cluster.admin_port("a"), cluster.anonymous};
+  log_in_over_http(cluster, http);
   const auto distrusting = test_authority{}.anonymous_credentials();
   for (int round = 0; round < 5; ++round) {
     for (const auto& each : busy) each->send("SET k v\r\n");
@@ -81,6 +88,7 @@ TEST(ClientTls, AnswersPipelinesOfEverySizeAroundOneRecord) {
   const secure_cluster cluster{{"a"}};
   const auto client = cluster.redis("writer");
   tls_client http{cluster.admin_port("a"), cluster.anonymous};
+  log_in_over_http(cluster, http);
   for (std::size_t size = 16384 - 100; size < 16384 + 20; ++size) {
     client->send(set_command("k", size) + "PING\r\n");
     ASSERT_EQ(client->read_until("PONG\r\n"), "+OK\r\n+PONG\r\n") << size;

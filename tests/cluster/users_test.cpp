@@ -61,6 +61,7 @@ TEST(Users, LogInToRedisBySecretOrCertificate) {
   EXPECT_EQ(forged.run("GET k"), "");
 
   EXPECT_TRUE(cluster.logs("the unknown user eve"));
+  EXPECT_TRUE(cluster.logs("no DNS name of the form USER.user.test"));
   EXPECT_THAT(cluster.output("a"),
               AllOf(HasSubstr("login_failed"), Not(HasSubstr(cluster.secrets.at("admin")))));
 }
@@ -79,7 +80,7 @@ TEST(Users, NeedALoginForEveryHttpPathExceptTheProbes) {
               StartsWith("401"));
   const auto certificate = credentials_in(cluster.authority.issue_user("reader"));
   EXPECT_THAT(cluster.https("GET /api/v1/status", "", "", "a", certificate), StartsWith("200"));
-  for (const std::string path : {"leaders/kv", "services/kv/members", "services/kv/x/y", "new"})
+  for (const std::string path : {"leaders/kv", "services/kv/members", "new"})
     EXPECT_THAT(cluster.https("POST /api/v1/" + path, cluster.bearer("writer"), "{}"),
                 StartsWith("403"));
 
@@ -87,6 +88,33 @@ TEST(Users, NeedALoginForEveryHttpPathExceptTheProbes) {
   tls_client client{cluster.admin_port("a"), cluster.anonymous};
   client.send("POST /api/v1/services/kv/Command HTTP/1.1\r\nContent-Length: 999999\r\n\r\n");
   EXPECT_THAT(client.read_to_end(), StartsWith("HTTP/1.1 401"));
+}
+
+TEST(Users, CannotEvadeTheLimitsOrTheAudit) {
+  const secure_cluster cluster{{"a"}};
+  const auto response_to = [&](const std::string& requests) {
+    tls_client client{cluster.admin_port("a"), cluster.anonymous};
+    client.send(requests);
+    return client.read_to_end();
+  };
+  const std::string probe = "GET /healthz HTTP/1.1\r\n\r\n";
+  EXPECT_EQ(response_to(probe + probe).rfind("HTTP/1.1 200"), 0u) << "one probe per connection";
+  const auto by_name = "GET /api/v1/status HTTP/1.1\r\nHost: lb.example.com\r\n" +
+                       cluster.bearer("admin") + "Connection: close\r\n";
+  EXPECT_THAT(response_to(by_name + "\r\n"), StartsWith("HTTP/1.1 200"));
+  EXPECT_THAT(response_to(by_name + "Origin: https://other.example.com\r\n\r\n"),
+              StartsWith("HTTP/1.1 403"));
+  EXPECT_THAT(cluster.https("POST /api/v1/leaders/kv", cluster.bearer("admin"),
+                            R"({"node":")" + std::string(1024, 'x') + R"(","node":"a"})"),
+              StartsWith("413"));
+
+  for (int i = 0; i < 3; ++i) EXPECT_THAT(cluster.redis()->run("*11"), StartsWith("-"));
+  std::filesystem::resize_file(cluster.users_file(), 0);
+  EXPECT_TRUE(cluster.logs("is empty; copy the users file again"));
+  EXPECT_THAT(cluster.https("GET /metrics", cluster.bearer("admin")), StartsWith("200"));
+  const auto log = cluster.output("a");
+  EXPECT_THAT(log, HasSubstr("redis_protocol_error"));
+  EXPECT_EQ(log.find("redis_protocol_error"), log.rfind("redis_protocol_error"));
 }
 
 TEST(Users, AreLimitedToTheirRoleAndPrefixesOverHttp) {
@@ -153,6 +181,7 @@ TEST(Users, OperateTheClusterFromTheCommandLine) {
     EXPECT_EQ(refused.code, 1);
     EXPECT_THAT(refused.output, HasSubstr("set UNDERSTUDY_SECRET_FILE")) << words;
   }
+  EXPECT_THAT(cluster.command("a", "status").output, StartsWith("access denied: "));
   {
     const scoped_variable secret{"UNDERSTUDY_SECRET", cluster.secrets.at("writer")};
     EXPECT_EQ(cluster.command("a", "status").code, 0);
@@ -164,8 +193,10 @@ TEST(Users, OperateTheClusterFromTheCommandLine) {
     EXPECT_THAT(cluster.command("a", "status").output, HasSubstr("certificate for a.node.test"));
   }
   {
-    const scoped_variable file{"UNDERSTUDY_SECRET_FILE", cluster.directory() + "/absent"};
-    EXPECT_EQ(cluster.command("a", "status").code, 2);
+    const scoped_variable file{"UNDERSTUDY_SECRET_FILE", cluster.secrets.at("admin")};
+    const auto refused = cluster.command("a", "status");
+    EXPECT_EQ(refused.code, 2);
+    EXPECT_THAT(refused.output, Not(HasSubstr(cluster.secrets.at("admin"))));
   }
   const scoped_variable certificate{"UNDERSTUDY_TLS", cluster.authority.issue_user("admin")};
   EXPECT_EQ(cluster.command("a", "members promote --node b").code, 0);

@@ -41,12 +41,14 @@ std::optional<http_response> http_access::check_by_default(const http_request& r
     return refuse("the role read for all keys");
   }
   if (!allows(user_role::operate)) return refuse("the role operate");
-  constexpr std::size_t shown_bytes_max = 200;
-  auto action = request.method + " " + encode_target(request).substr(0, shown_bytes_max);
-  // The limit applies after removing the white space, so that padding cannot hide the action.
+  auto action = request.method + " " + encode_target(request);
   auto body = request.body;
   std::erase_if(body, [](char c) { return c == ' ' || (c >= '\t' && c <= '\r'); });
-  if (!body.empty()) action += " " + escape_key(body.substr(0, shown_bytes_max));
+  // The event shows the whole request, because padding could hide the action in an omitted part.
+  constexpr std::size_t audited_bytes_max = 1024;
+  if (action.size() + body.size() > audited_bytes_max)
+    return error_response(413, "an operator's request exceeds 1 KiB; shorten the URL or the body");
+  if (!body.empty()) action += " " + escape_key(body);
   node_->ports.log->write(severity::event, audit_event(client_, peer_, action));
   return std::nullopt;
 }

@@ -31,6 +31,15 @@ status query_node_status(const cluster_config& config, const node_config& node,
   auto response = call_node(config, node, {"GET", "/api/v1/status", "", {{"partitions", "true"}}},
                             node_query_timeout);
   if (!response) return response.error();
+  if (response->status == 401)
+    return failure{errc::unreachable,
+                   std::string{access_denied_prefix} +
+                       "the login is missing or wrong; set UNDERSTUDY_SECRET_FILE to a file with a "
+                       "user's secret"};
+  if (response->status == 403 && response->body.find("\"notPermitted\"") != std::string::npos)
+    return failure{errc::unreachable, std::string{access_denied_prefix} +
+                                          "the status needs the role read for all keys; check the "
+                                          "user's rights with `users list`"};
   if (response->status != 200)
     return failure{errc::unreachable, "the node responded with " + response->body};
   if (auto read = from_json(response->body, out.initStatus(), unknown_fields::skip); !read)

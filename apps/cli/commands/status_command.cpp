@@ -84,10 +84,15 @@ void add_summary_row(table& rows, cluster_status::Reader cluster, cluster_status
        std::to_string(lag)});
 }
 
+bool has_denied_access(cluster_status::Node::Reader node) {
+  return node.getError().startsWith(access_denied_prefix);
+}
+
 void add_rows(table& rows, const cluster_config& config, cluster_status::Reader cluster,
               cluster_status::Node::Reader node, bool partitions) {
   if (!node.getReachable()) {
-    rows.push_back({node.getNode(), "unreachable", node.getError()});
+    rows.push_back(
+        {node.getNode(), has_denied_access(node) ? "up" : "unreachable", node.getError()});
     return;
   }
   if (node.getStatus().getServices().size() == 0) rows.push_back({node.getNode(), "up", ""});
@@ -271,12 +276,18 @@ int show_status(const cluster_config& config, const status_options& options) {
   capnp::MallocMessageBuilder arena;
   auto cluster = arena.initRoot<cluster_status>();
   collect_cluster_status(config, cluster);
+  bool any_reached = false;
+  std::string refusal;
+  for (auto node : cluster.asReader().getNodes()) {
+    any_reached = any_reached || node.getReachable();
+    if (has_denied_access(node)) refusal = node.getError().cStr();
+  }
   if (options.json)
     fmt::print("{}\n", to_json(cluster.asReader()));
+  else if (!any_reached && !refusal.empty())
+    fmt::print(stderr, "{}\n", refusal);
   else
     print_table(config, cluster.asReader(), options.partitions);
-  bool any_reached = false;
-  for (auto node : cluster.asReader().getNodes()) any_reached = any_reached || node.getReachable();
   if (!any_reached) return exit_failed;
   const auto has_leader = [&](const std::string& name, std::uint32_t partition = 0) {
     return leader_of(cluster.asReader(), name, partition).has_value();

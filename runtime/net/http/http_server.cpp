@@ -34,6 +34,7 @@ struct http_settings {
   node_ptr node;  ///< May be null.
 
   const user_directory* users() const { return node ? node->users.get() : nullptr; }
+  bool uses_tls() const { return node && node->certificates; }
 };
 
 kj::Duration to_kj_duration(std::chrono::milliseconds time) {
@@ -169,8 +170,9 @@ class http_channel final : public kj::AsyncIoStream {
 class http_connection_table {
  public:
   /// The phases of a connection. At a limit, `reading` connections are closed before `responding`
-  /// connections. An idle connection counts as `reading`, or as `unauthenticated` if the client
-  /// must still log in. `streaming` connections have a limit of their own.
+  /// connections. An idle connection counts as `reading`. A connection counts as `unauthenticated`
+  /// until the client logs in, also during a probe. `streaming` connections have a limit of their
+  /// own.
   enum phase { unauthenticated, reading, responding, waiting, streaming, closed };
   struct entry {
     kj::Own<kj::PromiseFulfiller<void>> closer;  ///< Closes the connection when fulfilled.
@@ -374,6 +376,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
       if (auto refusal = authenticate(*users, request_)) return channel_.fail(std::move(refusal));
       reading_ = table_.reading;
     }
+    if (!has_logged_in()) channel_.end_after_request();
     request_.headers.erase("Authorization");
     if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
     exchange_ = std::make_shared<http_exchange>();
@@ -386,6 +389,14 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
       std::string{}.swap(outgoing_);
       table_.update(entry_, reading_, 0);
     }));
+  }
+
+  /// Returns false if the node has users and the client has sent only a probe so far.
+  bool has_logged_in() const { return reading_ != table_.unauthenticated; }
+
+  /// Records the phase of a request. A probe must not gain the protection of a login.
+  void enter(http_connection_table::phase state, std::size_t bytes) {
+    table_.update(entry_, has_logged_in() ? state : reading_, bytes);
   }
 
   /// Returns true if the client waits for "100 Continue" before sending the body.
@@ -414,13 +425,14 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   void call_handler() {
     auto request = std::move(request_);
     const http_reply reply{settings_.mailbox, exchange_};
-    if (const auto reason = check_origin(request.headers, settings_.names);
-        !reason.empty() && !is_probe(request.path))
-      return reply.send(http_error(403, reason));
+    auto reason = check_origin(request.headers);
+    if (reason.empty() && !settings_.uses_tls())
+      reason = check_host(request.headers, settings_.names);
+    if (!reason.empty() && !is_probe(request.path)) return reply.send(http_error(403, reason));
     if (!table_.admits(request))
       return reply.send({503, R"({"outcome":"rejected","reason":"overloaded",)"
                               R"("text":"too many requests are pending at this node"})"});
-    table_.update(entry_, table_.waiting, request.body.size());
+    enter(table_.waiting, request.body.size());
     reply.run([&] { settings_.on_request(std::move(request), reply); });
   }
 
@@ -450,7 +462,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     const bool is_complete = exchange_->state == phase::responded;
     auto response = std::move(exchange_->response);
     lock.unlock();
-    table_.update(entry_, table_.responding, response.body.size());
+    enter(table_.responding, response.body.size());
     return is_complete ? send_response(std::move(response), out) : send_stream(response, out);
   }
 
@@ -530,7 +542,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
 class http_loop final : private kj::TaskSet::ErrorHandler {
  public:
   http_loop(const http_settings& settings, owned_socket listener) : settings_(settings) {
-    if (settings.node && settings.node->certificates)
+    if (settings.uses_tls())
       accept_tls(std::move(listener));
     else
       listener_ = io_.lowLevelProvider->wrapListenSocketFd(

@@ -25,7 +25,8 @@
 /// with status 403 in two cases. In the first, the Origin header differs from the Host header. In
 /// the second, the Host header is not one of this server's names (DNS rebinding). IP addresses and
 /// names without a dot always count as this server's names. /healthz, /readyz and /metrics are
-/// served under any name, because load balancers and monitors use their own names.
+/// served under any name, because load balancers and monitors use their own names. With TLS, the
+/// second case does not apply, because the client checks the name against the certificate.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>

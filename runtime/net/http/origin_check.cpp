@@ -23,26 +23,32 @@ bool is_ip_address(const std::string& host) {
          ::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;  // "::ffff:10.0.0.1" has dots
 }
 
+std::string host_header_of(const http_headers& headers) {
+  const auto at = headers.find("Host");
+  return at == headers.end() ? "" : at->second;
+}
+
 }  // namespace
 
-std::string check_origin(const http_headers& headers, const std::vector<std::string>& names) {
-  const auto at = headers.find("Host");
-  const std::string asked = at == headers.end() ? "" : at->second;
+std::string check_origin(const http_headers& headers) {
   if (const auto origin = headers.find("Origin"); origin != headers.end()) {
     const auto scheme = origin->second.find("://");
     if (scheme == std::string::npos ||
-        !equals_ignoring_case(origin->second.substr(scheme + 3), asked))
+        !equals_ignoring_case(origin->second.substr(scheme + 3), host_header_of(headers)))
       return "cross-origin requests are rejected";
   }
-  const auto host = host_without_port(asked);
+  return {};
+}
+
+std::string check_host(const http_headers& headers, const std::vector<std::string>& names) {
+  const auto host = host_without_port(host_header_of(headers));
   // Names without a dot, as localhost, are not in the public DNS. Without a Host it is no browser.
   if (host.find('.') == host.npos || is_ip_address(host) ||
       std::ranges::any_of(
           names, [&](const std::string& name) { return equals_ignoring_case(name, host); }))
     return {};
   return "the Host header does not name this node: use the node's IP address or the host name in "
-         "the "
-         "configuration file";
+         "the configuration file";
 }
 
 }  // namespace understudy

@@ -10,9 +10,14 @@
 namespace understudy {
 
 /// Returns the reason for rejecting a request with `headers`, or an empty string to accept the
-/// request. A browser sends the requesting page's site in Origin, and the name that it used for
-/// this server in Host. An attacker can point their own name at this server (DNS rebinding). Host
-/// must therefore be an IP address, a name without a dot, or one of `names`.
-std::string check_origin(const http_headers& headers, const std::vector<std::string>& names);
+/// request. A browser sends the requesting page's site in Origin, and the name that the browser
+/// used for this server in Host. The two headers must agree.
+std::string check_origin(const http_headers& headers);
+
+/// Returns the reason for rejecting a cleartext request, or an empty string to accept the request.
+/// An attacker can point their own name at this server (DNS rebinding). Host must therefore be an
+/// IP address, a name without a dot, or one of `names`. TLS needs no such check, because a browser
+/// compares the name with the server's certificate.
+std::string check_host(const http_headers& headers, const std::vector<std::string>& names);
 
 }  // namespace understudy

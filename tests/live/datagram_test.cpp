@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include <stdexcept>
+
 namespace understudy {
 namespace {
 
@@ -21,7 +23,9 @@ struct Datagrams : testing::Test {
     std::shared_ptr<event_recorder> log = std::make_shared<event_recorder>();
     std::shared_ptr<datagram_network> network;
     std::unique_ptr<live_node> live;
-    ~running() { network->stop(); }
+    ~running() {
+      if (network) network->stop();
+    }
     const node_ptr& node() const { return live->node(); }
   };
 
@@ -31,8 +35,10 @@ struct Datagrams : testing::Test {
     config.name = name_of_cluster;
     const auto& own = config.nodes[which];
     const auto& other = config.nodes[1 - which];
-    created->network =
-        *datagram_network::open({{own.address, {{node_id_of(other.name), other.address}}}});
+    auto opened =
+        datagram_network::open({{own.address, {{node_id_of(other.name), other.address}}}});
+    if (!opened) throw std::runtime_error{opened.error().text};
+    created->network = *opened;
     live_node_options options;
     options.network = created->network;
     options.log = std::make_shared<test::recording_log_sink>(created->log);

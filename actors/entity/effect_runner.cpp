@@ -40,7 +40,7 @@ struct effect_runner::attempt {
     const stored_record<capnp::AnyPointer> body{pending->getBody()};
     capnp::MallocMessageBuilder reply{64};
     detail::invocation call{pending->getEffectId().cStr(), 0, *body, reply};
-    const work_scope scope{host.crashes(), work};
+    const work_scope scope{host.crashes(), work, handler->label};
     handler->run(call);
     if (size_in_bytes(reply) > host.message_bytes_max())
       throw rejected{"the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes"};

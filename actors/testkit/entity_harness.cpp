@@ -45,12 +45,18 @@ std::shared_ptr<call_state> entity_harness::call(std::uint64_t type,
 
 void entity_harness::advance(std::chrono::milliseconds length) {
   const auto end_ms = now_ms_ + length.count();
-  while (!timers_.empty()) {
+  const auto firings_per_instant_max = 100'000 + timers_.size();
+  for (std::size_t firings = 0; !timers_.empty(); ++firings) {
     const auto next = std::ranges::min_element(timers_, {}, [](const auto& each) {
       return std::pair{each.second.message->due_ms, each.second.order};
     });
     if (next->second.message->due_ms > end_ms) break;
     const auto timer = timers_.extract(next).mapped().message;
+    if (timer->due_ms > now_ms_) firings = 0;
+    if (firings > firings_per_instant_max)
+      throw std::runtime_error{std::string{"the timer "} +
+                               timer->type.getShortDisplayName().cStr() +
+                               " keeps setting itself without a delay"};
     now_ms_ = std::max(now_ms_, timer->due_ms);
     try {
       run(*entity_.find(timer->type.getProto().getId()), body_of(*timer));
@@ -75,8 +81,9 @@ std::string entity_harness::run(const handler_info& handler, capnp::AnyPointer::
   if (state_) call.state.load(*state_);
   handler.run(call);
   for (const auto& each : call.outgoing) check(each);
-  if (auto edited = call.state.edited_bytes(); edited || call.state.was_erased())
-    state_ = std::move(edited);
+  auto edited = call.state.edited_bytes();
+  check_result_size(handler, call, edited ? edited->size() : 0);
+  if (edited || call.state.was_erased()) state_ = std::move(edited);
   for (auto& each : call.outgoing) dispatch(std::make_shared<outgoing_message>(std::move(each)));
   return to_bytes(reply);
 }

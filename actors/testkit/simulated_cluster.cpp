@@ -270,21 +270,23 @@ std::uint64_t simulated_cluster::dead_letter_count() const {
   return highest;
 }
 
-/// Describes the first outbox of a member that is not empty, or returns an empty string.
+/// Describes an outbox of a member that is not empty, or returns an empty string. Only the node
+/// that delivers the messages knows why they wait.
 std::string simulated_cluster::describe_pending_messages() const {
+  std::string description;
   for (const auto& name : members()) {
     const auto& context = sim_.node(name).context();
     if (!context || !context->entity_host) continue;
     for (const auto& each : context->entity_host->services()) {
       const auto total = each.index.status();
       if (total.is_rebuilding) return name + " is still indexing the records of " + each.name();
-      if (total.messages > 0)
-        return "the outbox of " + each.name() + " on " + name + " holds " +
-               std::to_string(total.messages) + " messages" +
-               (total.blocked.empty() ? "" : ": " + total.blocked);
+      if (total.messages == 0) continue;
+      description = "the outbox of " + each.name() + " on " + name + " holds " +
+                    std::to_string(total.messages) + " messages";
+      if (!total.blocked.empty()) return description + ": " + total.blocked;
     }
   }
-  return {};
+  return description;
 }
 
 bool simulated_cluster::advance_until(const std::function<bool()>& done, duration limit) {

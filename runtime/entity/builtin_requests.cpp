@@ -261,7 +261,7 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
     tasks[index].run = [host, &owner, index](record_view& view) {
       const auto work = entity_host::task_work(owner, index, view.partition().index);
       if (host->crashes().verdict(work) != crash_verdict::run) return false;
-      const work_scope scope{host->crashes(), work};
+      const work_scope scope{host->crashes(), work, owner.definition.periodic_tasks()[index].label};
       return owner.definition.periodic_tasks()[index].run(view);
     };
   if (!owner.has_entities()) return bound;

@@ -14,8 +14,6 @@ namespace {
 
 /// The size to which the text of a rejection is cut in an answer or a dead letter.
 constexpr std::size_t rejection_bytes_max = 1024;
-/// An upper bound for the bytes that the hidden records add to the body of one message.
-constexpr std::size_t message_overhead_bytes = 512;
 
 void set_address(message::EntityAddress::Builder address, const std::string& service,
                  const std::string& name, std::string_view key) {
@@ -28,13 +26,6 @@ std::string timer_name(const std::string& entity, std::string_view key,
                        const detail::outgoing_message& timer) {
   return fmt::format("{}/{:x}/{}/{}{}", entity, timer.type.getProto().getId(), timer.key.size(),
                      timer.key, key);
-}
-
-void check_size(std::string_view subject, std::string_view name, std::size_t bytes,
-                std::size_t bytes_max) {
-  if (bytes > bytes_max)
-    throw rejected{
-        fmt::format("{} {} has {} bytes; the maximum is {}", subject, name, bytes, bytes_max)};
 }
 
 std::string shortened(std::string_view reason) {
@@ -89,6 +80,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
         fmt::format("{} has no handler for the request type @0x{:x} in this version of the program",
                     entity->name, request.getType())};
   if (handler->is_read_only) records_.read_only();
+  const work_scope scope{host_.crashes(), 0, handler->label};
   detail::invocation run{key, records_.now_ms(), request.getBody(), reply};
   run_handler({entity, handler}, run, /*is_client_request=*/true);
 }
@@ -120,7 +112,7 @@ std::string dispatcher::reason_to_wait(work_id work, message::StoredMessage::Rea
 void dispatcher::handle(work_id work, message::StoredMessage::Reader pending) {
   if (host_.crashes().verdict(work) == crash_verdict::park) return park(work, pending);
   try {
-    const work_scope scope{host_.crashes(), work};
+    const work_scope scope{host_.crashes(), work, find_target(pending).handler->label};
     run_message(pending);
   } catch (...) {
     fail(work, pending, rejection_from_exception().text);
@@ -130,6 +122,7 @@ void dispatcher::handle(work_id work, message::StoredMessage::Reader pending) {
 void dispatcher::replay(message::StoredMessage::Reader letter) {
   if (!letter.hasEffectId()) {
     if (auto reason = reason_to_wait(0, letter); !reason.empty()) throw rejected{reason};
+    const work_scope scope{host_.crashes(), 0, find_target(letter).handler->label};
     return run_message(letter);
   }
   const auto effect = letter.getReceiver();
@@ -179,20 +172,18 @@ void dispatcher::run_handler(const target& to, detail::invocation& run, bool is_
   to.handler->run(run);
 
   auto state = run.state.edited_bytes();
-  std::size_t bytes = state ? state->size() : 0;
+  detail::check_result_size(*to.handler, run, state ? state->size() : 0,
+                            {host_.message_bytes_max(), host_.handler_bytes_max()});
   std::vector<prepared_message> prepared;
   for (const auto& outgoing : run.outgoing) {
     prepared.push_back(prepare(*to.entity, outgoing));
-    bytes += prepared.back().body.size() + 2 * (outgoing.key.size() + run.key.size()) +
-             message_overhead_bytes;
     // Messages and answers are never rejected for a backlog. Otherwise two full partitions that
     // send to each other would deadlock.
     if (is_client_request) check_backlog(prepared.back());
   }
-  check_size("the result of", to.handler->label, bytes, host_.handler_bytes_max());
-  if (!is_client_request && !to.handler->is_answer)
-    check_size("the reply to", to.handler->label, size_in_bytes(run.reply),
-               host_.message_bytes_max());
+  if (!is_client_request && size_in_bytes(run.reply) > host_.message_bytes_max())
+    throw rejected{fmt::format("the reply to {} exceeds {} bytes", to.handler->label,
+                               host_.message_bytes_max())};
 
   state_bytes_ += stored_key.size() + (state ? state->size() : 0);
   if (state && run.state.was_erased())
@@ -206,7 +197,6 @@ void dispatcher::run_handler(const target& to, detail::invocation& run, bool is_
 
 dispatcher::prepared_message dispatcher::prepare(const detail::receiver_info& sender,
                                                  const detail::outgoing_message& outgoing) const {
-  const std::string_view name = outgoing.type.getShortDisplayName().cStr();
   prepared_message prepared{outgoing, {&sender, &owner_}};
   if (prepared.is_timer()) {
     detail::check_timer(sender, outgoing);
@@ -219,7 +209,6 @@ dispatcher::prepared_message dispatcher::prepare(const detail::receiver_info& se
     }
   }
   if (outgoing.body) prepared.body = to_bytes(*outgoing.body);
-  check_size("the message", name, prepared.body.size(), host_.message_bytes_max());
   return prepared;
 }
 
@@ -304,10 +293,14 @@ void dispatcher::send_answer(message::StoredMessage::Reader pending,
 void dispatcher::add_dead_letter(work_id work, message::StoredMessage::Reader pending,
                                  std::string_view reason) {
   const auto text = shortened(reason);
-  const auto id = outbox_.add_dead_letter(work, pending, text);
-  events_.push_back(fmt::format("a message from {} to {} became the dead letter {} of {}: {}",
-                                describe(pending.getSender()), describe(pending.getReceiver()), id,
-                                owner_.name(), text));
+  // A replayed effect that fails again gets the same dead letter id.
+  const auto id = outbox_.add_dead_letter(
+      pending.hasEffectId() ? key_hash(pending.getEffectId().cStr()) : work, pending, text);
+  const auto subject = pending.getNumber() == 0
+                           ? "a timer of "
+                           : "a message from " + describe(pending.getSender()) + " to ";
+  events_.push_back(fmt::format("{}{} became the dead letter {} of {}: {}", subject,
+                                describe(pending.getReceiver()), id, owner_.name(), text));
 }
 
 }  // namespace understudy::entities

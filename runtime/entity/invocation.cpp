@@ -2,6 +2,10 @@
 
 #include <understudy/service.hpp>
 
+#include <kj/encoding.h>
+
+#include <algorithm>
+
 namespace understudy::detail {
 
 void check_entity_key(std::string_view key) {
@@ -9,6 +13,36 @@ void check_entity_key(std::string_view key) {
   if (key.size() > entity_key_bytes_max)
     throw rejected{"the key of an entity has " + std::to_string(key.size()) +
                    " bytes; the maximum is " + std::to_string(entity_key_bytes_max)};
+  // Handlers copy keys into Text fields, which end at a zero byte and must hold UTF-8.
+  const bool is_ascii = std::ranges::all_of(key, [](char c) { return (c & 0x80) == 0; });
+  if (key.find('\0') != std::string_view::npos ||
+      (!is_ascii && kj::encodeUtf32({key.data(), key.size()}).hadErrors))
+    throw rejected{"the key of an entity must be UTF-8 text without a zero byte, but is " +
+                   quote_key(key)};
+}
+
+void check_result_size(const handler_info& handler, invocation& run, std::size_t state_bytes,
+                       const result_limits& limits) {
+  // An upper bound for the bytes that the hidden records add to the body of one message.
+  constexpr std::size_t overhead_bytes = 512;
+  const auto check = [](const auto& describe, std::size_t bytes, std::size_t bytes_max) {
+    if (bytes > bytes_max)
+      throw rejected{describe() + std::to_string(bytes) + " bytes; the maximum is " +
+                     std::to_string(bytes_max)};
+  };
+  auto total = state_bytes;
+  for (const auto& each : run.outgoing) {
+    const auto bytes = each.body ? size_in_bytes(*each.body) : 0;
+    check(
+        [&] {
+          return std::string{"the message "} + each.type.getShortDisplayName().cStr() + " has ";
+        },
+        bytes, limits.message_bytes);
+    total += bytes + 2 * (each.key.size() + run.key.size()) + overhead_bytes;
+  }
+  check(
+      [&] { return "after " + handler.name() + ", the entity's state and its new messages have "; },
+      total, limits.total_bytes);
 }
 
 void check_timer(const receiver_info& entity, const outgoing_message& timer) {

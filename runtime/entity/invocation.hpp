@@ -23,7 +23,8 @@ namespace understudy::detail {
 /// The maximum size of an entity's key, and of a timer's name, in bytes.
 constexpr std::size_t entity_key_bytes_max = 1024;
 
-/// Throws `rejected` if `key` is empty or longer than `entity_key_bytes_max`.
+/// Throws `rejected` if `key` is empty, is longer than `entity_key_bytes_max`, or is not valid
+/// text.
 void check_entity_key(std::string_view key);
 
 /// A call of send(), timer() or cancel().
@@ -93,5 +94,15 @@ struct invocation {
   /// Adds a message or a timer with an empty body, and returns the root of the body.
   capnp::AnyPointer::Builder add_outgoing(outgoing_message message);
 };
+
+/// The size limits of one handler. The defaults follow from the default of `link.max_frame`.
+struct result_limits {
+  std::size_t message_bytes = 1u << 20;
+  std::size_t total_bytes = 16u << 20;  ///< For the new state and all messages together.
+};
+
+/// Throws `rejected` if the result of `run`, whose new state has `state_bytes`, exceeds `limits`.
+void check_result_size(const handler_info& handler, invocation& run, std::size_t state_bytes,
+                       const result_limits& limits = {});
 
 }  // namespace understudy::detail

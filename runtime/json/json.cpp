@@ -161,6 +161,17 @@ void write_json(const JsonCodec& json, JsonValue::Reader value, std::string& out
   }
 }
 
+/// Replaces each invalid UTF-8 sequence by U+FFFD, because one such sequence would make a client
+/// reject the whole document.
+std::string repair_utf8(std::string json) {
+  if (std::ranges::all_of(json, [](char c) { return (c & 0x80) == 0; })) return json;
+  auto code_points = kj::encodeUtf32({json.data(), json.size()});
+  if (!code_points.hadErrors) return json;
+  for (auto& each : code_points)
+    if ((each >= 0xd800 && each <= 0xdfff) || each > 0x10ffff) each = 0xfffd;
+  return kj::decodeUtf32(code_points).cStr();
+}
+
 std::optional<unsigned> parse_hex4(std::string_view text) {
   unsigned value = 0;
   if (text.size() < 4) return std::nullopt;
@@ -241,13 +252,13 @@ std::string to_json(capnp::DynamicStruct::Reader value) {
   json.encode(capnp::DynamicValue::Reader{value}, value.getSchema(), root);
   std::string out;
   write_json(json, root, out);
-  return out;
+  return repair_utf8(std::move(out));
 }
 
 std::string to_json(std::string_view text) {
   JsonCodec json;
   auto quoted = json.encode(capnp::Text::Reader{kj::heapString(text.data(), text.size())});
-  return {quoted.begin(), quoted.size()};
+  return repair_utf8({quoted.begin(), quoted.size()});
 }
 
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unknown_fields unknown) {

@@ -29,12 +29,16 @@ std::array<struct sigaction, fatal_signals.size()> previous_actions;
 /// True once the process is exiting. The threads of effects may then fault on destroyed objects.
 std::atomic<bool> is_exiting{false};
 thread_local const char* current_crash_file = nullptr;
+thread_local const char* current_label = "";
 thread_local work_id current_work = 0;
 
 /// Appends the current thread's work to the file. Uses only async-signal-safe functions.
 void record_crash() {
   const char* path = std::exchange(current_crash_file, nullptr);
   if (path == nullptr || is_exiting) return;
+  for (const char* text : {"the process is crashing in the handler: ", current_label, "\n"})
+    if (::write(STDERR_FILENO, text, std::strlen(text)) < 0) break;
+  if (current_work == 0) return;
   const int descriptor = ::open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   if (descriptor < 0) return;
   const crash_entry entry{.work = current_work};
@@ -144,8 +148,9 @@ std::string crash_ledger::encode(const std::vector<work_id>& crashes) {
   return bytes;
 }
 
-work_scope::work_scope(const crash_ledger& ledger, work_id work) {
+work_scope::work_scope(const crash_ledger& ledger, work_id work, const char* label) {
   current_work = work;
+  current_label = label;
   if (ledger.real_path_.empty()) return;
   [[maybe_unused]] static const bool is_installed = install_crash_handlers();
   thread_local const signal_stack stack;

@@ -76,8 +76,10 @@ class crash_ledger {
 /// A scope guard that attributes a crash of the current thread to one piece of work.
 class work_scope {
  public:
-  /// `ledger` must outlive the scope.
-  work_scope(const crash_ledger& ledger, work_id work);
+  /// A crash prints `label`, the name of the handler, to the standard error stream. With `work` 0,
+  /// as for a client's request, the crash is not counted. `ledger` and `label` must outlive the
+  /// scope.
+  work_scope(const crash_ledger& ledger, work_id work, const char* label);
   ~work_scope();
   work_scope(const work_scope&) = delete;
   work_scope& operator=(const work_scope&) = delete;

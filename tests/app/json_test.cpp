@@ -41,6 +41,10 @@ TEST(Json, WritesSixtyFourBitIntegersAsExactNumbers) {
   EXPECT_NE(text.find("\"inner\":{\"other_name\":7}"), std::string::npos) << text;
 }
 
+TEST(Json, ReplacesInvalidUtf8) {
+  EXPECT_EQ(to_json(std::string_view{"a\xff \xc3\xab"}), "\"a\xef\xbf\xbd \xc3\xab\"");
+}
+
 TEST(Json, ReadsIntegersFromNumbersAndStrings) {
   parsed p{R"({"signed":-5,"unsigned":"18446744073709551615","list":[3,"9007199254740993"]})"};
   ASSERT_TRUE(p.outcome) << p.error();

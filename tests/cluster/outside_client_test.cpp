@@ -179,18 +179,9 @@ TEST(OutsideClient, CallsReadsAndRejects) {
       HasSubstr("the limit is"));
   EXPECT_TRUE(outside.call<tally::Reset>(ref<tally::safe>{"x"}).wait().done());
 
-  for (const std::string& key : std::vector<std::string>{"a/b",
-                                                         "/",
-                                                         ".",
-                                                         "..",
-                                                         "-",
-                                                         "a b+c",
-                                                         "%2F",
-                                                         "?x=#&",
-                                                         "a\r\nb",
-                                                         "\xff\xfe",
-                                                         {"a\0b", 3},
-                                                         "a/+ &=%"}) {
+  for (const std::string& key :
+       std::vector<std::string>{"a/b", "/", ".", "..", "-", "a b+c", "%2F", "?x=#&", "a\r\nb",
+                                "Zo\xc3\xab", "a/+ &=%"}) {
     const auto result = outside.call<tally::Echo>(ref<tally::counter>{key}).wait();
     ASSERT_TRUE(result.done()) << key << ": " << result.error_message();
     const auto bytes = result.reply().getBytes().asChars();

@@ -253,6 +253,24 @@ TEST(Alone, UndoesARejectedCallAndReportsDeadLetters) {
   EXPECT_THROW(it.advance(0s), std::runtime_error);
 }
 
+struct extremist : us::entity<Source> {
+  using requests = us::list<Arm, Add, Count>;
+  void on(Arm::Reader) { timer<Count>(std::chrono::hours::max()); }
+  void on(Add::Reader add) { edit().initLastError(static_cast<unsigned>(add.getAmount())); }
+  void on(Count::Reader) { timer<Count>(0s); }
+};
+
+TEST(Alone, AppliesTheLimitsOfACluster) {
+  us::alone<extremist> it{"k"};
+  it.call<Arm>();
+  it.advance(24h * 365'000);
+  EXPECT_EQ(it.timer_count(), 1u);
+  EXPECT_THAT(it.call<Add>([](auto add) { add.setAmount(17u << 20); }).error_message(),
+              HasSubstr("the maximum is 16777216"));
+  it.call<Count>();
+  EXPECT_THROW(it.advance(1s), std::runtime_error);
+}
+
 TEST(Alone, RunsAPlainActorWithProbesInVirtualTime) {
   std::vector<std::string> log;
   us::alone<greeter> it{"a", &log};

@@ -33,6 +33,7 @@ struct Emit {              # Sends an Item, which has an answer, or a Note, whic
   count @3 :UInt32 = 1;
   failAfterSending @4 :Bool;
   toArchive @5 :Bool;      # Selects the sink type of the second service.
+  asPostcard @6 :Bool;     # Sends a Note to the effect, which rejects it.
 }
 struct Item { number @0 :UInt64; behavior @1 :Behavior; }
 struct Note { number @0 :UInt64; behavior @1 :Behavior; }

@@ -53,7 +53,8 @@ struct sink : us::entity<Sink> {
 struct archive : sink {};
 
 struct mailer : us::effect {
-  using messages = us::list<Mail>;
+  using messages = us::list<Mail, Note>;
+  void on(Note::Reader) { behave(Behavior::REJECT); }
   void on(Mail::Reader mail, Receipt::Builder receipt) {
     behave(mail.getBehavior());
     receipt.setCount(id().size());
@@ -68,7 +69,9 @@ struct source : us::entity<Source> {
   void on(Emit::Reader emit) {
     for (unsigned i = 0; i < emit.getCount(); ++i) {
       edit().setSent(read().getSent() + 1);
-      if (emit.getToArchive())
+      if (emit.getAsPostcard())
+        send<Note>(us::ref<mailer>{});
+      else if (emit.getToArchive())
         fill(send<Item>(us::ref<archive>{emit.getTo()}), emit);
       else if (emit.getAsNote())
         fill(send<Note>(us::ref<sink>{emit.getTo()}), emit);

@@ -31,6 +31,14 @@ TEST(Entity, IsCreatedReadAndErased) {
               HasSubstr("must not be empty"));
 }
 
+TEST(Entity, RejectsKeysThatATextFieldCannotHold) {
+  courier_cluster cluster;
+  for (const auto& key : {std::string{"lobby\0evil", 10}, std::string{"\xff"}})
+    EXPECT_THAT(cluster.client_at("a").call<Add>(us::ref<sink>{key}).wait().error_message(),
+                HasSubstr("UTF-8"));
+  EXPECT_TRUE(cluster.client_at("a").call<Add>(us::ref<sink>{"Zo\xc3\xab"}).wait().done());
+}
+
 TEST(Messages, ReachOtherPartitionsAndServicesAndAreAnswered) {
   courier_cluster cluster{{.partitions = 4}};
   for (const auto* key : {"p", "q", "r", "s"}) ASSERT_TRUE(cluster.emit("from", key).done());

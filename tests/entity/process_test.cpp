@@ -165,6 +165,20 @@ TEST_F(EntityProcesses, ListReplayAndDiscardDeadLetters) {
   EXPECT_THAT(command("dead-letters"), HasSubstr("kv has 0 dead letters"));
 }
 
+TEST_F(EntityProcesses, ReplayAnEffectThatFailsAgainOnlyOnce) {
+  post("source/from/Arm", R"({"behavior":"reject"})");
+  post("source/from/Emit", R"({"asPostcard":true})");
+  const auto list = [&] { return cluster_.http_get("a", "/api/v1/dead-letters/kv"); };
+  const auto has_both = [&] { return list().find(R"("total":2)") != std::string::npos; };
+  ASSERT_TRUE(eventually(has_both));
+  std::smatch id;
+  const auto listed = list();
+  ASSERT_TRUE(std::regex_search(listed, id, std::regex{R"re("id":"([^"]*)","kind":"effect")re"}));
+  EXPECT_THAT(command("dead-letters replay --all"), HasSubstr(id[1].str() + ": replayed"));
+  ASSERT_TRUE(eventually(has_both));
+  EXPECT_THAT(list(), HasSubstr(id[0].str()));
+}
+
 // How many nodes crash before the first reports arrive depends on the machine's speed. The
 // simulation checks the exact number.
 TEST_F(EntityProcesses, ParkMessagesAndEffectsThatAbort) {
@@ -181,6 +195,8 @@ TEST_F(EntityProcesses, ParkMessagesAndEffectsThatAbort) {
               2u);
   }
   EXPECT_THAT(all_output(), HasSubstr("the handler crashed its node twice"));
+  EXPECT_THAT(all_output(), HasSubstr("crashing in the handler: Item to sink of kv"));
+  EXPECT_THAT(command("dead-letters replay --all"), HasSubstr("skipped, because it has crashed"));
   ASSERT_TRUE(cluster_.wait_until_ready());
   post("source/from/Emit", R"({"to":"to"})");
   EXPECT_TRUE(

@@ -22,11 +22,18 @@ struct without_lists : understudy::entity<Ticket> {
   void on(Hold::Reader) {}
 };
 
+struct with_unlisted_answer : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold>;
+  void on(Hold::Reader) {}
+  void on(understudy::answer<Buy>) {}
+};
+
 void add_wrong_entities(understudy::service& s) {
   s.add<with_data_member>("a");
   s.add<without_handler>("b");
   s.add<with_unlisted_send>("c");
   s.add<without_lists>("d");
+  s.add<with_unlisted_answer>("e");
 }
 
 void add_wrong_record_handlers(understudy::service& s) {

@@ -36,6 +36,7 @@ set(expected_errors
     "the class lists a message M, but has no public member function"
     "the receiver does not list this message"
     "the class receives nothing"
+    "does not list that answer"
     "a handler names the types of its parameters"
     "a handler is not 'mutable'"
     "a handler of one record needs a function before it")

@@ -24,6 +24,17 @@ std::string take_segment(std::string_view& path) {
   return segment;
 }
 
+/// Returns "; choose one of: " and the names of the elements of `all` for which `name_of` returns a
+/// name.
+template <class Range, class NameOf>
+std::string list_choices(const Range& all, NameOf name_of) {
+  std::string text;
+  for (const auto& each : all)
+    if (const std::string name = name_of(each); !name.empty())
+      text += (text.empty() ? "; choose one of: " : ", ") + name;
+  return text;
+}
+
 std::string struct_json(std::string_view bytes, capnp::StructSchema schema) {
   capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
   return to_json(reader.getRoot<capnp::DynamicStruct>(schema));
@@ -162,7 +173,11 @@ result<entity_target> resolve_entity(const service& owner, std::string_view rest
   const auto name = take_segment(rest);
   const auto entity = std::ranges::find(owner.receivers(), name, &detail::receiver_info::name);
   if (entity == owner.receivers().end() || entity->kind != detail::receiver_kind::entity)
-    return failure{errc::not_found, "service " + owner.name() + " has no entity type " + name};
+    return failure{errc::not_found,
+                   "service " + owner.name() + " has no entity type " + name +
+                       list_choices(owner.receivers(), [](const auto& each) {
+                         return each.kind == detail::receiver_kind::entity ? each.name : "";
+                       })};
   entity_target target{&*entity, std::string{rest}};
   if (request.method == "POST") {
     const auto slash = rest.rfind('/');
@@ -172,13 +187,23 @@ result<entity_target> resolve_entity(const service& owner, std::string_view rest
     target.key = rest.substr(0, slash);
     target.handler = entity->find_public(rest.substr(slash + 1));
     if (target.handler == nullptr)
-      return failure{errc::not_found,
-                     name + " has no public request " + std::string{rest.substr(slash + 1)}};
+      return failure{errc::not_found, name + " has no public request " +
+                                          std::string{rest.substr(slash + 1)} +
+                                          list_choices(entity->handlers, [](const auto& each) {
+                                            return each.is_public ? each.name() : "";
+                                          })};
   } else if (!entity->public_state) {
     return failure{errc::not_found, "the state of " + name +
                                         " is private; to publish it, declare `static constexpr "
                                         "bool public_state = true;` in its class"};
   }
+  const auto last_segment = rest.substr(rest.rfind('/') + 1);
+  if (request.method == "GET" && last_segment.size() < rest.size() &&
+      entity->find_public(last_segment) != nullptr)
+    return failure{
+        errc::invalid_input,
+        "send the request " + std::string{last_segment} +
+            " with POST; to read an entity whose key ends like this, use the query parameter key"};
   if (const auto key = request.query.find("key"); key != request.query.end())
     target.key = key->second;
   try {

@@ -75,7 +75,9 @@ int call_service(const app& application, const cluster_config& config, call_opti
   const auto code = print_response(*response);
   if (const auto age = response->headers.find("Understudy-Age-Ms"); age != response->headers.end())
     std::fprintf(stderr, "staleness at most %s ms\n", age->second.c_str());
-  return code;
+  return response->body.find("\"exists\":false") != std::string::npos && code == exit_usage
+             ? exit_failed
+             : code;
 }
 
 }  // namespace understudy

@@ -25,7 +25,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <limits>
 #include <string>
 #include <string_view>
 
@@ -151,10 +150,11 @@ class entity {
         .template initAs<Message>();
   }
   /// Sets a durable timer that is due after `delay`. See the other overload.
-  template <class Message>
-  typename Message::Builder timer(std::chrono::milliseconds delay, std::string name = {}) {
-    const auto delay_ms_max = std::numeric_limits<std::int64_t>::max() - now_ms();
-    return timer<Message>(now_ms() + std::clamp<std::int64_t>(delay.count(), 0, delay_ms_max),
+  template <class Message, class Count, class Unit>
+  typename Message::Builder timer(std::chrono::duration<Count, Unit> delay, std::string name = {}) {
+    // A double cannot overflow, and is exact up to the limit of about 30,000 years.
+    const auto delay_ms = std::chrono::duration<double, std::milli>{delay}.count();
+    return timer<Message>(now_ms() + static_cast<std::int64_t>(std::clamp(delay_ms, 0.0, 1e15)),
                           std::move(name));
   }
   /// Cancels this entity's timer with the message type `Message` and `name`, if there is one.
@@ -203,6 +203,15 @@ class effect {
 
 namespace detail {
 
+/// @internal Converts to every `answer` type that the entity class `T` does not list.
+template <class T>
+struct unlisted_answer {
+  /// @internal Serves only overload resolution, and has no definition.
+  template <class Message, class Reply,
+            class = std::enable_if_t<!receives<T, answer<Message, Reply>>>>
+  operator answer<Message, Reply>() const;  // NOLINT(google-explicit-constructor)
+};
+
 /// @internal Returns the description of the entity class `T`.
 template <class T>
 receiver_info describe_entity(std::string name) {
@@ -210,6 +219,12 @@ receiver_info describe_entity(std::string name) {
   static_assert(sizeof(T) == sizeof(entity<state>),
                 "an entity has no data members, because only its state is replicated: add a field "
                 "to the Cap'n Proto struct");
+  constexpr bool has_unlisted_answer = requires(T & receiver) {
+    receiver.on(unlisted_answer<T>{});
+  };
+  static_assert(
+      !has_unlisted_answer,
+      "the class has a handler on(answer<M>), but does not list that answer<M> in `messages`");
   auto info = describe_receiver<T>(std::move(name), [](invocation& run, const auto& f) {
     T receiver;
     receiver_access::attach<entity<state>>(receiver, run);

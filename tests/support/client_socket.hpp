@@ -30,6 +30,7 @@ class client_socket {
     tls_ = {SSL_new(context), SSL_free};
     SSL_set1_groups_list(tls_.get(), "X25519:P-256");
     SSL_set_mode(tls_.get(), SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    SSL_set_read_ahead(tls_.get(), 1);  // One system call per record instead of two.
     SSL_set_fd(tls_.get(), descriptor);
     is_broken_ = retry([&] { return SSL_connect(tls_.get()); }) != 1;
   }
@@ -40,11 +41,18 @@ class client_socket {
     if (!tls_) return retry([&] { return ::send(descriptor_, bytes, size, MSG_NOSIGNAL); });
     return retry([&] { return SSL_write(tls_.get(), bytes, static_cast<int>(size)); });
   }
-  /// Behaves like the system call recv(). A caller that polls the socket must pass at least 16 KiB,
+  /// Behaves like the system call recv(). A caller that polls the socket must pass at least 64 KiB,
   /// so that no data stays inside OpenSSL.
   ssize_t receive(char* into, std::size_t size) const {
     if (!tls_) return retry([&] { return ::recv(descriptor_, into, size, 0); });
-    return retry([&] { return SSL_read(tls_.get(), into, static_cast<int>(size)); });
+    std::size_t total = 0;
+    do {
+      const auto count =
+          retry([&] { return SSL_read(tls_.get(), into + total, static_cast<int>(size - total)); });
+      if (count <= 0) return total > 0 ? static_cast<ssize_t>(total) : count;
+      total += static_cast<std::size_t>(count);
+    } while (total < size && SSL_has_pending(tls_.get()) == 1);
+    return static_cast<ssize_t>(total);
   }
 
  private:

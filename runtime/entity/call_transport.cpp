@@ -40,14 +40,21 @@ const call_outcome& call_state::result() const {
 capnp::AnyPointer::Reader call_state::reply() {
   if (!is_complete_) throw std::logic_error{"the call is still pending: it has no reply"};
   if (!reader_) throw std::logic_error{"the call is not done: " + result_.text};
+  const std::lock_guard lock{mutex_};  // The first getRoot() initializes the reader.
   return reader_->getRoot<capnp::AnyPointer>();
 }
 
 void watch_state::deliver(std::string_view bytes, bool is_stale) const {
+  const std::lock_guard lock{delivery_mutex};
   if (is_cancelled) return;
   if (bytes.empty()) return notify({}, is_stale);
   capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
   notify(reader.getRoot<capnp::AnyPointer>(), is_stale);
+}
+
+void watch_state::cancel() {
+  is_cancelled = true;
+  const std::lock_guard lock{delivery_mutex};
 }
 
 }  // namespace understudy::detail

@@ -79,6 +79,11 @@ struct watch_state {
   /// Calls `notify` with the serialized state `bytes`, unless the watch is cancelled. Empty bytes
   /// mean that the entity does not exist.
   void deliver(std::string_view bytes, bool is_stale) const;
+  /// Sets `is_cancelled`, and waits until `notify` has returned if another thread is running it.
+  void cancel();
+
+  /// Held while `notify` runs. Recursive, because `notify` may call cancel().
+  mutable std::recursive_mutex delivery_mutex{};
 };
 
 class call_transport {

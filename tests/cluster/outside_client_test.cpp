@@ -272,8 +272,7 @@ TEST(OutsideClient, RejectsCallsWhileAllNodesAreDown) {
   const process_cluster cluster;
   reports seen;
   client outside{cluster.config_file(), {.timeout = 300ms}};
-  EXPECT_THAT(rejection_of(outside.call<tally::Add>(visits, amount(1))),
-              HasSubstr("timed out after 300 ms"));
+  EXPECT_THAT(rejection_of(outside.call<tally::Add>(visits, amount(1))), HasSubstr(" 300 ms"));
   outside.watch(visits, seen.watcher());
   EXPECT_TRUE(seen.receive("stale absent"));
 }
@@ -293,6 +292,38 @@ TEST(OutsideClient, SurvivesCallbacksThatWaitOrDestroyTheClient) {
   });
   started->set_value();
   EXPECT_THAT(rejection_of(pending), HasSubstr("the client has stopped"));
+}
+
+TEST(OutsideClient, RejectsACallThatHasSpentMostOfItsTimeoutInTheQueue) {
+  const process_cluster cluster;
+  std::promise<void> is_blocked;
+  std::promise<void> may_continue;
+  client outside{cluster.config_file(), {.timeout = 400ms}};
+  outside.watch(visits, [&](const update<tally::Count>&) {
+    is_blocked.set_value();
+    may_continue.get_future().wait();
+  });
+  is_blocked.get_future().wait();
+  const auto queued = outside.call<tally::Add>(visits, amount(1));
+  std::this_thread::sleep_for(250ms);
+  may_continue.set_value();
+  EXPECT_THAT(rejection_of(queued), HasSubstr("in the client's queue"));
+}
+
+TEST(OutsideClient, CancelWaitsForTheRunningCallbackAndFreesTheWatchSlot) {
+  const process_cluster cluster;
+  std::promise<void> has_started;
+  std::atomic<bool> has_returned{false};
+  client outside{cluster.config_file()};
+  const auto watch = outside.watch(visits, [&](const update<tally::Count>&) {
+    has_started.set_value();
+    std::this_thread::sleep_for(100ms);
+    has_returned = true;
+  });
+  has_started.get_future().wait();
+  watch.cancel();
+  EXPECT_TRUE(has_returned);
+  for (int i = 0; i < 300; ++i) outside.watch(visits, [](const update<tally::Count>&) {}).cancel();
 }
 
 TEST(OutsideClient, BoundsItsQueueAndCompletesAllCallsInTheDestructor) {

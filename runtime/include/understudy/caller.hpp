@@ -115,9 +115,10 @@ class watch_handle {
   /// @internal Creates a handle for `state`.
   explicit watch_handle(std::shared_ptr<detail::watch_state> state) : state_(std::move(state)) {}
 
-  /// Ends the watch. The callback does not start again afterwards.
+  /// Ends the watch. The callback does not start again afterwards. If the callback is running on
+  /// another thread, waits until the callback has returned.
   void cancel() const {
-    if (state_) state_->is_cancelled = true;
+    if (state_) state_->cancel();
   }
 
  private:

@@ -9,7 +9,13 @@ kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access
                                                    std::to_string(access.timeout.count()) + " ms" +
                                                    (last_error_.empty() ? "" : ": " + last_error_));
   };
-  if (pool.timer().now() >= deadline) return timed_out();
+  // Under a backlog, every call would otherwise start just before its deadline and end in doubt.
+  const auto needed = std::min(access.attempt_timeout, access.timeout / 2);
+  if (pool.timer().now() + needed.count() * kj::MILLISECONDS >= deadline)
+    return abandon(
+        message::Reason::OVERLOADED,
+        "the call spent most of its timeout of " + std::to_string(access.timeout.count()) +
+            " ms in the client's queue; wait for earlier calls before making more calls");
   return attempt_until_final(pool, access)
       .exclusiveJoin(pool.timer().atTime(deadline).then([this, &pool, timed_out] {
         if (at_.is_sent) pool.report_failure(at_.node);

@@ -118,10 +118,11 @@ void client_thread::start_watch(std::shared_ptr<detail::watch_state> watch) {
   if (const auto checked = encode_call({watch->of}); !checked)
     throw std::invalid_argument{checked.error().text};
   const std::lock_guard lock{mutex_};
-  if (watch_count_ >= watches_max)
+  std::erase_if(watches_, [](const auto& each) { return each->is_cancelled.load(); });
+  if (watches_.size() >= watches_max)
     throw std::length_error{"the client already has " + std::to_string(watches_max) +
                             " watches; cancel a watch"};
-  ++watch_count_;
+  watches_.push_back(watch);
   new_watches_.push_back(std::move(watch));
   wake();
 }
@@ -170,9 +171,9 @@ kj::Promise<void> client_thread::serve(kj::AsyncInputStream& wakeups, node_pool&
   for (const auto& each : watches) {
     auto runner = kj::heap<watch_runner>(pool, access_, each);
     auto cancelled = runner->run();
-    tasks.add(cancelled.attach(kj::mv(runner)).then([this] {
-      const std::lock_guard counting{mutex_};
-      --watch_count_;
+    tasks.add(cancelled.attach(kj::mv(runner)).then([this, each] {
+      const std::lock_guard listing{mutex_};
+      std::erase(watches_, each);
     }));
   }
   start_waiting_calls(pool, tasks);

@@ -60,7 +60,8 @@ class client_thread final : public detail::call_transport,
   call_list waiting_;
   std::size_t waiting_bytes_ = 0;
   std::vector<std::shared_ptr<detail::watch_state>> new_watches_;
-  std::size_t watch_count_ = 0;
+  /// The watches that count towards the limit, including `new_watches_`.
+  std::vector<std::shared_ptr<detail::watch_state>> watches_;
   bool is_stopping_ = false;
 };
 

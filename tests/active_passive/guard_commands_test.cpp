@@ -53,7 +53,7 @@ TEST_F(GuardCommands, ReportUnknownOrUnreachableNode) {
 TEST_F(GuardCommands, PreferConfigOptionThenEnvironmentThenDefaultFile) {
   const auto file_of = [&](const std::vector<std::string>& arguments) {
     const auto text = run(arguments).output;
-    return text.substr(0, text.find(':'));
+    return std::string{text.begin(), std::ranges::find(text, ':')};
   };
   ::unsetenv("UNDERSTUDY_CONFIG");
   EXPECT_EQ(file_of({"check"}), "guard.toml");

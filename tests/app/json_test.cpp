@@ -42,7 +42,7 @@ TEST(Json, WritesSixtyFourBitIntegersAsExactNumbers) {
 }
 
 TEST(Json, ReplacesInvalidUtf8) {
-  EXPECT_EQ(to_json(std::string_view{"a\xff \xc3\xab"}), "\"a\xef\xbf\xbd \xc3\xab\"");
+  EXPECT_EQ(understudy::to_json(std::string_view{"a\xff \xc3\xab"}), "\"a\xef\xbf\xbd \xc3\xab\"");
 }
 
 TEST(Json, ReadsIntegersFromNumbersAndStrings) {

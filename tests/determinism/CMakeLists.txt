@@ -24,6 +24,7 @@ if(NOT UNDERSTUDY_SANITIZE AND NOT UNDERSTUDY_MUTANTS)
   understudy_executable(cluster_hashes_unoptimised SOURCES print_hashes.cpp ${cluster_sources} ${executed}
                         LINK understudy::testkit test_leader_follower_schemas)
   target_compile_options(cluster_hashes_unoptimised PRIVATE -O0 -g0 -UNDEBUG)
+  set_target_properties(cluster_hashes_unoptimised PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
   target_link_options(cluster_hashes_unoptimised PRIVATE -Wl,-z,muldefs)
   set_target_properties(cluster_hashes_unoptimised PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   add_test(NAME determinism_in_two_build_types

@@ -82,7 +82,7 @@ TEST_F(Guard, WithTlsTakesOverAndTheRestartedNodeStaysPassive) {
 }
 
 // acassen/keepalived#1895: a wrong key made two nodes active.
-TEST_F(Guard, WithAWrongCertificateTakesNoAddressUntilTheFilesAreReplaced) {
+TEST_F(Guard, WithAWrongCertificateTakesNoAddressUntilRestartedWithTheRightCertificate) {
   hosts_ = std::make_unique<guard_hosts>(guard_options{.tls = true});
   hosts().issue_certificate("b", "other");
   hosts().start("a");
@@ -90,7 +90,12 @@ TEST_F(Guard, WithAWrongCertificateTakesNoAddressUntilTheFilesAreReplaced) {
   hosts().start("b");
   ASSERT_TRUE(hosts().log_has("b", "b takes no address: cannot authenticate a: "));
   ASSERT_TRUE(hosts().log_has("a", "key_exchange_rejected"));
+  // A running node refuses to change to an unrelated authority.
   hosts().issue_certificate("b");
+  ASSERT_TRUE(hosts().log_has("b", "b keeps its previous certificate"));
+  EXPECT_EQ(hosts().log("b").find("is active"), std::string::npos);
+  hosts().kill("b");
+  hosts().start("b");
   ASSERT_TRUE(hosts().log_has("b", "keys_exchanged"));
   EXPECT_EQ(hosts().log("b").find("is active"), std::string::npos);
   EXPECT_EQ(hosts().log("a").find("is no longer active"), std::string::npos);

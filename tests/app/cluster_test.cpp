@@ -206,7 +206,7 @@ TEST_F(Cluster, ReportsInvalidRequests) {
   ASSERT_TRUE(process.line_with("c is up")) << process.output();
   EXPECT_EQ(run("call", {"counter", "x", "Add", R"({"amont":1})"}).code, 2);
   EXPECT_EQ(run("call", {"counter", "x", "Sub", "{}"}).output,
-            "{\"error\":\"counter has no public request Sub\"}\n");
+            "{\"error\":\"counter has no public request Sub; choose one of: Add\"}\n");
   EXPECT_EQ(run("call", {"--node", "z", "counter", "x"}).code, 2);
 }
 

@@ -11,7 +11,9 @@ kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access
   };
   // Under a backlog, every call would otherwise start just before its deadline and end in doubt.
   const auto needed = std::min(access.attempt_timeout, access.timeout / 2);
-  if (pool.timer().now() + needed.count() * kj::MILLISECONDS >= deadline)
+  // The timer's now() does not advance while a callback runs.
+  const auto now = kj::systemPreciseMonotonicClock().now();
+  if (now + needed.count() * kj::MILLISECONDS >= deadline)
     return abandon(
         message::Reason::OVERLOADED,
         "the call spent most of its timeout of " + std::to_string(access.timeout.count()) +

@@ -1,6 +1,5 @@
 #pragma once
-/// Keeps a peer that repeats a mistake, or an attacker, from flooding the log. Each kind of message
-/// passes once per ten minutes, and at most 64 kinds pass in that time. Not thread-safe.
+/// Keeps a peer that repeats a mistake, or an attacker, from flooding the log.
 
 #include "runtime/ports/clock.hpp"
 
@@ -9,6 +8,8 @@
 
 namespace understudy {
 
+/// Lets each kind of message pass once per ten minutes, and at most 64 kinds in that time. Not
+/// thread-safe.
 class log_limiter {
  public:
   /// Returns true if a message of this kind should be logged at `now`.

@@ -305,7 +305,7 @@ TEST(OutsideClient, RejectsACallThatHasSpentMostOfItsTimeoutInTheQueue) {
   });
   is_blocked.get_future().wait();
   const auto queued = outside.call<tally::Add>(visits, amount(1));
-  std::this_thread::sleep_for(250ms);
+  EXPECT_FALSE(eventually([&] { return queued.completed(); }, 250ms));
   may_continue.set_value();
   EXPECT_THAT(rejection_of(queued), HasSubstr("in the client's queue"));
 }
@@ -313,16 +313,15 @@ TEST(OutsideClient, RejectsACallThatHasSpentMostOfItsTimeoutInTheQueue) {
 TEST(OutsideClient, CancelWaitsForTheRunningCallbackAndFreesTheWatchSlot) {
   const process_cluster cluster;
   std::promise<void> has_started;
-  std::atomic<bool> has_returned{false};
+  std::atomic<bool> has_cancelled{false};
   client outside{cluster.config_file()};
   const auto watch = outside.watch(visits, [&](const update<tally::Count>&) {
     has_started.set_value();
-    std::this_thread::sleep_for(100ms);
-    has_returned = true;
+    EXPECT_FALSE(eventually([&] { return has_cancelled.load(); }, 100ms));
   });
   has_started.get_future().wait();
   watch.cancel();
-  EXPECT_TRUE(has_returned);
+  has_cancelled = true;
   for (int i = 0; i < 300; ++i) outside.watch(visits, [](const update<tally::Count>&) {}).cancel();
 }
 

@@ -298,7 +298,7 @@ TEST(OutsideClient, RejectsACallThatHasSpentMostOfItsTimeoutInTheQueue) {
   const process_cluster cluster;
   std::promise<void> is_blocked;
   std::promise<void> may_continue;
-  client outside{cluster.config_file(), {.timeout = 400ms}};
+  client outside{cluster.config_file(), {.timeout = 400ms, .attempt_timeout = 200ms}};
   outside.watch(visits, [&](const update<tally::Count>&) {
     is_blocked.set_value();
     may_continue.get_future().wait();

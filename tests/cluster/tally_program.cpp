@@ -16,8 +16,9 @@ int main(int argc, char** argv) {
                                   });
   const understudy::frontend no_redis{
       .config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
-        return understudy::result<caf::actor>{system.spawn(
-            [](caf::event_based_actor*) -> caf::behavior { return {[](const std::string&) {}}; })};
+        // Without an argument, CAF 0.17 dereferences a null pointer to an empty tuple.
+        return understudy::result<caf::actor>{
+            system.spawn([](int) -> caf::behavior { return {[](const std::string&) {}}; }, 0)};
       }};
   return understudy::main(
       argc, argv, understudy::app{.name = "tally", .services = {kv}, .frontends = {no_redis}});

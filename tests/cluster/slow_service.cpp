@@ -34,8 +34,9 @@ understudy::service slow_service() {
 understudy::frontend no_redis() {
   return {
       .config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
-        return understudy::result<caf::actor>{system.spawn(
-            [](caf::event_based_actor*) -> caf::behavior { return {[](const std::string&) {}}; })};
+        // Without an argument, CAF 0.17 dereferences a null pointer to an empty tuple.
+        return understudy::result<caf::actor>{
+            system.spawn([](int) -> caf::behavior { return {[](const std::string&) {}}; }, 0)};
       }};
 }
 

@@ -25,7 +25,8 @@ us::app courier_program() {
                             .service = "kv",
                             .start = [](caf::actor_system& system, const us::node_ptr&,
                                         auto&&...) -> us::result<caf::actor> {
-                              return system.spawn([] { return caf::behavior{[](int) {}}; });
+                              // Without an argument, CAF 0.17 dereferences a null pointer.
+                              return system.spawn([](int) { return caf::behavior{[](int) {}}; }, 0);
                             }};
   return {.name = "courier", .services = {built}, .frontends = {unused}};
 }

@@ -81,16 +81,19 @@ result<signed_pair> sign_new_key(const std::string& common_name, const validity_
   return signed_pair{take_bio_text(certificate_text.get()), take_bio_text(key_text.get())};
 }
 
+/// Replaces the file `path` atomically and durably.
 status replace_pem_file(const std::string& path, const std::string& text, mode_t mode) {
   std::error_code ignored;  // mkostemp() reports the error.
-  std::filesystem::create_directories(std::filesystem::path{path}.parent_path(), ignored);
+  const auto parent = std::filesystem::absolute(path, ignored).parent_path();
+  std::filesystem::create_directories(parent, ignored);
   auto temporary = path + ".XXXXXX";
   const owned_socket file{::mkostemp(temporary.data(), O_CLOEXEC)};
   if (!file) return posix_failure("write", path, errno);
+  const owned_socket directory{::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   errno = ENOSPC;  // A short write sets no error.
   if (::write(file.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
       ::fchmod(file.get(), mode) == 0 && ::fsync(file.get()) == 0 &&
-      ::rename(temporary.c_str(), path.c_str()) == 0)
+      ::rename(temporary.c_str(), path.c_str()) == 0 && ::fsync(directory.get()) == 0)
     return done{};
   auto error = posix_failure("write", path, errno);
   ::unlink(temporary.c_str());

@@ -121,6 +121,8 @@ enum Reason {
   unreachable @10;           # No node that could serve the request was reachable.
   notReadOnly @11;              # The request may write, so only the leader can execute the request.
   preconditionFailed @12;  # The records that the request changes do not match Request.ifMatch.
+  outOfMemory @13;           # The request would add data, and a node has reached its memory limit.
+  unknownField @14;          # The request sets a field that the executing node's schema lacks.
 }
 
 struct ReplyBatch {

@@ -20,6 +20,18 @@ struct NodeStatus {
   outboxes @9 :List(Outbox);   # One element for each service with entities.
   parkedTasks @10 :List(Text) $Json.name("parked_tasks");
   # The periodic tasks that no longer run, because they crashed two nodes.
+  applicationVersion @11 :Text $Json.name("application_version");
+  # The version of the program (app::version). `version` is the version of the framework.
+  memory @12 :Usage;           # In bytes. Absent if the node has no memory limit.
+  descriptors @13 :Usage;      # The open file descriptors of the process.
+  disk @14 :Usage;             # In bytes: the file system of the data directory.
+
+  struct Usage {
+    # The use of a limited resource.
+    used @0 :UInt64;
+    limit @1 :UInt64;
+    exhausted @2 :Bool;        # True while the node rejects work for lack of the resource.
+  }
 
   struct Outbox {
     # The background work in this node's replicas of one service.
@@ -51,6 +63,8 @@ struct NodeStatus {
     clockOffsetMillis @4 :Int64 $Json.name("clock_offset_ms");
     # The offset of the peer's wall clock from the other nodes' clocks. Positive if the peer is
     # ahead.
+    dialError @5 :Text $Json.name("dial_error");
+    # The address and the error of the last failed connection attempt. Absent while connected.
   }
 }
 
@@ -131,6 +145,9 @@ struct ServiceStatus {
   peerDisksFull @28 :Bool $Json.name("peer_disks_full");
   # With leaderless replication, true if so many other replicas have full disks that no majority has
   # space.
+  caughtUp @29 :Bool $Json.name("caught_up");
+  # True once the replica has caught up with its peers after its start. In a summary, true if all
+  # replicas of the node have caught up.
 
   struct Member {
     name @0 :Text;

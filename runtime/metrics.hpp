@@ -1,16 +1,19 @@
 #pragma once
-/// The metrics registry of one node: counters and gauges, exported in the Prometheus text format.
+/// The metrics registry of one node: counters, gauges and histograms, exported in the Prometheus
+/// text format.
 ///
-/// Registering and updating metrics is thread-safe. A counter or gauge is a copyable handle that
+/// Registering and updating metrics is thread-safe. A metric is a copyable handle that
 /// stays valid for the lifetime of the registry.
 
+#include <chrono>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
 
 namespace understudy {
 
-/// Owns all counters and gauges of one node.
+/// Owns all metrics of one node.
 class metrics {
  public:
   /// Maps label names to label values, for example {{"peer", "b"}}.
@@ -43,6 +46,16 @@ class metrics {
     friend class metrics;
     void* handle_ = nullptr;
   };
+  /// A handle to a distribution of durations. A default-constructed histogram ignores updates.
+  class histogram {
+   public:
+    /// Records `count` observations of `duration`.
+    void observe(std::chrono::nanoseconds duration, std::uint64_t count = 1);
+
+   private:
+    friend class metrics;
+    void* handle_ = nullptr;
+  };
 
   /// Creates an empty registry.
   metrics();
@@ -58,6 +71,9 @@ class metrics {
   counter make_counter(const std::string& name, const std::string& help, const labels& = {});
   /// Returns the gauge with the given name and labels. Otherwise behaves like make_counter().
   gauge make_gauge(const std::string& name, const std::string& help, const labels& = {});
+  /// Returns the histogram with the given name and labels. The name ends in `_seconds`. Otherwise
+  /// behaves like make_counter().
+  histogram make_histogram(const std::string& name, const std::string& help, const labels& = {});
 
   /// Returns all metrics in the Prometheus text exposition format, version 0.0.4.
   std::string text() const;

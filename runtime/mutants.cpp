@@ -54,7 +54,10 @@ constexpr std::string_view mutant_names =
     "blocked_message_skipped delivery_not_on_quorum uncommitted_message_relayed "
     "undurable_message_relayed restored_sender_ignored timer_kept_after_firing timer_fires_early "
     "failed_effect_dropped outbox_unbounded crashes_ignored watch_reads_uncommitted "
-    "actor_request_repeated ";
+    "actor_request_repeated "
+    "memory_limit_ignored delete_rejected_at_memory_limit unknown_field_executed "
+    "ready_while_behind former_member_accepted backup_without_pause "
+    "backup_misses_acknowledged_write restore_with_running_relay ";
 static_assert(std::ranges::count(mutant_names, ' ') == static_cast<std::ptrdiff_t>(bug::count));
 
 namespace {

@@ -167,6 +167,15 @@ enum class bug : unsigned char {
   crashes_ignored,
   watch_reads_uncommitted,
   actor_request_repeated,
+  // Operation: limits, upgrades, recovery and backup.
+  memory_limit_ignored,
+  delete_rejected_at_memory_limit,
+  unknown_field_executed,
+  ready_while_behind,
+  former_member_accepted,
+  backup_without_pause,
+  backup_misses_acknowledged_write,
+  restore_with_running_relay,
   count,
 };
 

@@ -30,6 +30,8 @@
 namespace understudy {
 
 class certificate_store;
+class memory_limit;
+class telemetry;
 class user_directory;
 namespace entities {
 class entity_host;
@@ -95,6 +97,10 @@ struct node_context {
   /// The program's entities, effects and plain actors on this node. The program sets this member
   /// once, before any actor starts. Null if the node runs no `app`.
   mutable std::shared_ptr<entities::entity_host> entity_host;
+  /// The node's memory use and limit. Null if the node has no memory limit.
+  std::shared_ptr<memory_limit> memory;
+  /// Records the node's requests and events for the metrics and the dashboard. May be null.
+  std::shared_ptr<understudy::telemetry> telemetry;
 
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }

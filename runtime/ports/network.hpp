@@ -10,6 +10,8 @@
 
 #include "messages/frame.hpp"
 
+#include <string>
+
 namespace understudy {
 
 /// Sends frames to other nodes without blocking.
@@ -21,6 +23,9 @@ class network {
   ///   link.max_frame or the queue has reached link.max_inflight, and errc::unreachable if there is
   ///   currently no connection to the node.
   virtual errc send(node_id to, const frame& f) = 0;
+  /// Returns the address and the error of the last failed attempt to connect to node `to`. Returns
+  /// an empty string while the node is connected, and before the first failure. Thread-safe.
+  virtual std::string dial_error(node_id /*to*/) const { return {}; }
 };
 
 }  // namespace understudy

@@ -69,6 +69,9 @@ struct app {
   commit_hook on_commit = {};
   /// A one-line description for `--help`.
   std::string description = "a program made with understudy";
+  /// The version of the program, such as "2.4.1". Each node reports the version in its status and
+  /// its metrics, which shows the progress of a rolling upgrade.
+  std::string version = {};
 };
 
 /// Creates the program. The framework calls the factory again for each start of a node. State that

@@ -64,6 +64,12 @@ struct node_config {
   std::string tls = {};
   /// The DNS name that the node's certificate must contain. Empty means NODE.node.CLUSTER.
   std::string certificate_name = {};
+  /// The local endpoint that accepts the traffic between nodes, if the other nodes reach this node
+  /// under a different `address`. Port 0 means that the node listens on `address`.
+  endpoint listen = {};
+  /// The node's memory limit in bytes. 0 derives the limit from the process's cgroup, or else from
+  /// the machine's memory.
+  std::uint64_t memory_max = 0;
 };
 
 /// How clients reach a service after a node fails (the key `failover`).
@@ -177,6 +183,8 @@ struct cluster_config {
   std::vector<singleton_config> singletons;
   /// The nodes of the cluster, in file order.
   std::vector<node_config> nodes;
+  /// The additional names that the nodes accept in the `Host` header of an HTTP request.
+  std::vector<std::string> http_hosts = {};
 
   /// Returns true if the nodes use TLS. Either all nodes have the key `tls`, or no node has.
   bool uses_tls() const { return !nodes.empty() && !nodes.front().tls.empty(); }

@@ -134,7 +134,8 @@ void role_supervisor::on_role_exited(role_ended ended) {
 }
 
 void role_supervisor::log_event(const std::string& text) {
-  node().ports.log->write(severity::event, group_->name + ": " + node().name + " " + text);
+  node().ports.log->write(severity::event, group_->name + ": " + node().name + " " + text,
+                          {{"event", "takeover"}});
 }
 
 void role_supervisor::on_address_event(const vip_event& event) {

@@ -114,7 +114,8 @@ caf::actor role_supervisor::spawn_role(role_ended previous) {
           node().name + " is leader" +
               (group_->partition.is_sole() && group_->is_only_service ? ""
                                                                       : " of " + group_->name) +
-              ", epoch " + to_string((*args.store)->epoch()) + ": " + args.reason);
+              ", epoch " + to_string((*args.store)->epoch()) + ": " + args.reason,
+          {{"event", "leader"}});
       next = system().spawn<leader_actor>(std::move(args), leader);
       break;
   }

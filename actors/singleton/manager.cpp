@@ -109,10 +109,11 @@ void manager::on_instance_started(start_reason reason, node_id from) {
   monitor(instance_);
   node().registry->add(instance_key(singleton_.name), instance_);
   const auto origin_suffix = from.is_none() ? "" : " from " + node().name_of(from);
-  node().ports.log->write(severity::event, singleton_.name + ": instance started on " +
-                                               node().name + ", epoch " +
-                                               to_string(activation_->epoch) + ": " +
-                                               to_string(reason) + origin_suffix);
+  node().ports.log->write(severity::event,
+                          singleton_.name + ": instance started on " + node().name + ", epoch " +
+                              to_string(activation_->epoch) + ": " + to_string(reason) +
+                              origin_suffix,
+                          {{"event", "singleton"}});
   node()
       .metrics
       ->make_counter("understudy_singleton_starts_total", "Instances started on this node",

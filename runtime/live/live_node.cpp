@@ -9,6 +9,7 @@
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_broker.hpp"
 #include "runtime/net/tls/certificate_monitor.hpp"
+#include "runtime/telemetry/telemetry.hpp"
 #include "runtime/users/user_directory.hpp"
 
 #include <caf/actor_system.hpp>
@@ -148,6 +149,8 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->views->publish({.nodes = nodes_of(cluster)});
   context->timing = cluster.timing;
   context->metrics = std::make_shared<understudy::metrics>();
+  context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);
+  context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
   live->disk_->count_syncs(context->metrics->make_counter("understudy_disk_syncs_total",
                                                           "Syncs of files in the data directory"));
   context->registry = std::make_shared<understudy::actor_registry>();

@@ -7,6 +7,7 @@
 #include "runtime/simulation/ports/process_ports.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
 #include "runtime/simulation/world.hpp"
+#include "runtime/telemetry/telemetry.hpp"
 
 #include <caf/send.hpp>
 
@@ -71,6 +72,8 @@ std::shared_ptr<incarnation> node::make_incarnation() {
       process,
       std::make_shared<random_stream>(seeds_.stream("random/" + std::to_string(start_count_))));
   context->metrics = std::make_shared<understudy::metrics>();
+  context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);
+  context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
   context->registry = std::make_shared<understudy::actor_registry>();
   context->inspector = std::make_shared<understudy::replica_inspector>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));

@@ -182,7 +182,8 @@ void report_losses(follower_actor* self, const std::vector<loss>& journaled) {
     node.ports.log->write(severity::event,
                           node.name + " discards " + std::to_string(acknowledged) +
                               " acknowledged writes of " + group.name +
-                              " that the leader does not have: `losses` lists them");
+                              " that the leader does not have: `losses` lists them",
+                          {{"event", "lost_writes"}});
   else if (unacknowledged > 0)
     node.ports.log->write(severity::info, "unacknowledged_tail_truncated",
                           {{"service", group.name}, {"losses", unacknowledged}});

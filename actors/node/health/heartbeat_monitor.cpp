@@ -254,8 +254,10 @@ void heartbeat_monitor::set_state(monitored_node& target, node_state state, std:
   target.version = ++last_version_;
   target.alive_gauge.set(state == node_state::alive ? 1 : 0);
   publish(target);
-  node().ports.log->write(severity::event, target.identity.name + " " + target.reason +
-                                               " (seen from " + node().name + ")");
+  node().ports.log->write(
+      severity::event,
+      target.identity.name + " " + target.reason + " (seen from " + node().name + ")",
+      {{"event", state == node_state::alive ? "node_alive" : "node_suspected"}});
   for (const auto& each : watchers_)
     post(each.actor, node_status_changed{target.identity.id, target.state, target.version,
                                          target.reason, process_ended});

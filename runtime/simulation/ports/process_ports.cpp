@@ -58,6 +58,7 @@ class log_port final : public log_sink {
     if (level == severity::debug && !world.options().debug_logs) return;
     std::string text{message};
     for (const auto& field : fields) {
+      if (field.name == "event") continue;  // Only classifies a sentence; see recorded_event.
       text += ' ';
       text += field.name;
       text += '=';

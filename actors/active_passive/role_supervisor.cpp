@@ -192,6 +192,7 @@ void role_supervisor::send_status(const understudy::sender& from) {
         status.setName(group_->name);
         status.setRole(static_cast<message::Role>(current_role()));
         status.setEpoch(epoch_.value);
+        status.setCaughtUp(true);
         const auto active = current_role() == role::active ? node().id : active_node_;
         if (!active.is_none()) status.setLeader(node().name_of(active));
         status.setReason(conditions_.selection.reason.empty() || current_role() == role::ineligible

@@ -87,6 +87,18 @@ bool is_restoring_vote(follower_actor* self) {
   return self->store().salvaged.has_value();
 }
 
+/// Compares the replica with the leader's commit index. That index is meaningful only once the
+/// leader has committed an entry of its own epoch.
+void track_catch_up(follower_actor* self, log_index leader_commit) {
+  auto& store = self->store();
+  store.catch_up.update(leader_commit, self->now(), [&](log_index target) {
+    return std::min(store.applied, store.log->durable_index()) >= target &&
+           store.applied >= store.consistent_index &&
+           store.log->epoch_at(store.applied) == self->epoch() &&
+           store.recovery.counts_for_quorum();
+  });
+}
+
 void handle_append(follower_actor* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   const auto request = opened.body<message::AppendRequest>();
@@ -123,8 +135,10 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
       rules::match_previous(*store.log, content->previous, content->previous_epoch, store.commit);
   if (verdict.diverged)
     return truncation_journal::handle_divergence(self, store.log->first_index());
-  if (!verdict.accepted)
+  if (!verdict.accepted) {
+    track_catch_up(self, content->commit);
     return log_appender::send_rejection(self, from.node, verdict.hint, content->round, false);
+  }
   const auto last_matched = log_appender::append_entries(self, *content);
   if (!last_matched) return;
   const auto verified = *last_matched;
@@ -136,6 +150,7 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   store.commit_up_to(std::min(content->commit, commit_limit));
   self->maintain_state();
   follower_reads::serve_ready(self, s.reads);
+  track_catch_up(self, content->commit);
   if (can_quiesce(self, *content, verified)) s.quiescent = true;
   if (mutant(bug::acknowledged_before_durable))
     return log_appender::send_ack(self, from.node, s.verified_index, content->round);
@@ -238,6 +253,7 @@ void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader 
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
   election_timer::unquiesce(self);
+  if (log_index{chunk.getIndex()} > self->log().last_index()) self->store().catch_up.restart();
   if (witness::check_directory_kind(self, chunk.getWitness()))
     snapshot_receiver::handle_chunk(self, chunk, from);
 }

@@ -274,6 +274,7 @@ caf::behavior leader(leader_actor* self) {
   });
   self->announce_leader(self->node().id);
   finish_recovery(self);
+  self->store().catch_up.finish();
   s.pipeline.propose(make_epoch_start_entry(self));
   in_sync::update_gauge(self);
   start_heartbeats(self);

@@ -345,6 +345,10 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
   status.setEpoch(epoch().value);
   if (!leader_.is_none()) status.setLeader(name_of(leader_));
   fill_members(status);
+  status.setCaughtUp(store_->catch_up.is_caught_up() && store_->recovery.counts_for_quorum());
+  if (!status.getCaughtUp() && !status.hasReason() && !leader_.is_none())
+    status.setReason(catching_up_text(node().name, name_of(leader_), store_->applied.value,
+                                      store_->catch_up.target().value_or(log_index{}).value));
   status.setCommitIndex(store_->commit.value);
   status.setAppliedIndex(store_->applied.value);
   status.setRecords(store_->state->size());

@@ -18,6 +18,7 @@
 #include "actors/leader_follower/requests/group_clock.hpp"
 #include "actors/leader_follower/requests/rejected_requests.hpp"
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
+#include "actors/replica/catch_up_tracker.hpp"
 #include "actors/replica/change_feed.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/storage/log/change_log.hpp"
@@ -40,6 +41,8 @@ struct replica_store {
   client_sessions sessions;
   rejected_requests rejected;  ///< Recently rejected requests. Not replicated.
   staleness_bound staleness;   ///< How recent the local state is known to be. Not replicated.
+  /// Whether the replica has caught up with a leader since the store was opened.
+  catch_up_tracker<log_index> catch_up;
   /// The Raft group's replicated clock, which advances locally between timestamps from the leader.
   group_clock clock;
   epoch_history history;

@@ -389,6 +389,7 @@ class coordinator final : public node_actor {
     const auto fill = [&](message::ServiceStatus::Builder status) {
       multi_writer::fill_settings(status, node(), group_);
       status.setRole(message::Role::PROXY);
+      status.setCaughtUp(true);
       if (rejects || executor.is_none()) return status.setReason(rejects ? reason : notice_.reason);
       status.setLeader(node().name_of(executor));
     };

@@ -10,6 +10,9 @@ namespace understudy::multi_writer {
 
 namespace {
 
+/// The longest time that a running node needs to connect to a node that has just started.
+constexpr duration reconnect_time = std::chrono::seconds{2};
+
 /// The records as a request handler would read them now.
 class resolved_records final : public committed_records {
  public:
@@ -220,11 +223,47 @@ void replica_core::tick() {
   if (!is_merging()) open_->lost_writes.tick();
   report_disk_and_metrics();
   events_.on_progress();
+  track_catch_up();
   quiescent_ = is_serving() && open_->replication.is_quiescent();
   self_.after(quiescent_ ? peers.quiescent_interval() : self_.node().timing.leader_heartbeat,
               [this, number] {
                 if (number == tick_count_) tick();
               });
+}
+
+/// A replica serves before it has caught up, so that a node is available without its peers. Such a
+/// node also becomes ready, but only after the peers have had time to connect.
+void replica_core::track_catch_up() {
+  const auto& peers = open_->replication.peers();
+  const auto summary = peers.summarize();
+  const bool needs_snapshot = peers.snapshot_source().has_value();
+  if (!is_serving() || needs_snapshot || !summary.caught_up_with_reachable)
+    return catch_up_.restart();
+  const bool awaits_peers = !summary.uncontacted.empty() &&
+                            time_in_phase() < reconnect_time + contact_timeout(self_.node().timing);
+  if (catch_up_.is_caught_up() || awaits_peers) return;
+  crdt::version_vector wanted;
+  for (const auto& each : peers.all())
+    if (peers.is_reachable(each)) wanted.merge(each.durable_vector);
+  catch_up_.update(wanted, self_.now(), [this](const crdt::version_vector& target) {
+    return open_->data->log().durable_vector().covers(target);
+  });
+}
+
+std::string replica_core::catch_up_reason() const {
+  const auto& node = self_.node();
+  const auto& peers = open_->replication.peers();
+  const auto& applied = open_->data->records().applied();
+  for (const auto& each : peers.all()) {
+    if (!peers.is_reachable(each) || applied.covers(each.durable_vector)) continue;
+    auto wanted = applied;
+    wanted.merge(each.durable_vector);
+    return catching_up_text(node.name, node.name_of(each.id), entry_count(applied),
+                            entry_count(wanted));
+  }
+  const auto missing = names_of(node, peers.summarize().uncontacted);
+  if (missing.empty()) return catching_up_text(node.name, "the other replicas", 0, 0);
+  return waiting_for_nodes_text(missing, node.name + " has just started and may lack writes");
 }
 
 void replica_core::report_disk_and_metrics() {
@@ -348,7 +387,11 @@ void replica_core::fill_status(message::ServiceStatus::Builder status) const {
     case replica_phase::serving: status.setRole(group_.serving_role); break;
     default: status.setRole(message::Role::CATCHING_UP);
   }
-  if (open_) fill_state(status, self_.node(), *open_->data, open_->replication.peers());
+  if (!open_) return;
+  fill_state(status, self_.node(), *open_->data, open_->replication.peers());
+  status.setCaughtUp(is_serving() && catch_up_.is_caught_up());
+  if (!status.getCaughtUp() && phase_ != replica_phase::stopping)
+    status.setReason(catch_up_reason());
 }
 
 /// If the store is still opening, on_opened() terminates the actor.

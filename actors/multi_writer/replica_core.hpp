@@ -16,6 +16,7 @@
 #include "actors/multi_writer/requests/request_executor.hpp"
 #include "actors/multi_writer/snapshots/snapshot_fetcher.hpp"
 #include "actors/multi_writer/snapshots/snapshot_provider.hpp"
+#include "actors/replica/catch_up_tracker.hpp"
 
 #include <functional>
 #include <memory>
@@ -52,7 +53,7 @@ class replica_core {
   bool is_merging() const { return open_ && open_->data->is_merging(); }
   duration time_in_phase() const { return self_.now() - phase_started_at_; }
   bool is_open() const { return open_ != nullptr; }
-  /// Describes the state for the operator, apart from the fields `leader` and `reason`.
+  /// Describes the state for the operator, apart from the field `leader`.
   void fill_status(message::ServiceStatus::Builder status) const;
   /// Starts an export, or rejects the request unless the replica is serving.
   void start_export(const export_snapshot& request);
@@ -110,6 +111,8 @@ class replica_core {
   void enter(replica_phase next);
   void bootstrap();
   void tick();
+  void track_catch_up();
+  std::string catch_up_reason() const;
   void report_disk_and_metrics();
   void notify();
   void schedule_flush();
@@ -127,6 +130,7 @@ class replica_core {
   std::unique_ptr<components> open_;
   std::string damage_;                 ///< Describes the corruption in the phase `damaged`.
   crdt::version_vector drain_vector_;  ///< The applied entries when the replica began to stop.
+  catch_up_tracker<crdt::version_vector> catch_up_;
   std::string logged_waiting_reason_;
   time_point metrics_updated_at_{};
   std::uint64_t tick_count_ = 0;  ///< Identifies the current heartbeat timer.

@@ -26,6 +26,14 @@ std::string no_data_text(const std::string& service) {
          "start empty";
 }
 
+std::string catching_up_text(const std::string& node, const std::string& source,
+                             std::uint64_t applied, std::uint64_t wanted) {
+  const auto text = node + " is catching up with " + source;
+  if (applied >= wanted) return text;
+  return text + " and has applied " + std::to_string(applied) + " of " + std::to_string(wanted) +
+         " entries";
+}
+
 std::string starts_empty_text(const std::string& service) {
   return service +
          " begins empty, because no node has data for it. If the service had data before, stop the "

@@ -26,6 +26,10 @@ std::string waiting_for_nodes_text(
 /// Returns the status text for a service that has no data on any node, when the configuration
 /// setting `existing = true` forbids starting empty.
 std::string no_data_text(const std::string& service);
+/// Returns the status text for a replica on `node` that has applied `applied` of the `wanted`
+/// entries of the node `source`.
+std::string catching_up_text(const std::string& node, const std::string& source,
+                             std::uint64_t applied, std::uint64_t wanted);
 /// Returns the log message for a service that starts without data.
 std::string starts_empty_text(const std::string& service);
 

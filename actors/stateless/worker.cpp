@@ -155,6 +155,7 @@ void stateless_worker::send_status(const understudy::sender& to) {
       [this](message::ServiceStatus::Builder status) {
         status.setName(service_.name());
         status.setRole(is_stopping() ? message::Role::DRAINING : message::Role::ACTIVE);
+        status.setCaughtUp(true);
       },
       64);
 }

@@ -2,9 +2,9 @@
 /// Test fixture that serves the HTTP admin API on a loopback port, backed by a fake replica whose
 /// replies each test scripts.
 
+#include "actors/client/gateway.hpp"
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_api.hpp"
-#include "actors/client/gateway.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"
 #include "runtime/net/http/http_client.hpp"
@@ -130,6 +130,7 @@ class fake_replica final : public understudy::node_actor {
       status.setName("things");
       status.setRole(script_->role);
       status.setEpoch(3);
+      status.setCaughtUp(true);
       status.setLeader(script_->leader);
       if (!script_->status_reason.empty()) status.setReason(script_->status_reason);
       status.setDiskFull(script_->disk_full);

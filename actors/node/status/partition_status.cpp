@@ -43,6 +43,7 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
                                       status.getLostWritesUnacknowledged());
   summary.setLostWritesDropped(summary.getLostWritesDropped() + status.getLostWritesDropped());
   summary.setMembersCommitted(summary.getMembersCommitted() && status.getMembersCommitted());
+  summary.setCaughtUp(summary.getCaughtUp() && status.getCaughtUp());
   summary.setDiskFull(summary.getDiskFull() || status.getDiskFull());
   summary.setPeerDisksFull(summary.getPeerDisksFull() || status.getPeerDisksFull());
   if (is_led_by(status, node)) summary.setLeaderPartitions(summary.getLeaderPartitions() + 1);
@@ -87,6 +88,7 @@ void fill_partitioned(service_status::Builder out, const reported_service& servi
   out.setPartitions(service.partitions);
   out.setLeaderlessPartitions(service.partitions);
   out.setMembersCommitted(true);
+  out.setCaughtUp(view.size() == service.partitions);
   std::map<std::string, follower_summary> followers;
   auto list = per_partition ? out.initPerPartition(static_cast<unsigned>(view.size()))
                             : capnp::List<service_status>::Builder{};
@@ -130,10 +132,11 @@ std::string replica_unready_reason(const std::string& name, service_status::Read
     case message::Role::WITNESS:
     case message::Role::REPLICA:
     case message::Role::PROXY:
-      return has_leader ? "" : name + ": " + (reason.empty() ? "no leader is known" : reason);
+      if (has_leader && status.getCaughtUp()) return {};
+      return name + ": " + (reason.empty() ? "no leader is known" : reason);
     default: break;
   }
-  if (!has_leader && !reason.empty()) return name + ": " + reason;
+  if (!reason.empty() && (!has_leader || !status.getCaughtUp())) return name + ": " + reason;
   return name + ": this replica is " + std::string{role_name(status.getRole())};
 }
 

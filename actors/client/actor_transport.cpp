@@ -76,7 +76,7 @@ void actor_transport::route(detail::call_request request,
   const auto type = request.body ? request.type.getProto().getId() : 0;
   if (request.to.receiver_class == nullptr)
     return gateways_->submit(request.to.key,
-                             {type, request.body, std::move(callback), request.options});
+                             {type, request.body, std::move(callback), request.options, type});
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.service == nullptr)
     return post_when_running(host_, actor_gateway_key(),
@@ -89,7 +89,7 @@ void actor_transport::route(detail::call_request request,
   gateways_->submit(to.service->name(),
                     {capnp::typeId<message::Invoke>(),
                      entities::make_invoke(to.info->name, request.to.key, type, body),
-                     std::move(callback), request.options});
+                     std::move(callback), request.options, entity_call_type(to.info->name, type)});
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) try {

@@ -2,6 +2,8 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/telemetry/telemetry.hpp"
+
 #include <caf/actor_system.hpp>
 
 #include <functional>
@@ -56,6 +58,7 @@ class gateway final : public node_actor {
   struct paginated_call {
     execute_request request;
     std::unique_ptr<paginator> series;
+    time_point started_at;
     std::size_t in_flight = 0;  ///< The number of page requests that await a reply.
   };
 
@@ -77,9 +80,11 @@ class gateway final : public node_actor {
 
   void execute(const execute_batch& batch) {
     if (is_stopping()) {
-      for (const auto& request : batch.requests)
+      for (const auto& request : batch.requests) {
+        count_request(node(), options_.service, request.counted_as, request_result::unavailable);
         request.callback(
             {outcome_kind::rejected, message::Reason::STOPPING, "the node is shutting down"});
+      }
       return;
     }
     std::vector<const execute_request*> group;
@@ -99,7 +104,8 @@ class gateway final : public node_actor {
                       ? partitions_.make_paginator(request.type, body_of(request))
                       : nullptr;
     if (!series) return false;
-    const auto call = std::make_shared<paginated_call>(paginated_call{request, std::move(series)});
+    const auto call =
+        std::make_shared<paginated_call>(paginated_call{request, std::move(series), now()});
     call->request.options.idempotency_key = 0;  // The pages are distinct, read-only requests.
     send_next_pages(call);
     return true;
@@ -108,7 +114,13 @@ class gateway final : public node_actor {
   /// Submits `requests`, which have equal options, as one batch.
   void submit(const std::vector<const execute_request*>& requests) {
     std::size_t words = 64;
-    for (const auto* each : requests) words += 16 + body_of(*each).targetSize().wordCount;
+    std::vector<request_series> series;
+    series.reserve(requests.size());
+    for (const auto* each : requests) {
+      words += 16 + body_of(*each).targetSize().wordCount;
+      series.push_back(each->counted_as ? client_->series_of_type(*each->counted_as)
+                                        : request_series{});
+    }
     const auto first = client_->submit(
         requests.size(),
         [&](std::size_t i, message::Request::Builder request) {
@@ -116,7 +128,7 @@ class gateway final : public node_actor {
           request.getBody().set(body_of(*requests[i]));
         },
         [&](std::size_t i) { return partitions_.route(requests[i]->type, body_of(*requests[i])); },
-        words, requests.front()->options);
+        words, requests.front()->options, series);
     for (std::size_t i = 0; i < requests.size(); ++i)
       handlers_.emplace(request_sequence{first.value + i}, requests[i]->callback);
     for (auto& [sequence, early] : std::exchange(early_outcomes_, {}))
@@ -160,6 +172,8 @@ class gateway final : public node_actor {
       o.reason = message::Reason::FAILED;
       o.text = e.getDescription().cStr();
     }
+    count_request(node(), options_.service, call->request.counted_as, result_of(o.kind, o.reason),
+                  now() - call->started_at);
     std::exchange(call->request.callback, nullptr)(std::move(o));
   }
 
@@ -172,6 +186,15 @@ class gateway final : public node_actor {
 };
 
 }  // namespace
+
+void count_request(const node_context& node, std::string_view service,
+                   std::optional<std::uint64_t> counted_as, request_result result,
+                   duration latency) {
+  if (!counted_as || !node.telemetry) return;
+  const request_sample sample{node.telemetry->series_of_type(service, *counted_as), result,
+                              latency};
+  node.telemetry->record({&sample, 1});
+}
 
 actor_key gateway_key(const std::string& service) {
   return actor_key_of("gateway/" + service);

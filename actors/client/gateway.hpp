@@ -9,8 +9,9 @@
 /// unknown. On a graceful shutdown, the gateway rejects new requests, and waits up to one second
 /// for the outcomes of the submitted requests.
 
-#include "actors/client/partitioned_client.hpp"
 #include <understudy/service.hpp>
+
+#include "actors/client/partitioned_client.hpp"
 
 #include <caf/fwd.hpp>
 #include <capnp/message.h>
@@ -29,7 +30,22 @@ struct execute_request {
   std::shared_ptr<capnp::MessageBuilder> body;
   std::function<void(call_outcome)> callback;
   submit_options options = {};
+  /// The type under which the metrics count a client's request: `type` itself, or
+  /// entity_call_type(). nullopt for an internal request, which is not counted.
+  std::optional<std::uint64_t> counted_as = {};
 };
+
+/// Returns the id under which the metrics count the calls of the entity type `entity` with the
+/// request type `type_id`. A `type_id` of 0 stands for reads of the entity's state.
+inline std::uint64_t entity_call_type(std::string_view entity, std::uint64_t type_id) {
+  return actor_key_of(entity).value ^ type_id;
+}
+
+/// Counts a request to `service` that did not pass through the gateway's client as one request.
+/// Does nothing for an internal request or an unknown service. Thread-safe.
+void count_request(const node_context& node, std::string_view service,
+                   std::optional<std::uint64_t> counted_as, request_result result,
+                   duration latency = {});
 
 /// Independent requests. Consecutive requests with equal options share one SubmitBatch per
 /// partition.

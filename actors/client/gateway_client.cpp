@@ -51,12 +51,14 @@ void gateway_client::flush(const std::string& name) {
     return host_.after(std::chrono::milliseconds{10}, [this, name] { flush(name); });
   auto requests = std::move(queues_.extract(name).mapped().requests);
   for (auto& each : requests)
-    if (receiver)
+    if (receiver) {
       each.callback = deliver_in(host_, std::move(each.callback));
-    else
+    } else {
+      count_request(host_.node(), name, each.counted_as, request_result::unavailable);
       each.callback(
           {outcome_kind::rejected, message::Reason::UNREACHABLE,
            "no service or singleton named " + name + " is running on " + host_.node().name});
+    }
   if (receiver) post(receiver, execute_batch{std::move(requests)});
 }
 

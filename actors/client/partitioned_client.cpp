@@ -1,5 +1,6 @@
 #include "actors/client/partitioned_client.hpp"
 
+#include "actors/client/request_meter.hpp"
 #include "runtime/crdt/version_vector.hpp"
 #include "runtime/mutants.hpp"
 
@@ -82,7 +83,8 @@ partitioned_client::partitioned_client(node_ptr node, caf::actor host, actor_key
       key_(key),
       options_(std::move(settings)),
       partitions_(std::max(partitions, 1u)),
-      on_outcome_(std::move(f)) {}
+      on_outcome_(std::move(f)),
+      meter_(std::make_shared<request_meter>(node_, options_.service)) {}
 
 partitioned_client::partition_state& partitioned_client::get_or_create_partition(
     std::uint32_t partition) {
@@ -118,6 +120,7 @@ std::vector<typed_handler> partitioned_client::handlers() {
 void partitioned_client::dispatch(const frame& f, const sender& from) {
   const auto it = partition_by_replica_.find(from.actor);
   if (it == partition_by_replica_.end()) return;
+  const request_meter::scope outcomes{*meter_};
   // Look up the handlers in each iteration, because a callback may add a partition to the map.
   for (std::size_t i = 0; i < partition_states_.at(it->second).handlers.size(); ++i)
     if (const auto handler = partition_states_.at(it->second).handlers[i]; handler.type == f.type())
@@ -126,7 +129,33 @@ void partitioned_client::dispatch(const frame& f, const sender& from) {
 
 request_sequence partitioned_client::submit(std::size_t count, const fill_function& fill,
                                             const route_function& route, std::size_t words_hint,
-                                            const submit_options& request_options) {
+                                            const submit_options& request_options,
+                                            std::span<const request_series> series) {
+  const request_meter::scope rejections{*meter_};
+  const auto first =
+      partitions_ == 1 ? get_or_create_partition(0).client->next_sequence() : next_sequence_;
+  meter_->begin(first, count, series);
+  if (!series.empty()) return route_and_submit(count, fill, route, words_hint, request_options);
+  const auto fill_and_label = [&](std::size_t i, message::Request::Builder request) {
+    fill(i, request);
+    meter_->set_type({first.value + i}, request.getType());
+  };
+  return route_and_submit(count, fill_and_label, route, words_hint, request_options);
+}
+
+request_series partitioned_client::series_of_type(std::uint64_t type_id) {
+  return meter_->series_of_type(type_id);
+}
+
+void partitioned_client::deliver(request_sequence sequence, const outcome& result) {
+  meter_->end(sequence, result_of(result.kind, result.reason));
+  on_outcome_(sequence, result);
+}
+
+request_sequence partitioned_client::route_and_submit(std::size_t count, const fill_function& fill,
+                                                      const route_function& route,
+                                                      std::size_t words_hint,
+                                                      const submit_options& request_options) {
   if (partitions_ == 1) return submit_unpartitioned(count, fill, words_hint, request_options);
   const auto first = next_sequence_;
   next_sequence_.value += count;
@@ -202,9 +231,8 @@ void partitioned_client::submit_to_partition(std::uint32_t partition,
 
 void partitioned_client::reject(request_sequence sequence, message::Reason reason,
                                 std::string text) {
-  on_outcome_(
-      sequence,
-      {.kind = outcome_kind::rejected, .reason = reason, .text = std::move(text), .reply = {}});
+  deliver(sequence,
+          {.kind = outcome_kind::rejected, .reason = reason, .text = std::move(text), .reply = {}});
 }
 
 void partitioned_client::on_partition_outcome(std::uint32_t partition,
@@ -234,12 +262,12 @@ void partitioned_client::on_partition_outcome(std::uint32_t partition,
 void partitioned_client::report_outcome(request_sequence sequence, const outcome& result,
                                         std::uint32_t partition) {
   const bool indexed = partitions_ > 1 && !result.index.is_none();
-  if (!indexed && result.session_token.empty()) return on_outcome_(sequence, result);
+  if (!indexed && result.session_token.empty()) return deliver(sequence, result);
   auto tagged = result;
   const auto seen = tag_with_partition(result.session_token, partition);
   tagged.session_token = seen;
   if (indexed) tagged.index = {result.index.value * partitions_max + partition};
-  on_outcome_(sequence, tagged);
+  deliver(sequence, tagged);
 }
 
 void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t partition,
@@ -280,7 +308,7 @@ void partitioned_client::finish_scatter(request_sequence sequence, scatter_reque
                       " partitions executed the request; " + scatter.text;
     }
   }
-  on_outcome_(sequence, combined);
+  deliver(sequence, combined);
 }
 
 }  // namespace understudy

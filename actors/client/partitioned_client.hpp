@@ -15,14 +15,19 @@
 /// read_policy::min_index. The encoded partition then uses the encoded index as its minimum. Every
 /// other partition uses the highest index that this client has received from that partition. The
 /// outcome of a scatter-gather request has no index.
+///
+/// The client counts each request once in the node's request metrics.
 
 #include "actors/client/service_client.hpp"  // IWYU pragma: export
+#include "runtime/telemetry/request_result.hpp"
 
 #include <unordered_map>
 
 #include "messages/request.capnp.h"  // IWYU pragma: export
 
 namespace understudy {
+
+class request_meter;
 
 /// Merges two session tokens (outcome::session_token) into one token that covers both, for use as
 /// read_policy::min_vector. Returns `first` if `second` is empty. Returns `second` if the tokens
@@ -63,9 +68,15 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   /// Submits `count` requests, split into one batch per partition. See service_client::submit().
   /// The outcome callback runs before this function returns only for requests that are rejected as
   /// overloaded, or as malformed because `route` returned an error.
+  /// `series` selects the label `type` of each request in the metrics. If `series` is empty, the
+  /// label is the name of the request's Cap'n Proto type.
   /// @returns the sequence number of the first request. The other requests follow consecutively.
   request_sequence submit(std::size_t count, const fill_function& fill, const route_function& route,
-                          std::size_t words_hint = 128, const submit_options& request_options = {});
+                          std::size_t words_hint = 128, const submit_options& request_options = {},
+                          std::span<const request_series> series = {});
+
+  /// Returns the series under which the metrics count requests of the type `type_id`.
+  request_series series_of_type(std::uint64_t type_id);
 
   /// Returns the number of requests without an outcome.
   std::size_t pending_count() const {
@@ -96,6 +107,10 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   partitioned_client(node_ptr node, caf::actor host, actor_key key,
                      service_client::options settings, std::uint32_t partitions,
                      outcome_callback f);
+  request_sequence route_and_submit(std::size_t count, const fill_function& fill,
+                                    const route_function& route, std::size_t words_hint,
+                                    const submit_options& request_options);
+  void deliver(request_sequence sequence, const outcome& result);
   partition_state& get_or_create_partition(std::uint32_t partition);
   void reject(request_sequence sequence, message::Reason reason, std::string text);
   request_sequence submit_unpartitioned(std::size_t count, const fill_function& fill,
@@ -116,6 +131,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   service_client::options options_;
   std::uint32_t partitions_;
   outcome_callback on_outcome_;
+  std::shared_ptr<request_meter> meter_;
   std::unordered_map<std::uint32_t, partition_state> partition_states_;
   std::unordered_map<actor_key, std::uint32_t> partition_by_replica_;
   std::unordered_map<request_sequence, scatter_request> scatters_;

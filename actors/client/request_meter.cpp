@@ -14,12 +14,10 @@ request_meter::~request_meter() {
 
 void request_meter::begin(request_sequence first, std::size_t count,
                           std::span<const request_series> series) {
-  const auto internal = static_cast<std::size_t>(std::ranges::count(series, request_series{}));
-  if (internal == count) return;
-  batches_.push_back({first, node_->ports.clock->now(),
-                      series.empty() ? std::vector(count, series_of_type(0))
-                                     : std::vector(series.begin(), series.end()),
-                      count - internal});
+  auto all = series.empty() ? std::vector<request_series>(count, series_of_type(0))
+                            : std::vector<request_series>(series.begin(), series.end());
+  const auto counted = count - static_cast<std::size_t>(std::ranges::count(all, request_series{}));
+  if (counted > 0) batches_.push_back({first, node_->ports.clock->now(), std::move(all), counted});
 }
 
 void request_meter::set_type(request_sequence request, std::uint64_t type_id) {
@@ -48,7 +46,8 @@ request_meter::timed_batch* request_meter::find_pending(request_sequence request
 request_series request_meter::series_of_type(std::uint64_t type_id) {
   for (const auto& [id, series] : known_types_)
     if (id == type_id) return series;
-  const auto series = node_->telemetry->series_of_type(service_, type_id);
+  const auto& recorder = node_->telemetry;
+  const auto series = recorder ? recorder->series_of_type(service_, type_id) : request_series{};
   // A frontend may copy type ids from its clients.
   if (known_types_.size() < telemetry::series_max) known_types_.emplace_back(type_id, series);
   return series;

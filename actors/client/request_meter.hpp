@@ -30,7 +30,7 @@ class request_meter {
     request_meter& meter_;
   };
 
-  /// Creates a meter for requests to `service`. The node must have telemetry.
+  /// Creates a meter for requests to `service`. Counts nothing on a node without telemetry.
   request_meter(node_ptr node, std::string service)
       : node_(std::move(node)), service_(std::move(service)) {}
   request_meter(const request_meter&) = delete;
@@ -45,6 +45,8 @@ class request_meter {
   void set_type(request_sequence request, std::uint64_t type_id);
   /// Counts the outcome of `request`. Ignores a request that is not pending.
   void end(request_sequence request, request_result result);
+  /// Returns the cached result of telemetry::series_of_type().
+  request_series series_of_type(std::uint64_t type_id);
 
  private:
   struct timed_batch {
@@ -55,7 +57,6 @@ class request_meter {
   };
 
   timed_batch* find_pending(request_sequence request);
-  request_series series_of_type(std::uint64_t type_id);
   void count(const timed_batch& batch, request_series series, request_result result);
   void flush();
 

@@ -11,6 +11,7 @@
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/state/state_engine.hpp"
+#include "runtime/telemetry/handler_timer.hpp"
 
 #include <caf/actor.hpp>
 
@@ -99,6 +100,9 @@ struct group {
   bool existing = false;
   bool is_only_service = true;  ///< True if the program runs no other service.
   commit_hook on_commit = {};
+  /// The metrics that the roles of the replica update, on the event loop.
+  mutable handler_timer handler_times = {};
+  mutable metrics::histogram commit_times = {};
 
   /// Returns the metric labels of the group, merged with `extra`.
   metrics::labels labels(metrics::labels extra = {}) const {

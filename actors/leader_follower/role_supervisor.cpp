@@ -27,12 +27,25 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group 
   spec.replica = replica_key(spec.service.name(), spec.partition);
   spec.views = node->views;
   spec.limits = partition_limits(spec.limits, spec.partition.count);
+  spec.handler_times = {*node, spec.service.name()};
+  spec.commit_times = commit_histogram(node->metrics.get(), spec.service.name());
   return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(spec)));
 }
 
 role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
     : basic_role_supervisor(config, std::move(node), {"service", group->name}, role::follower),
       group_(std::move(group)) {
+  if (const auto& registry = this->node().metrics) {
+    const metrics::labels labels{{"service", group_->service.name()}};
+    elections_started_ =
+        registry->make_counter("understudy_elections_started_total",
+                               "Times that a replica of this node became a candidate", labels);
+    elections_won_ =
+        registry->make_counter("understudy_elections_won_total",
+                               "Times that a replica of this node became the leader", labels);
+    leader_partitions_ = registry->make_gauge(
+        "understudy_leader_partitions", "Partitions of the service that this node leads", labels);
+  }
   // No role runs while the store is being opened. In that case on_store_opened() quits.
   set_stop_handler([this] { post(current_actor(), stop_request{}); });
 }
@@ -107,8 +120,12 @@ caf::actor role_supervisor::spawn_role(role_ended previous) {
   switch (previous.next) {
     case role::bootstrap: next = system().spawn<bootstrap_actor>(std::move(args), bootstrap); break;
     case role::follower: next = system().spawn<follower_actor>(std::move(args), follower); break;
-    case role::candidate: next = system().spawn<candidate_actor>(std::move(args), candidate); break;
+    case role::candidate:
+      elections_started_.add();
+      next = system().spawn<candidate_actor>(std::move(args), candidate);
+      break;
     case role::leader:
+      elections_won_.add();
       node().ports.log->write(
           group_->partition_event_severity(),
           node().name + " is leader" +
@@ -159,12 +176,7 @@ void role_supervisor::on_leader_update(const leader_update& update) {
 }
 
 void role_supervisor::update_leader_gauge(bool is_leader) {
-  if (is_leader == std::exchange(is_leader_, is_leader) || !node().metrics) return;
-  node()
-      .metrics
-      ->make_gauge("understudy_leader_partitions", "Partitions of the service that this node leads",
-                   {{"service", group_->service.name()}})
-      .add(is_leader ? 1 : -1);
+  if (is_leader != std::exchange(is_leader_, is_leader)) leader_partitions_.add(is_leader ? 1 : -1);
 }
 
 }  // namespace understudy

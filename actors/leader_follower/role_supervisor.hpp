@@ -52,6 +52,9 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   leader_update leader_;
   /// True if this replica is currently counted in the metric of partitions that this node leads.
   bool is_leader_ = false;
+  metrics::gauge leader_partitions_;
+  metrics::counter elections_started_;
+  metrics::counter elections_won_;
   std::unique_ptr<replica_store> closing_store_;
 };
 

@@ -178,7 +178,8 @@ class leader final : public node_actor {
   std::optional<multi_writer::replica_core> core_;
   std::optional<session_barrier> barrier_;
   multi_writer::write_quorum write_quorum_{
-      [this](node_id client, const frame& reply) { (void)node().send(client, reply); }};
+      [this](node_id client, const frame& reply) { (void)node().send(client, reply); },
+      commit_histogram(node().metrics.get(), group_.service.name())};
   leader_watchers watchers_{*this};
   std::string foreign_cluster_reason_;  ///< Why this node seems to belong to another cluster.
 };

@@ -427,7 +427,8 @@ class coordinator final : public node_actor {
   bool deadline_timer_armed_ = false;
 
   multi_writer::write_quorum write_quorum_{
-      [this](node_id client, const frame& reply) { (void)node().send(client, reply); }};
+      [this](node_id client, const frame& reply) { (void)node().send(client, reply); },
+      commit_histogram(node().metrics.get(), group_.service.name())};
   client_acks client_acks_{*this};
 };
 

@@ -11,6 +11,7 @@
 #include "actors/node/health/heartbeat_monitor.hpp"
 #include "actors/node/partitions/configured_view.hpp"
 #include "actors/node/partitions/partition_manager.hpp"
+#include "actors/node/status/node_metrics.hpp"
 #include "actors/router/router_actor.hpp"
 #include "runtime/cluster/cluster_id_actor.hpp"
 #include "runtime/entity/entity_host.hpp"
@@ -280,6 +281,8 @@ node_program make_program(const app& application, const cluster_config& config,
     node->views->publish(configured_view(*node->view(), *shared.config));
     auto plan = std::make_shared<node_plan>(shared);
     plan->application = attach_entities(shared.application, *shared.config, *node);
+    describe_program(*node, plan->application.name, plan->application.version,
+                     callable_services(plan->application));
     plan->node_table = std::make_shared<node_status_table>();
     return spawn_supervisor(system, node, root_spec(node, plan)).root;
   };

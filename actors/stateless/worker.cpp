@@ -128,8 +128,10 @@ std::optional<reply_cache::cached_reply> stateless_worker::execute_one(
 
 reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader request) {
   no_records records{node().cluster_time_ms()};
-  auto executed = understudy::execute(service_, request, records, *node().ports.busy_heartbeat,
-                                      frame_bytes_ / 8 * 5);
+  auto executed = handler_times_.run([&] {
+    return understudy::execute(service_, request, records, *node().ports.busy_heartbeat,
+                               frame_bytes_ / 8 * 5);
+  });
   if (executed.error)
     return rejected_reply(executed.error->reason, std::move(executed.error->text));
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(executed.reply)};

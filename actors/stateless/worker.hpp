@@ -20,6 +20,7 @@
 
 #include "actors/replica/replies.hpp"
 #include "actors/replica/reply_cache.hpp"
+#include "runtime/telemetry/handler_timer.hpp"
 
 #include <map>
 #include <optional>
@@ -63,6 +64,7 @@ class stateless_worker final : public node_actor {
   void finish_drain();
 
   service service_;
+  handler_timer handler_times_{node(), service_.name()};
   std::size_t frame_bytes_;
   reply_cache replies_;
   /// The time of each router's last HealthCheck.

@@ -20,7 +20,7 @@ namespace {
 
 class live_file final : public file {
  public:
-  live_file(owned_socket descriptor, std::string path, metrics::counter syncs)
+  live_file(owned_socket descriptor, std::string path, live_disk::sync_metrics syncs)
       : handle_(std::move(descriptor)), path_(std::move(path)), syncs_(syncs) {}
 
   result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> out) override {
@@ -54,9 +54,11 @@ class live_file final : public file {
   // A failed fdatasync() is never retried: the kernel drops the dirty pages, so a second call would
   // succeed without writing the data. Retrying after EINTR is safe.
   status sync() override {
-    syncs_.add();
+    syncs_.count.add();
+    const auto started_at = std::chrono::steady_clock::now();
     if (retry_interrupted([&] { return ::fdatasync(handle_.get()); }) != 0)
       return posix_failure("sync", path_, errno);
+    syncs_.times.observe(std::chrono::steady_clock::now() - started_at);
     return done{};
   }
 
@@ -92,7 +94,7 @@ class live_file final : public file {
  private:
   owned_socket handle_;
   std::string path_;
-  metrics::counter syncs_;
+  live_disk::sync_metrics syncs_;
 };
 
 int flags_of(open_mode mode) {
@@ -154,6 +156,13 @@ result<std::shared_ptr<live_disk>> live_disk::open_read_only(const std::string& 
   if (!std::filesystem::is_directory(directory, error))
     return failure{errc::not_found, "there is no directory " + directory};
   return std::shared_ptr<live_disk>{new live_disk{directory, {}}};
+}
+
+void live_disk::measure_syncs(metrics& registry) {
+  syncs_ = {
+      registry.make_counter("understudy_disk_syncs_total", "Syncs of files in the data directory"),
+      registry.make_histogram("understudy_fsync_duration_seconds",
+                              "Duration of the syncs of files in the data directory")};
 }
 
 void live_disk::release() {

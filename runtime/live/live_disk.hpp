@@ -28,8 +28,14 @@ class live_disk final : public disk {
 
   const std::string& directory() const { return root_; }
 
-  /// Makes all files that are opened after this call increment `counter` on each sync.
-  void count_syncs(metrics::counter counter) { syncs_ = counter; }
+  /// Makes all files that are opened after this call record their syncs in `registry`.
+  void measure_syncs(metrics& registry);
+
+  /// The metrics of file syncs.
+  struct sync_metrics {
+    metrics::counter count;
+    metrics::histogram times;
+  };
 
   /// Unlocks the data directory, so that another node or a restarted node can open the directory.
   /// The caller must not write to this disk afterwards.
@@ -60,9 +66,8 @@ class live_disk final : public disk {
   void untrack(const std::string& directory);
 
   std::string root_;
-  owned_socket lock_;  ///< Holds the flock(). Empty for a read-only disk.
-  /// The metric that counts file syncs. Counts nothing until count_syncs() is called.
-  metrics::counter syncs_;
+  owned_socket lock_;   ///< Holds the flock(). Empty for a read-only disk.
+  sync_metrics syncs_;  ///< Records nothing until measure_syncs() is called.
   std::mutex mutex_;
   /// The directories that is_in_place() expects to exist.
   std::set<std::string> tracked_directories_;

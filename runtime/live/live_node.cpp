@@ -151,8 +151,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->metrics = std::make_shared<understudy::metrics>();
   context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);
   context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
-  live->disk_->count_syncs(context->metrics->make_counter("understudy_disk_syncs_total",
-                                                          "Syncs of files in the data directory"));
+  live->disk_->measure_syncs(*context->metrics);
   context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();

@@ -184,7 +184,9 @@ void telemetry::name_type(std::string_view service, std::uint64_t type_id, std::
 
 request_series telemetry::series_of_type(std::string_view service, std::uint64_t type_id) {
   const std::lock_guard lock{impl_->mutex};
-  const auto& named = impl_->index_of(service).by_type_id;
+  const auto index = impl_->services.find(service);
+  if (index == impl_->services.end()) return {};
+  const auto& named = index->second.by_type_id;
   const auto found = named.find(type_id);
   return found != named.end() ? found->second : impl_->find_or_add(service, other_type);
 }
@@ -202,11 +204,6 @@ void telemetry::record(std::span<const request_sample> samples) {
     target.open.latency.add(each.latency, each.count);
     target.latency.observe(each.latency, each.count);
   }
-}
-
-void telemetry::record_refusal(request_series of, request_result result) {
-  const request_sample sample{of, result};
-  record({&sample, 1});
 }
 
 void telemetry::record_event(std::string_view kind, std::string_view text) {

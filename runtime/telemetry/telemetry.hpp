@@ -107,12 +107,11 @@ class telemetry {
   /// Creates the series `type` for the requests whose body has the Cap'n Proto type `type_id`.
   void name_type(std::string_view service, std::uint64_t type_id, std::string_view type);
   /// Returns the series that name_type() has created, or else the service's `other_type`.
+  /// Returns none if the service has no series, so both arguments may come from a client.
   request_series series_of_type(std::string_view service, std::uint64_t type_id);
 
   /// Counts requests that have got their outcome now. Ignores samples without a series.
   void record(std::span<const request_sample> samples);
-  /// Counts one request that a frontend has refused without submitting the request.
-  void record_refusal(request_series of, request_result result);
   /// Appends an event. Truncates `text` to `event_bytes_max`.
   void record_event(std::string_view kind, std::string_view text);
 

@@ -1,5 +1,6 @@
 // Unit tests for the metrics registry, the Prometheus text format and a node's telemetry.
 #include "runtime/metrics.hpp"
+#include "runtime/telemetry/handler_timer.hpp"
 #include "runtime/telemetry/telemetry.hpp"
 #include "tests/support/fake_clock.hpp"
 
@@ -107,7 +108,7 @@ TEST_F(Telemetry, CountsRequestsBySecondAndTimesOnlyAnsweredRequests) {
   time->uptime += 1s;
   record(request_result::unavailable, 2);
   record(request_result::unknown);
-  recorder->record_refusal({}, request_result::rejected);
+  recorder->record(std::vector<request_sample>{{request_series{}}});
 
   const auto total = recorder->totals().at(get);
   EXPECT_EQ(total.total(), 9u);
@@ -144,8 +145,9 @@ TEST_F(Telemetry, BoundsTheNumberOfSeries) {
   recorder->name_type("kv", 7, "Command");
   EXPECT_EQ(recorder->series_of_type("kv", 7), recorder->series("kv", "Command"));
   EXPECT_EQ(recorder->series_of_type("kv", 8), recorder->series("kv"));
+  EXPECT_TRUE(recorder->series_of_type("no such service", 7).is_none());
   for (int i = 0; i < 1000; ++i)
-    recorder->record_refusal(recorder->series("kv", std::to_string(i)), request_result::rejected);
+    recorder->record(std::vector<request_sample>{{recorder->series("kv", std::to_string(i))}});
   EXPECT_LE(recorder->totals().size(), telemetry::series_max);
   EXPECT_EQ(recorder->totals().at({"kv", "other"}).total(), 1000 - (telemetry::series_max - 2));
 }
@@ -170,6 +172,21 @@ TEST_F(Telemetry, TakesEventsFromTheLogAndBoundsEachKind) {
   EXPECT_EQ(events[1].text, "admin restarts: crashed");
   EXPECT_EQ(events.back().kind, "leader");
   EXPECT_EQ(recorder->events(events.back().number - 1).size(), 1u);
+}
+
+TEST_F(Telemetry, SamplesFastHandlersAndTimesEverySlowHandler) {
+  node_context node;
+  node.ports.clock = time;
+  node.metrics = registry;
+  handler_timer timer{node, "kv"};
+  const auto run = [&](int count, duration each) {
+    for (int i = 0; i < count; ++i) (void)timer.run([&] { return time->uptime += each; });
+    return registry->text();
+  };
+  const std::string count = "understudy_handler_duration_seconds_count{service=\"kv\"} ";
+  EXPECT_THAT(run(3, 1ms), HasSubstr(count + "3\n"));
+  EXPECT_THAT(run(61, 1us), HasSubstr(count + "4\n"));
+  EXPECT_THAT(run(1, 1us), HasSubstr(count + "65\n"));
 }
 
 }  // namespace

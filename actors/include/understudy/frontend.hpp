@@ -5,7 +5,8 @@
 /// derives from `counted_broker` and accepts connections on a socket from `listen_on()`. The broker
 /// submits requests in batches through a `partitioned_client`. `is_loading()` and
 /// `watch_nodes` report the state of the local replicas and of the other nodes, and
-/// `pooled_string` is a buffer for large input.
+/// `pooled_string` is a buffer for large input. The client counts each request in the node's
+/// metrics. A frontend reports the requests that it refuses by itself to the node's `telemetry`.
 ///
 /// A frontend is responsible for its own security. If the node has `certificates`, the frontend
 /// passes new connections through a `tls_acceptor`. If the node has `users`, the frontend checks
@@ -26,5 +27,6 @@
 #include "runtime/net/socket.hpp"                // IWYU pragma: export
 #include "runtime/net/tls/tls_acceptor.hpp"      // IWYU pragma: export
 #include "runtime/net/tls/tls_channel.hpp"       // IWYU pragma: export
+#include "runtime/telemetry/telemetry.hpp"       // IWYU pragma: export
 #include "runtime/users/user_directory.hpp"      // IWYU pragma: export
 #include "runtime/users/user_table.hpp"          // IWYU pragma: export

@@ -61,9 +61,10 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
   const request_sequence sequence{request.getSequence()};
   const auto& group = self->group();
   read_view<Base> view{base, now_ms, group.partition};
-  auto outcome =
-      understudy::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
-                          group.limits.request_changes_bytes());
+  auto outcome = group.handler_times.run([&] {
+    return understudy::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
+                               group.limits.request_changes_bytes());
+  });
   if (outcome.error)
     return rejected_read(sequence, outcome.error->reason, std::move(outcome.error->text));
   if (!view.is_pure_read())

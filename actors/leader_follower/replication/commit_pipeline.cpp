@@ -46,7 +46,7 @@ void commit_pipeline::append(const entry_content& content) {
   const auto entry = encode_entry(self_->log().last_index().next(), self_->epoch(), content);
   self_->store().append(entry);
   flush_.last_append_at = self_->now();
-  backlog_.emplace_back(entry.index, entry.bytes->size());
+  backlog_.push_back({entry.index, entry.bytes->size(), flush_.last_append_at});
   backlog_bytes_ += entry.bytes->size();
   linger_.bytes += entry.bytes->size();
 }
@@ -140,8 +140,9 @@ void commit_pipeline::advance_commit() {
     s.uncommitted->on_applied(entry.index);
   });
   if (index && !backlog_.empty()) {
-    while (!backlog_.empty() && backlog_.front().first <= *index) {
-      backlog_bytes_ -= backlog_.front().second;
+    while (!backlog_.empty() && backlog_.front().index <= *index) {
+      self_->group().commit_times.observe(self_->now() - backlog_.front().appended_at);
+      backlog_bytes_ -= backlog_.front().bytes;
       backlog_.pop_front();
     }
     if (backlog_.empty() && !s.batch->empty()) schedule_flush();

@@ -77,6 +77,12 @@ class commit_pipeline {
     time_point released_at;    ///< When `released_index` last advanced.
     bool timer_armed = false;  ///< True while the timer that releases the entries is pending.
   };
+  /// An entry that this leader has appended and not yet committed.
+  struct uncommitted_entry {
+    log_index index;
+    std::size_t bytes = 0;
+    time_point appended_at;
+  };
 
   void append(const entry_content& content);
   bool can_append_batch();
@@ -86,8 +92,7 @@ class commit_pipeline {
   leader_actor* self_;
   flush_state flush_;
   linger_state linger_;
-  /// The index and the size in bytes of each entry that this leader has not yet committed.
-  std::deque<std::pair<log_index, std::size_t>> backlog_;
+  std::deque<uncommitted_entry> backlog_;
   std::size_t backlog_bytes_ = 0;
   reply_queue replies_;
   /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.

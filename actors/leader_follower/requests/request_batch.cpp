@@ -159,8 +159,10 @@ request_batch::reply_type request_batch::run_handler(session_id session,
                                                      acknowledgement mode) {
   const request_sequence sequence{request.getSequence()};
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat,
-                                     limits.request_bytes);
+  auto outcome = group_.handler_times.run([&] {
+    return understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat,
+                               limits.request_bytes);
+  });
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && (view.has_changes() || !view.is_read_only()))
     return reject(session, sequence, {message::Reason::NOT_READ_ONLY, not_a_read_text});

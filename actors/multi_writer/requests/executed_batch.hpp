@@ -34,6 +34,7 @@ struct executed_batch {
   crdt::dot written = {};
   log_index write_index = {};  ///< The log contains `written` at or before this index.
   log_index read_index = {};   ///< The handlers read changes up to this log index.
+  time_point written_at = {};  ///< When the replica executed the batch, if the batch has an entry.
 };
 
 }  // namespace understudy::multi_writer

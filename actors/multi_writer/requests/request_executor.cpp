@@ -140,7 +140,10 @@ executed_batch request_executor::execute(message::SubmitBatch::Reader requests, 
       result.written = entry;
   }
   if (replies.empty()) return result;
-  if (!result.written.none()) result.write_index = store_.latest_index();
+  if (!result.written.none()) {
+    result.write_index = store_.latest_index();
+    result.written_at = node_.ports.clock->now();
+  }
   // A majority that stores a new entry also stores all versions that the batch has read.
   if (!result.written.none() && !batch.repeated && options.required.copies >= group_.majority())
     result.read_index = {};
@@ -235,8 +238,10 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   auto& view = batch.view;
   view.reset();
   const auto bytes_max = group_.limits.request_bytes();
-  auto ran =
-      understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat, bytes_max);
+  auto ran = handler_times_.run([&] {
+    return understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat,
+                               bytes_max);
+  });
   batch.result.read_index = std::max(batch.result.read_index, view.read_index());
   if (ran.error) return reject(reply, *ran.error);
   const auto bytes = view.bytes() + ran.reply.size();

@@ -11,6 +11,7 @@
 #include "actors/multi_writer/storage/store.hpp"
 #include "actors/replica/replies.hpp"
 #include "runtime/service/execute.hpp"
+#include "runtime/telemetry/handler_timer.hpp"
 
 #include <optional>
 #include <string>
@@ -82,6 +83,7 @@ class request_executor {
   const node_context& node_;
   const group& group_;
   store& store_;
+  handler_timer handler_times_{node_, group_.service.name()};
   std::string body_;         ///< A copy of the current request's body. Reused.
   std::int64_t now_ms_ = 0;  ///< The time that handlers see.
   std::uint64_t produced_reply_bytes_ = 0;

@@ -33,13 +33,14 @@ bool is_read_durable(const executed_batch& batch, const replication_progress& pr
 
 void write_quorum::release(const replication_progress& progress, time_point now) {
   released_bytes_ += pending_.release(now, [&](const executed_batch& each, bool overdue) {
-    if (is_read_durable(each, progress) && is_write_durable(each, progress))
+    if (is_read_durable(each, progress) && is_write_durable(each, progress)) {
+      if (!each.written.none() && !each.required.counted_by_client)
+        commit_times_.observe(now - each.written_at);
       for (const auto& reply : each.replies) send_(each.client, reply);
-    else if (overdue)
-      report_unknown(each, progress);
-    else
-      return false;
-    return true;
+      return true;
+    }
+    if (overdue) report_unknown(each, progress);
+    return overdue;
   });
 }
 

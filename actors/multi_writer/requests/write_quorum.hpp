@@ -8,6 +8,7 @@
 #include "actors/multi_writer/replication/replication_progress.hpp"
 #include "actors/multi_writer/requests/executed_batch.hpp"
 #include "actors/replica/wait_queue.hpp"
+#include "runtime/metrics.hpp"
 
 #include <functional>
 
@@ -17,7 +18,9 @@ class write_quorum {
  public:
   using send_function = std::function<void(node_id client, const frame& reply)>;
 
-  explicit write_quorum(send_function send) : send_(std::move(send)) {}
+  /// `commit_times` receives the time that each batch with writes has waited for its quorum.
+  explicit write_quorum(send_function send, metrics::histogram commit_times = {})
+      : send_(std::move(send)), commit_times_(commit_times) {}
 
   void add(executed_batch batch) {
     const auto bytes = batch.bytes;
@@ -36,6 +39,7 @@ class write_quorum {
   void report_unknown(const executed_batch& batch, const replication_progress& progress) const;
 
   send_function send_;
+  metrics::histogram commit_times_;
   wait_queue<executed_batch> pending_;
   std::uint64_t released_bytes_ = 0;
 };

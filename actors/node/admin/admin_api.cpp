@@ -8,6 +8,7 @@
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
 #include "actors/node/status/group_requests.hpp"
+#include "actors/node/status/node_metrics.hpp"
 #include "actors/node/status/partition_status.hpp"
 #include "actors/singleton/keys.hpp"
 #include "runtime/json/json.hpp"
@@ -192,8 +193,7 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
       reply.send(reason.empty() ? http_response{200, ready_body(services_with_full_disk(view))}
                                 : error_response(503, reason));
     });
-  if (path == "/metrics")
-    return reply.send({200, node_->metrics->text(), "text/plain; version=0.0.4; charset=utf-8"});
+  if (path == "/metrics") return send_metrics(*node_, reported_, reply);
   if (path == "/")
     return reply.send({200, std::string{dashboard_page}, "text/html; charset=utf-8"});
   if (const auto found = pages_.find(path); found != pages_.end()) return reply.send(found->second);
@@ -286,12 +286,13 @@ result<std::optional<std::uint32_t>> admin_api::parse_partition(const std::strin
 
 void admin_api::handle_call(http_request request, const http_access& access,
                             const http_reply& reply) const {
-  const auto reject = [&](int status, const std::string& reason) {
-    reply.send(error_response(status, reason));
-  };
-  if (access.rights()->role < user_role::read) return reply.send(access.refuse("the role read"));
   const auto path = std::string_view{request.path}.substr(services_path.size());
   const std::string name{path.substr(0, path.find('/'))};
+  const auto reject = [&](int status, const std::string& reason) {
+    calls_.refuse(name, error_response(status, reason), reply);
+  };
+  if (access.rights()->role < user_role::read)
+    return calls_.refuse(name, access.refuse("the role read"), reply);
   const auto rest = path.substr(name.size() + 1);
   const auto* owner = find_service(name);
   if (owner == nullptr) return reject(404, "there is no service " + name);
@@ -325,7 +326,7 @@ void admin_api::execute_call(const std::string& name, const call_target& target,
                              http_request request, const http_access& access,
                              const http_reply& reply) const {
   const auto reject = [&](int status, const std::string& reason) {
-    reply.send(error_response(status, reason));
+    calls_.refuse(name, error_response(status, reason), reply);
   };
   auto options = parse_submit_options(request);
   if (!options) return reject(400, options.error().text);
@@ -345,7 +346,7 @@ void admin_api::execute_call(const std::string& name, const call_target& target,
   if (const auto* entity = std::get_if<entity_target>(&target))
     options->read_only |= entity->handler == nullptr || entity->handler->is_read_only;
   if (!access.restrict_to_role(*options, is_replicated(name)))
-    return reply.send(access.refuse("the role write"));
+    return calls_.refuse(name, access.refuse("the role write"), reply);
   calls_.execute(name, target, std::move(request.body), *options, access, reply);
 }
 

@@ -72,6 +72,13 @@ result<parsed_call> parse_call(const entity_target& target, std::string_view jso
   return parsed_call{invoke, std::move(body), handler->reply};
 }
 
+/// Returns the type under which the metrics count a call.
+std::uint64_t counted_type_of(const call_target& target) {
+  const auto* entity = std::get_if<entity_target>(&target);
+  if (entity == nullptr) return std::get<0>(target)->id;
+  return entity_call_type(entity->entity->name, entity->handler ? entity->handler->type() : 0);
+}
+
 /// Returns the records that a call accesses, or an empty set if the request type does not say.
 key_set declared_keys(const call_target& target, capnp::MessageBuilder& body) {
   if (const auto* entity = std::get_if<entity_target>(&target)) return {.keys = {entity->key}};
@@ -101,14 +108,19 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   void add(const call_target& target, std::string_view json, const submit_options& options,
            const http_access& access, const http_reply& reply) {
     auto parsed = std::visit([json](const auto& each) { return parse_call(each, json); }, target);
-    if (!parsed) return reply.send(error_response(400, parsed.error().text));
+    const auto counted_as = counted_type_of(target);
+    const auto reject = [&](const http_response& response) {
+      count_request(*node_, service_, counted_as, request_result::rejected);
+      reply.send(response);
+    };
+    if (!parsed) return reject(error_response(400, parsed.error().text));
     const auto rights = access.rights();
     const auto needed = options.read_only ? user_role::read : user_role::write;
     if (!rights->allows(needed) && !rights->allows(needed, declared_keys(target, *parsed->body)))
-      return reply.send(access.refuse("access to all keys that the request may touch"));
+      return reject(access.refuse("access to all keys that the request may touch"));
     reply.set_fallback(node_->timing.request_timeout + event_loop_grace,
                        fallback_response(options));
-    requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options});
+    requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as});
     calls_.push_back({reply, parsed->reply, {}});
     if (rights->role < user_role::write) calls_.back().reader = access;
   }
@@ -116,6 +128,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   void submit() {
     gateway_ = node_->registry->find(gateway_key(service_));
     if (!gateway_) {
+      for (const auto& each : requests_)
+        count_request(*node_, service_, each.counted_as, request_result::unavailable);
       for (const auto& each : calls_)
         each.reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
       return;
@@ -166,6 +180,12 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   std::vector<call> calls_;      ///< One element per request, in the same order.
   std::vector<call> completed_;  ///< The calls whose outcome waits for send_completed().
 };
+
+void call_batcher::refuse(const std::string& service_name, const http_response& response,
+                          const http_reply& reply) const {
+  count_request(*node_, service_name, 0, request_result::rejected);
+  reply.send(response);
+}
 
 void call_batcher::execute(const std::string& service_name, const call_target& target,
                            std::string json, const submit_options& options,

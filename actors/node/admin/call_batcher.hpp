@@ -35,6 +35,9 @@ class call_batcher {
   /// that the request declares. For a client that may not write, `options.read_only` must be set.
   void execute(const std::string& service_name, const call_target& target, std::string json,
                const submit_options& options, const http_access& access, const http_reply& reply);
+  /// Sends `response` to an invalid or forbidden call, and counts the call as rejected.
+  void refuse(const std::string& service_name, const http_response& response,
+              const http_reply& reply) const;
 
  private:
   class batch;

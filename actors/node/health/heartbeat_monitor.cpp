@@ -79,6 +79,8 @@ class heartbeat_monitor final : public node_actor {
   std::uint64_t last_version_ = 0;
   std::uint64_t sequence_ = 0;
   time_point tick_due_;
+  metrics::histogram loop_delays_ = node().metrics->make_histogram(
+      "understudy_event_loop_delay_seconds", "Time by which the heartbeat timer fired late");
   time_point on_schedule_since_;  ///< The time since which no local tick has been late.
   time_point grace_until_;
   metrics::counter local_pauses_;
@@ -144,6 +146,7 @@ void heartbeat_monitor::tick() {
   const auto time = now();
   node().ports.busy_heartbeat->on_loop_iteration();
   const auto delay = time - tick_due_;
+  loop_delays_.observe(delay);
   if (delay > node().timing.heartbeat_timeout / 4) discount_local_pause(time);
   if (delay > node().timing.heartbeat / 2) on_schedule_since_ = time;
   send_heartbeats();

@@ -46,6 +46,9 @@ struct redis_client {
   std::unique_ptr<key_scan> scan = {};  ///< Set if the client's last command scans all keys.
   /// The position of the scanning command's reply in the client's reply queue.
   std::uint32_t scan_slot = 0;
+  const command* scan_command = nullptr;
+  understudy::time_point scan_started_at = {};
+  understudy::request_result scan_result = {};  ///< `done` unless a SCAN request has failed.
 
   bool detached() const { return socket.current_state() == client_socket::state::detached; }
   /// Returns true if the unsent replies exceed the limit at which the client's commands must wait.

@@ -38,9 +38,10 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
       options_(options),
       partitions_(partitions),
       listener_(std::move(listener)),
+      meter_(node->telemetry),
       clients_(*this, [this] { run_iteration(); }),
       batcher_(partitions, options_.leaderless, std::bind_front(&redis_broker::on_outcome, this)),
-      scans_(*this, clients_, batcher_, options_, partitions),
+      scans_(*this, clients_, batcher_, meter_, options_, partitions),
       backpressure_(*this, clients_, batcher_, server_, options_, partitions),
       io_(*this, clients_, backpressure_, scans_, server_, options_),
       commands_counter_(
@@ -62,6 +63,9 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
   server_.report_denial = [this](understudy::denial reason, const session& client) {
     if (const auto& users = local_node()->users)
       users->report(reason, "redis", client.peer, client.login.user);
+  };
+  server_.report_refusal = [this](const command* spec, understudy::request_result result) {
+    meter_.record(spec, result);
   };
   server_.audit = [this](const session& client, const std::string& action) {
     local_node()->ports.log->write(understudy::severity::event,
@@ -171,13 +175,19 @@ void redis_broker::process_client(redis_client& client) {
 const char* redis_broker::submit_command(redis_client& client, std::uint32_t slot,
                                          std::span<const std::string_view> arguments,
                                          const transaction* executed) {
-  if (io_.draining()) return draining_error;
-  if (executed == nullptr && (client.protocol.current_command().flags & command::full_scan) != 0) {
+  const auto& spec = client.protocol.current_command();
+  if (io_.draining()) {
+    meter_.record(&spec, understudy::request_result::unavailable);
+    return draining_error;
+  }
+  if (executed == nullptr && (spec.flags & command::full_scan) != 0) {
     scans_.create(client, slot, arguments);
     return nullptr;
   }
-  const bool added = batcher_.add({client.id, slot}, client.protocol, arguments, executed);
-  return added ? nullptr : cross_partition_error;
+  if (batcher_.add({client.id, slot}, client.protocol, arguments, executed, meter_.series_of(spec)))
+    return nullptr;
+  meter_.record(&spec, understudy::request_result::rejected);
+  return cross_partition_error;
 }
 
 void redis_broker::on_frame(const understudy::frame& received) {

@@ -19,6 +19,7 @@
 #include "apps/kv/frontend/broker_context.hpp"
 #include "apps/kv/frontend/client_io.hpp"
 #include "apps/kv/frontend/client_table.hpp"
+#include "apps/kv/frontend/command_meter.hpp"
 #include "apps/kv/frontend/redis_options.hpp"
 #include "apps/kv/frontend/request_batcher.hpp"
 #include "apps/kv/frontend/scan_scheduler.hpp"
@@ -55,6 +56,7 @@ class redis_broker final : public broker_context {
   std::uint32_t partitions_;
   std::shared_ptr<understudy::owned_socket> listener_;
   server_info server_;
+  command_meter meter_;
   client_table clients_;
   request_batcher batcher_;
   scan_scheduler scans_;

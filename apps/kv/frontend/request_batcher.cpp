@@ -66,6 +66,7 @@ std::span<const std::string_view> request_batcher::open_batch::arguments_of(
 
 void request_batcher::open_batch::clear() {
   origins.clear();
+  series.clear();
   arguments.clear();
   argument_ends.clear();
   routes.clear();
@@ -76,8 +77,8 @@ void request_batcher::open_batch::clear() {
 }
 
 bool request_batcher::add(request_origin origin, connection& source,
-                          std::span<const std::string_view> arguments,
-                          const transaction* executed) {
+                          std::span<const std::string_view> arguments, const transaction* executed,
+                          understudy::request_series series) {
   understudy::request_route route;
   if (partitions_ > 1)
     route = executed != nullptr ? executed->route(partitions_) : route_of(arguments, partitions_);
@@ -90,6 +91,7 @@ bool request_batcher::add(request_origin origin, connection& source,
     open_.words += executed->size_in_words();
   }
   open_.origins.push_back(origin);
+  open_.series.push_back(series);
   open_.has_writes = open_.has_writes || !read_only;
   if (!read_only && open_.has_reads && origin.slot > 0)
     open_.read_write_prefix = open_.origins.size();
@@ -153,7 +155,8 @@ void request_batcher::flush() {
         fill_request(i, request);
         request.setCacheReply(i < overwritten.size() && overwritten[i]);
       },
-      [&](std::size_t i) { return std::move(open_.routes[i]); }, open_.words + 32, open_.options);
+      [&](std::size_t i) { return std::move(open_.routes[i]); }, open_.words + 32, open_.options,
+      open_.series);
   submitting_ = false;
   submitted_.push_back({first, std::move(open_.origins), count});
   open_.clear();

@@ -52,10 +52,11 @@ class request_batcher {
 
   /// Adds a command to the batch that is being filled. Submits that batch first if the command
   /// needs different submit options. `executed` is the transaction if the command is EXEC, and
-  /// otherwise null.
+  /// otherwise null. The metrics count the command under `series`.
   /// @returns false, and adds nothing, if the command's keys belong to different partitions.
   [[nodiscard]] bool add(request_origin origin, connection& source,
-                         std::span<const std::string_view> arguments, const transaction* executed);
+                         std::span<const std::string_view> arguments, const transaction* executed,
+                         understudy::request_series series);
 
   /// Submits the commands that have been added since the last flush, if there are any.
   void flush();
@@ -75,6 +76,7 @@ class request_batcher {
  private:
   struct open_batch {
     std::vector<request_origin> origins;
+    std::vector<understudy::request_series> series;
     std::vector<std::string_view> arguments;  ///< The arguments of all commands, concatenated.
     std::vector<std::size_t> argument_ends;   ///< One offset into `arguments` per command.
     /// The destination of each command. Empty if the service has only one partition.

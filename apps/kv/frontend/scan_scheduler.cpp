@@ -9,8 +9,10 @@ namespace {
 constexpr std::size_t scan_requests_max = 8;
 
 void record_scan_outcome(redis_client& client, const understudy::outcome& outcome) {
-  if (outcome.kind != understudy::outcome_kind::done)
+  if (outcome.kind != understudy::outcome_kind::done) {
+    client.scan_result = understudy::result_of(outcome.kind, outcome.reason);
     return client.scan->fail(error_reply_for(outcome, true));
+  }
   client.protocol.client_session().observe(outcome);
   const auto words = understudy::as_words(outcome.reply);
   try {
@@ -24,11 +26,12 @@ void record_scan_outcome(redis_client& client, const understudy::outcome& outcom
 }  // namespace
 
 scan_scheduler::scan_scheduler(broker_context& context, client_table& clients,
-                               request_batcher& batcher, const redis_options& options,
-                               std::uint32_t partitions)
+                               request_batcher& batcher, command_meter& meter,
+                               const redis_options& options, std::uint32_t partitions)
     : context_(context),
       clients_(clients),
       batcher_(batcher),
+      meter_(meter),
       partitions_(partitions),
       reply_bytes_max_(4 * options.output_bytes_max) {}
 
@@ -38,6 +41,9 @@ void scan_scheduler::create(redis_client& client, std::uint32_t slot,
   client.scan = std::make_unique<key_scan>(
       arguments, key_scan::options{partitions_, random, reply_bytes_max_});
   client.scan_slot = slot;
+  client.scan_command = &client.protocol.current_command();
+  client.scan_started_at = context_.local_node()->ports.clock->now();
+  client.scan_result = understudy::request_result::done;
 }
 
 void scan_scheduler::enqueue(redis_client& client) {
@@ -54,8 +60,8 @@ void scan_scheduler::submit_requests() {
     const auto arguments = client->scan->next();
     if (!arguments) continue;
     runnable_.push_back(id);  // The scan may have requests for other partitions.
-    // The batcher always accepts a scan request.
-    (void)batcher_.add({id, client->scan_slot, true}, client->protocol, *arguments, nullptr);
+    // The batcher always accepts a scan request. The metrics count only the whole command.
+    (void)batcher_.add({id, client->scan_slot, true}, client->protocol, *arguments, nullptr, {});
     ++in_flight_;
     batcher_.flush();
   }
@@ -67,10 +73,10 @@ void scan_scheduler::on_outcome(client_id id, const understudy::outcome& outcome
   auto* client = clients_.find(id);
   if (client == nullptr) return;
   record_scan_outcome(*client, outcome);
-  if (client->scan->is_done())
-    write_chunk(*client);
-  else
-    enqueue(*client);
+  if (!client->scan->is_done()) return enqueue(*client);
+  meter_.record(client->scan_command, client->scan_result,
+                context_.local_node()->ports.clock->now() - client->scan_started_at);
+  write_chunk(*client);
 }
 
 void scan_scheduler::write_chunk(redis_client& client) {

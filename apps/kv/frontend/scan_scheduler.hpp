@@ -7,6 +7,7 @@
 /// is written in chunks, at the pace at which the client reads.
 
 #include "apps/kv/frontend/client_table.hpp"
+#include "apps/kv/frontend/command_meter.hpp"
 #include "apps/kv/frontend/redis_options.hpp"
 #include "apps/kv/frontend/request_batcher.hpp"
 
@@ -17,7 +18,7 @@ namespace kv {
 class scan_scheduler {
  public:
   scan_scheduler(broker_context& context, client_table& clients, request_batcher& batcher,
-                 const redis_options& options, std::uint32_t partitions);
+                 command_meter& meter, const redis_options& options, std::uint32_t partitions);
 
   /// Creates the key scan for a client's KEYS or RANDOMKEY command. `slot` is the position of the
   /// command's reply in the client's reply queue.
@@ -54,6 +55,7 @@ class scan_scheduler {
   broker_context& context_;
   client_table& clients_;
   request_batcher& batcher_;
+  command_meter& meter_;
   std::uint32_t partitions_;
   std::size_t reply_bytes_max_;
   std::deque<client_id> runnable_;  ///< The clients whose scans may have a request to submit.

@@ -42,6 +42,10 @@ struct server_info {
   /// Counts and logs a refused command.
   std::function<void(understudy::denial, const session&)> report_denial = [](understudy::denial,
                                                                              const session&) {};
+  /// Counts a command that fails without reaching the service. `spec` is null for an unknown
+  /// command.
+  std::function<void(const command* spec, understudy::request_result)> report_refusal =
+      [](const command*, understudy::request_result) {};
   /// Logs a command that needs the role `operate`.
   std::function<void(const session&, const std::string& action)> audit = [](const session&,
                                                                             const std::string&) {};

@@ -83,7 +83,7 @@ void connection::limit_unauthenticated(const server_info& server, std::size_t re
 
 void connection::demand_login(const server_info& server) {
   server.report_denial(understudy::denial::login_required, session_);
-  reject("NOAUTH Authentication required.");
+  reject(server, "NOAUTH Authentication required.");
 }
 
 /// Returns false after rejecting a command that the client's rights do not cover.
@@ -93,7 +93,7 @@ bool connection::authorize(const command& spec, const server_info& server) {
     const auto error = permission_error(*server.users->find(session_.login), spec, arguments);
     if (!error.empty()) {
       server.report_denial(understudy::denial::not_permitted, session_);
-      reject(error);
+      reject(server, error);
       return false;
     }
   }
@@ -111,13 +111,13 @@ bool connection::dispatch(const server_info& server, const submit_function& subm
   else if (server.requires_login(session_) && (spec == nullptr || !needs_no_login(*spec)))
     demand_login(server);
   else if (spec == nullptr)
-    reject(unknown_command_text(arguments));
+    reject(server, unknown_command_text(arguments));
   else if (spec->accepts_argument_count(arguments.size()))
     more = !authorize(*spec, server) || dispatch_valid(*spec, server, submit);
   else if (spec->name == "exec")
     abort_transaction(wrong_arity_text(spec->name));
   else
-    reject(wrong_arity_text(spec->name));
+    reject(server, wrong_arity_text(spec->name));
   if (session_.replies == reply_mode::skip) session_.replies = reply_mode::all;
   return more && !closing();
 }
@@ -128,9 +128,9 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
   const bool needs_service = spec.run != nullptr;
   const bool bypasses_transaction = (spec.flags & command::not_queued) != 0;
   if (needs_service && session_.rejected_settings != 0) {
-    reject(rejected_setting_error(session_.rejected_settings));
+    reject(server, rejected_setting_error(session_.rejected_settings));
   } else if (needs_service && server.loading) {
-    reject(text::loading);
+    reject(server, text::loading, understudy::request_result::unavailable);
   } else if ((spec.flags & command::counted_keys) != 0 && !resolve_script(spec, server)) {
     return true;
   } else if (session_.open_transaction && !bypasses_transaction) {
@@ -193,7 +193,7 @@ bool connection::resolve_script(const command& spec, const server_info& server) 
   const auto* script =
       has_source ? server.scripts->add(arguments[1]) : server.scripts->find(arguments[1]);
   if (script == nullptr) {
-    reject(has_source ? text::no_lua : text::no_script);
+    reject(server, has_source ? text::no_lua : text::no_script);
     return false;
   }
   arguments[0] = "EVALSHA";
@@ -255,13 +255,14 @@ void connection::add_to_transaction(const command& spec, const server_info& serv
     (void)execute_local_command(spec, reader_.arguments(), session_, server, writer);
     session_.watched = std::move(watched);
     if (std::exchange(static_cast<session_settings&>(session_), before) != before)
-      return reject("ERR Command not allowed inside a transaction");
-    if (reply.starts_with('-')) return reject(std::string_view{reply}.substr(1, reply.size() - 3));
+      return reject(server, "ERR Command not allowed inside a transaction");
+    if (reply.starts_with('-'))
+      return reject(server, std::string_view{reply}.substr(1, reply.size() - 3));
     added = session_.open_transaction->add_reply(reply);
   }
   if (!added)
-    return reject("ERR a transaction is limited to " + std::to_string(limits::command_bytes) +
-                  " bytes");
+    return reject(server, "ERR a transaction is limited to " +
+                              std::to_string(limits::command_bytes) + " bytes");
   if (!replies_suppressed())
     resp_writer{replies_.buffer_for_immediate_reply(), session_.resp3}.simple("QUEUED");
 }
@@ -292,7 +293,9 @@ void connection::abort_transaction(std::string_view reason) {
 }
 
 /// Replies with an error and makes the EXEC of an open transaction fail.
-void connection::reject(std::string_view error) {
+void connection::reject(const server_info& server, std::string_view error,
+                        understudy::request_result result) {
+  server.report_refusal(current_command_, result);
   if (session_.open_transaction) session_.open_transaction->abort();
   reply_error(error);
 }

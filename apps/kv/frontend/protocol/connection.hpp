@@ -109,7 +109,8 @@ class connection {
   void add_to_transaction(const command& spec, const server_info& server);
   void execute_transaction(const server_info& server, const submit_function& submit);
   void abort_transaction(std::string_view reason);
-  void reject(std::string_view error);
+  void reject(const server_info& server, std::string_view error,
+              understudy::request_result result = understudy::request_result::rejected);
   void reply_error(std::string_view error);
   bool replies_suppressed() const;
 

@@ -16,6 +16,8 @@ RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libc
 PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev dnsutils redis-server \
   curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-14-dev clang-tidy clang-format doxygen \
   python3 chromium chromium-driver
+# Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
+PACKAGES += $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 
 SOURCES = git ls-files '*.cpp' '*.hpp'
 

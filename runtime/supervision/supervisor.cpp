@@ -44,6 +44,11 @@ caf::behavior supervisor::make_behavior() {
   attach_functor([registry = registry_] { registry->kill_all(); });
   set_down_handler([this](const caf::down_msg& down) { on_down(down); });
   set_exit_handler([this](const caf::exit_msg& exit) { on_exit_request(exit); });
+  // Export a 0, because increase() in Prometheus misses the first value of a new series. A
+  // supervisor of many partitions exports only the children that have restarted.
+  constexpr std::size_t idle_counters_max = 64;
+  if (children_.size() <= idle_counters_max)
+    for (const auto& each : children_) (void)restart_counter(each);
   // Start the children from a separate message, because a failed first start may already terminate
   // this actor.
   defer([this] { start_waiting(0); });
@@ -215,14 +220,15 @@ void supervisor::escalate(std::size_t index, const caf::error& reason) {
   stop_all(make_error(caf::sec::runtime_error, text));
 }
 
+metrics::counter supervisor::restart_counter(const child& entry) {
+  return node().metrics->make_counter("understudy_restarts_total", "Restarts of supervised actors",
+                                      {{"supervisor", name_}, {"child", entry.spec.name}});
+}
+
 void supervisor::log_restart(const child& entry, const caf::error& reason, std::size_t attempt,
                              duration delay) {
   const auto delay_ms = std::chrono::duration_cast<std::chrono::milliseconds>(delay);
-  node()
-      .metrics
-      ->make_counter("understudy_restarts_total", "Restarts of supervised actors",
-                     {{"supervisor", name_}, {"child", entry.spec.name}})
-      .add();
+  restart_counter(entry).add();
   node().ports.log->write(severity::warning, "child_restarts",
                           {{"supervisor", name_},
                            {"child", entry.spec.name},

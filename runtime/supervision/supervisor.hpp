@@ -114,6 +114,7 @@ class supervisor : public node_actor {
   void stop_next();
   void drain(std::size_t index);
   void escalate(std::size_t index, const caf::error& reason);
+  metrics::counter restart_counter(const child& entry);
   void log_restart(const child& entry, const caf::error& reason, std::size_t attempt,
                    duration delay);
 

@@ -2,9 +2,10 @@
 // replicas. Covers the routing of requests to partitions and the outcome of requests that all
 // partitions execute.
 #include <understudy/actor.hpp>
-#include "actors/client/partitioned_client.hpp"
 #include <understudy/record.hpp>
 
+#include "actors/client/partitioned_client.hpp"
+#include "runtime/telemetry/telemetry.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <caf/send.hpp>
@@ -255,6 +256,39 @@ TEST_F(PartitionedClient, ResendsUnansweredRequestsAndQuiescesWhenIdle) {
   EXPECT_EQ(watches_, watched) << "an idle client must not watch the leaders";
   submit({{.partition = 1}});
   EXPECT_GT(watches_, watched);
+}
+
+// The test's submit() gives the requests the types 1000, 1001, and so on.
+TEST_F(PartitionedClient, CountsEachRequestOnceWithItsLatency) {
+  auto& recorder = *test_node_.node()->telemetry;
+  recorder.name_type("things", 1000, "First");
+  submit({all_partitions_route(), {.partition = 1}, {.error = "no partition"}});
+  test_node_.advance(std::chrono::milliseconds{20});
+  for (const auto partition : {2u, 1u, 1u, 0u}) reply_from(partition, message::Outcome::DONE, "x");
+  submit({{.partition = 2}});
+  submit(std::vector<request_route>(10));  // Exceeds `pending_max`.
+  test_node_.advance(std::chrono::minutes{1});
+
+  const auto totals = recorder.totals();
+  const auto& first = totals.at({"things", "First"});
+  EXPECT_EQ(first.results, (std::array<std::uint64_t, 4>{1, 0, 0, 1}));
+  EXPECT_EQ(first.latency.quantile(1), std::chrono::milliseconds{25});
+  EXPECT_EQ(totals.at({"things", "other"}).results, (std::array<std::uint64_t, 4>{1, 1, 10, 0}));
+}
+
+TEST_F(PartitionedClient, CountsPendingRequestsAsUnknownWhenTheHostDies) {
+  auto& recorder = *test_node_.node()->telemetry;
+  const std::vector series{recorder.series("things", "Counted"), request_series{}};
+  client_->submit(
+      2, [](std::size_t, message::Request::Builder) {}, [](std::size_t) { return request_route{}; },
+      128, {}, series);
+  test_node_.run();
+  client_.reset();
+  caf::anon_send_exit(actors_.back(), caf::exit_reason::kill);
+  test_node_.run();
+  const auto totals = recorder.totals();
+  ASSERT_EQ(totals.size(), 1u) << "an internal request does not count";
+  EXPECT_EQ(totals.at({"things", "Counted"}).count(request_result::unknown), 1u);
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "tests/support/manual_node.hpp"
 
+#include "runtime/telemetry/telemetry.hpp"
+
 #include <caf/send.hpp>
 
 #include <algorithm>
@@ -65,6 +67,7 @@ manual_node::manual_node(const std::string& name) {
   context->ports.network = network_;
   context->ports.executor = executor_;
   context->metrics = std::make_shared<understudy::metrics>();
+  context->telemetry = std::make_shared<telemetry>(clock_, context->metrics);
   context->registry = std::make_shared<understudy::actor_registry>();
   node_ = std::move(context);
 }

@@ -1,0 +1,178 @@
+# Prometheus alert rules for Understudy clusters. docs/metrics.md explains the setup.
+# The rules expect one scrape job per cluster, with a name that starts with "understudy".
+groups:
+  - name: understudy
+    rules:
+      - alert: UnderstudyClusterDown
+        expr: max by (job) (up{job=~"understudy.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} responds."
+          description: "Check the machines, the processes and the network."
+
+      - alert: UnderstudyNodeDown
+        expr: up{job=~"understudy.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond."
+          description: "Start the node before another node fails."
+
+      - alert: UnderstudyNodeUnreachable
+        expr: max by (job, node) (understudy_node_alive == 0)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Other nodes receive no heartbeats from {{ $labels.node }}."
+          description: "If the node is running, check the network between the nodes."
+
+      - alert: UnderstudyServiceUnavailable
+        expr: max by (job, service) (understudy_service_ready) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node is ready to serve {{ $labels.service }}."
+          description: "The response of /readyz gives the reason. Usually a majority of the nodes is down."
+
+      - alert: UnderstudyNodeNotReady
+        expr: understudy_service_ready == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready to serve {{ $labels.service }}."
+          description: "The response of /readyz gives the reason."
+
+      - alert: UnderstudyRequestsUnanswered
+        expr: |
+          sum by (job, service) (rate(understudy_requests_total{outcome=~"unavailable|unknown"}[5m]))
+            / sum by (job, service) (rate(understudy_requests_total[5m])) > 0.01
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "More than 1% of the requests to {{ $labels.service }} are not answered."
+          description: "Open a node's admin address, which shows the cause."
+
+      - alert: UnderstudyRequestsSlow
+        expr: |
+          histogram_quantile(0.99,
+            sum by (job, service, le) (rate(understudy_request_duration_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 latency of {{ $labels.service }} is above one second."
+          description: "Compare the handler, commit and fsync times to find the slow stage."
+
+      - alert: UnderstudyWritesLost
+        expr: sum by (job, instance, service) (understudy_lost_writes{kind="acknowledged"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lists lost writes of {{ $labels.service }}."
+          description: "Replay or discard the writes with the command `losses`. See docs/lost-writes.md."
+
+      - alert: UnderstudyFrequentElections
+        expr: |
+          sum by (job, service) (increase(understudy_elections_won_total[15m]))
+            / clamp_min(sum by (job, service) (max_over_time(understudy_leader_partitions[15m])), 1) > 3
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leaders of {{ $labels.service }} changed more than three times in 15 minutes."
+          description: "Check the event-loop delay and the network, or choose a slower profile. See docs/configuration.md."
+
+      - alert: UnderstudyReplicationLag
+        expr: max by (job, service, peer) (understudy_replication_lag_seconds) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} lags more than 10 seconds behind in {{ $labels.service }}."
+          description: "Check that the peer is running, and check the peer's disk and network."
+
+      - alert: UnderstudyDiskSlow
+        expr: histogram_quantile(0.99, rate(understudy_fsync_duration_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 fsync time of {{ $labels.instance }} is above 500 ms."
+          description: "Look for other users of the disk, or replace the disk."
+
+      - alert: UnderstudyEventLoopBlocked
+        expr: rate(understudy_event_loop_delay_seconds_sum[5m]) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The event loop of {{ $labels.instance }} is late more than half of the time."
+          description: "Look for `slow_handler` in the log, and check whether the process gets enough CPU time."
+
+      - alert: UnderstudyActorsRestarting
+        expr: sum by (job, instance) (increase(understudy_restarts_total[15m])) > 3
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Actors of {{ $labels.instance }} crash repeatedly."
+          description: "The log records `child_restarts` give the reason."
+
+      - alert: UnderstudyDescriptorsLow
+        expr: process_open_fds{job=~"understudy.*"} / process_max_fds > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 80% of its file descriptors."
+          description: "Raise the limit on open files, or close idle client connections."
+
+      - alert: UnderstudyClockOffset
+        expr: max by (job, node) (abs(understudy_clock_offset_seconds)) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.node }} is off by more than a second."
+          description: "Check the machine's time synchronization."
+
+      - alert: UnderstudyCertificateExpiring
+        expr: understudy_certificate_expiring == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires soon."
+          description: "Renew the certificate. See docs/security.md."
+
+      - alert: UnderstudyFilesRejected
+        expr: understudy_certificate_files_rejected == 1 or understudy_users_file_rejected == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has invalid certificate files or an invalid users file."
+          description: "The node uses the previous files, and would not start again. The log names the file."
+
+      - alert: UnderstudyDeadLetters
+        expr: max by (job, service) (understudy_dead_letters) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.service }} has dead letters."
+          description: "Replay or discard the failed messages. See docs/entities.md."
+
+      - alert: UnderstudyOutboxStalled
+        expr: max by (job, service) (understudy_outbox_oldest_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Messages of {{ $labels.service }} have waited for more than five minutes."
+          description: "The command `status` shows why the messages wait."
+
+      - alert: UnderstudyActiveNodeMissing
+        expr: sum by (job, group) (understudy_vip_active) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node holds the virtual address of {{ $labels.group }}."
+          description: "The command `status` shows why the nodes are passive. See docs/active-passive.md."
+
+      - alert: UnderstudySeveralActiveNodes
+        expr: sum by (job, group) (understudy_vip_active) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Several nodes hold the virtual address of {{ $labels.group }}."
+          description: "Check the network between the nodes. See docs/active-passive.md."

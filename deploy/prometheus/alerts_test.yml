@@ -1,0 +1,331 @@
+# Unit tests for alerts.yml. Run them with: promtool test rules alerts_test.yml
+# Each test checks that an alert is silent at first, and fires later. The samples are one minute apart.
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'up{job="understudy",instance="a:8101"}'
+        values: 1x4 0x20
+      - series: 'up{job="understudy",instance="b:8101"}'
+        values: 0x25
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyClusterDown}
+      - eval_time: 7m
+        alertname: UnderstudyClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy}
+            exp_annotations:
+              summary: "No node of understudy responds."
+              description: "Check the machines, the processes and the network."
+
+  - interval: 1m
+    input_series:
+      - series: 'up{job="understudy",instance="a:8101"}'
+        values: 1 0 1 1 0x20
+      - series: 'up{job="understudy",instance="b:8101"}'
+        values: 1x25
+    alert_rule_test:
+      - {eval_time: 2m, alertname: UnderstudyNodeDown}
+      - eval_time: 7m
+        alertname: UnderstudyNodeDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "a:8101 does not respond."
+              description: "Start the node before another node fails."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_node_alive{job="understudy",instance="a:8101",node="c"}'
+        values: 1x4 0x20
+      - series: 'understudy_node_alive{job="understudy",instance="b:8101",node="c"}'
+        values: 1x25
+    alert_rule_test:
+      - {eval_time: 6m, alertname: UnderstudyNodeUnreachable}
+      - eval_time: 8m
+        alertname: UnderstudyNodeUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, node: c}
+            exp_annotations:
+              summary: "Other nodes receive no heartbeats from c."
+              description: "If the node is running, check the network between the nodes."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_service_ready{job="understudy",instance="a:8101",service="kv"}'
+        values: 0x25
+      - series: 'understudy_service_ready{job="understudy",instance="b:8101",service="kv"}'
+        values: 1x4 0x20
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyServiceUnavailable}
+      - eval_time: 7m
+        alertname: UnderstudyServiceUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, service: kv}
+            exp_annotations:
+              summary: "No node is ready to serve kv."
+              description: "The response of /readyz gives the reason. Usually a majority of the nodes is down."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_service_ready{job="understudy",instance="a:8101",service="kv"}'
+        values: 0x25
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyNodeNotReady}
+      - eval_time: 11m
+        alertname: UnderstudyNodeNotReady
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101", service: kv}
+            exp_annotations:
+              summary: "a:8101 is not ready to serve kv."
+              description: "The response of /readyz gives the reason."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_requests_total{job="understudy",instance="a:8101",service="kv",type="set",outcome="done"}'
+        values: 0+600x25
+      - series: 'understudy_requests_total{job="understudy",instance="a:8101",service="kv",type="set",outcome="rejected"}'
+        values: 0+300x25
+      - series: 'understudy_requests_total{job="understudy",instance="a:8101",service="kv",type="set",outcome="unavailable"}'
+        values: 0+3x25
+      - series: 'understudy_requests_total{job="understudy",instance="a:8101",service="kv",type="set",outcome="unknown"}'
+        values: 0x10 12+12x14
+    alert_rule_test:
+      - {eval_time: 10m, alertname: UnderstudyRequestsUnanswered}
+      - eval_time: 20m
+        alertname: UnderstudyRequestsUnanswered
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, service: kv}
+            exp_annotations:
+              summary: "More than 1% of the requests to kv are not answered."
+              description: "Open a node's admin address, which shows the cause."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_request_duration_seconds_bucket{job="understudy",instance="a:8101",service="kv",le="1"}'
+        values: 0+600x10 6500+500x20
+      - series: 'understudy_request_duration_seconds_bucket{job="understudy",instance="a:8101",service="kv",le="2.5"}'
+        values: 0+600x31
+      - series: 'understudy_request_duration_seconds_bucket{job="understudy",instance="a:8101",service="kv",le="+Inf"}'
+        values: 0+600x31
+    alert_rule_test:
+      - {eval_time: 15m, alertname: UnderstudyRequestsSlow}
+      - eval_time: 25m
+        alertname: UnderstudyRequestsSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, service: kv}
+            exp_annotations:
+              summary: "The p99 latency of kv is above one second."
+              description: "Compare the handler, commit and fsync times to find the slow stage."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_lost_writes{job="understudy",instance="a:8101",service="kv",kind="acknowledged"}'
+        values: 0x4 2x20
+      - series: 'understudy_lost_writes{job="understudy",instance="a:8101",service="kv",kind="unacknowledged"}'
+        values: 9x25
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyWritesLost}
+      - eval_time: 7m
+        alertname: UnderstudyWritesLost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, instance: "a:8101", service: kv}
+            exp_annotations:
+              summary: "a:8101 lists lost writes of kv."
+              description: "Replay or discard the writes with the command `losses`. See docs/lost-writes.md."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_elections_won_total{job="understudy",instance="a:8101",service="kv"}'
+        values: 0 1000x9 2000+1000x14
+      - series: 'understudy_leader_partitions{job="understudy",instance="a:8101",service="kv"}'
+        values: 1000x25
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyFrequentElections}
+      - eval_time: 15m
+        alertname: UnderstudyFrequentElections
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, service: kv}
+            exp_annotations:
+              summary: "The leaders of kv changed more than three times in 15 minutes."
+              description: "Check the event-loop delay and the network, or choose a slower profile. See docs/configuration.md."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_replication_lag_seconds{job="understudy",instance="a:8101",service="kv",peer="c"}'
+        values: 0 30 30 0 0 30+60x20
+    alert_rule_test:
+      - {eval_time: 7m, alertname: UnderstudyReplicationLag}
+      - eval_time: 11m
+        alertname: UnderstudyReplicationLag
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, service: kv, peer: c}
+            exp_annotations:
+              summary: "c lags more than 10 seconds behind in kv."
+              description: "Check that the peer is running, and check the peer's disk and network."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_fsync_duration_seconds_bucket{job="understudy",instance="a:8101",le="0.5"}'
+        values: 0+600x10 6500+500x20
+      - series: 'understudy_fsync_duration_seconds_bucket{job="understudy",instance="a:8101",le="1"}'
+        values: 0+600x31
+      - series: 'understudy_fsync_duration_seconds_bucket{job="understudy",instance="a:8101",le="+Inf"}'
+        values: 0+600x31
+    alert_rule_test:
+      - {eval_time: 15m, alertname: UnderstudyDiskSlow}
+      - eval_time: 25m
+        alertname: UnderstudyDiskSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "The p99 fsync time of a:8101 is above 500 ms."
+              description: "Look for other users of the disk, or replace the disk."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_event_loop_delay_seconds_sum{job="understudy",instance="a:8101"}'
+        values: 0+2x10 65+45x14
+    alert_rule_test:
+      - {eval_time: 12m, alertname: UnderstudyEventLoopBlocked}
+      - eval_time: 22m
+        alertname: UnderstudyEventLoopBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "The event loop of a:8101 is late more than half of the time."
+              description: "Look for `slow_handler` in the log, and check whether the process gets enough CPU time."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_restarts_total{job="understudy",instance="a:8101",supervisor="serving",child="admin"}'
+        values: 0 1x9 2+1x14
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyActorsRestarting}
+      - eval_time: 16m
+        alertname: UnderstudyActorsRestarting
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "Actors of a:8101 crash repeatedly."
+              description: "The log records `child_restarts` give the reason."
+
+  - interval: 1m
+    input_series:
+      - series: 'process_open_fds{job="understudy",instance="a:8101"}'
+        values: 100x4 900x20
+      - series: 'process_max_fds{job="understudy",instance="a:8101"}'
+        values: 1024x25
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyDescriptorsLow}
+      - eval_time: 11m
+        alertname: UnderstudyDescriptorsLow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "a:8101 uses more than 80% of its file descriptors."
+              description: "Raise the limit on open files, or close idle client connections."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_clock_offset_seconds{job="understudy",instance="a:8101",node="c"}'
+        values: 0.1x4 -3x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyClockOffset}
+      - eval_time: 11m
+        alertname: UnderstudyClockOffset
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, node: c}
+            exp_annotations:
+              summary: "The clock of c is off by more than a second."
+              description: "Check the machine's time synchronization."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_certificate_expiring{job="understudy",instance="a:8101"}'
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyCertificateExpiring}
+      - eval_time: 11m
+        alertname: UnderstudyCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "The certificate of a:8101 expires soon."
+              description: "Renew the certificate. See docs/security.md."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_certificate_files_rejected{job="understudy",instance="a:8101"}'
+        values: 0x25
+      - series: 'understudy_users_file_rejected{job="understudy",instance="a:8101"}'
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyFilesRejected}
+      - eval_time: 11m
+        alertname: UnderstudyFilesRejected
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "a:8101 has invalid certificate files or an invalid users file."
+              description: "The node uses the previous files, and would not start again. The log names the file."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_dead_letters{job="understudy",instance="a:8101",service="kv"}'
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyDeadLetters}
+      - eval_time: 11m
+        alertname: UnderstudyDeadLetters
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, service: kv}
+            exp_annotations:
+              summary: "kv has dead letters."
+              description: "Replay or discard the failed messages. See docs/entities.md."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_outbox_oldest_seconds{job="understudy",instance="a:8101",service="kv"}'
+        values: 0+60x25
+    alert_rule_test:
+      - {eval_time: 5m, alertname: UnderstudyOutboxStalled}
+      - eval_time: 8m
+        alertname: UnderstudyOutboxStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, service: kv}
+            exp_annotations:
+              summary: "Messages of kv have waited for more than five minutes."
+              description: "The command `status` shows why the messages wait."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_vip_active{job="understudy",instance="a:8101",group="web"}'
+        values: 1x4 0x20
+      - series: 'understudy_vip_active{job="understudy",instance="b:8101",group="web"}'
+        values: 0x25
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyActiveNodeMissing}
+      - eval_time: 7m
+        alertname: UnderstudyActiveNodeMissing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, group: web}
+            exp_annotations:
+              summary: "No node holds the virtual address of web."
+              description: "The command `status` shows why the nodes are passive. See docs/active-passive.md."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_vip_active{job="understudy",instance="a:8101",group="web"}'
+        values: 1x25
+      - series: 'understudy_vip_active{job="understudy",instance="b:8101",group="web"}'
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudySeveralActiveNodes}
+      - eval_time: 7m
+        alertname: UnderstudySeveralActiveNodes
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, group: web}
+            exp_annotations:
+              summary: "Several nodes hold the virtual address of web."
+              description: "Check the network between the nodes. See docs/active-passive.md."

@@ -154,12 +154,22 @@ void table_builder::add_addresses(const std::string& service, const backend_grou
   std::erase_if(found.backends, [&](std::size_t i) { return !is_of_type(i); });
   answer_table::answer_set answers{type, found.servfail, {}};
   std::vector<std::uint16_t> weights;
-  for (auto i : found.backends) weights.push_back(zone_.backends[i].weight);
+  // Backends on several ports of one machine share one record (RFC 2181, 5), and add their weights.
+  std::vector<std::string> addresses;
+  for (auto i : found.backends) {
+    const auto& each = zone_.backends[i];
+    const auto at =
+        static_cast<std::size_t>(std::ranges::find(addresses, each.address) - addresses.begin());
+    if (at == addresses.size()) {
+      addresses.push_back(each.address);
+      weights.push_back(0);
+    }
+    weights[at] = static_cast<std::uint16_t>(std::min(weights[at] + each.weight, 65535));
+  }
   for (const auto& order : make_rotations(weights, zone_.answers_max)) {
     record_texts records;
     for (auto i : order)
-      records.answers.push_back(
-          address_record(service, zone_.ttl_s, zone_.backends[found.backends[i]].address));
+      records.answers.push_back(address_record(service, zone_.ttl_s, addresses[i]));
     answers.rotations.push_back(encode_sections(service, records));
   }
   if (answers.servfail || !answers.rotations.empty())

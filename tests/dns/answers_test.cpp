@@ -43,6 +43,15 @@ TEST_F(Answers, ListHealthyBackendsInWeightedRotation) {
   EXPECT_EQ(first, 300);  // The weights are 3 and 1.
 }
 
+TEST_F(Answers, ListAnAddressOnceIfSeveralBackendsShareIt) {
+  z.backends.back() = {"web3", "www", "_http._tcp", "10.0.0.1", 8003, 1};
+  table = table_of(z);
+  EXPECT_THAT(
+      get("www.example.test.", LDNS_RR_TYPE_A).texts(answers),
+      ElementsAre("www.example.test. 1 IN A 10.0.0.1", "www.example.test. 1 IN A 10.0.0.2"));
+  EXPECT_EQ(get("_http._tcp.www.example.test.", LDNS_RR_TYPE_SRV).texts(answers).size(), 3u);
+}
+
 TEST_F(Answers, HaveAuthoritativeHeaderFlags) {
   const auto got = get("www.example.test.", LDNS_RR_TYPE_A);
   const auto* head = got.parsed.get();

@@ -183,12 +183,19 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   call->footer(call_help_text(application));
 }
 
+local_nodes local_nodes_of(const command_parser& parser, const cli_options& cli) {
+  const bool runs_all =
+      parser.is_selected("cluster") || (parser.is_selected("run") && cli.run.node.empty());
+  return runs_all ? local_nodes{} : local_nodes{cli.run.node};
+}
+
 int dispatch(const command_parser& parser, cli_options& cli, const app& application,
              const app_factory& make_app) {
   const bool losses = parser.is_selected("losses");
   if (losses && !cli.losses.replay) return list_losses(application, cli.losses);
   const auto load = [&] {
-    return load_config(parser.config_file(), config_language_of(application));
+    return load_config(parser.config_file(), config_language_of(application),
+                       local_nodes_of(parser, cli));
   };
   if (parser.is_selected("certs")) return run_certs_command(cli.certs, load);
   if (parser.is_selected("users")) return run_users_command(cli.users, load);

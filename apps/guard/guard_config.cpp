@@ -89,9 +89,10 @@ void read_hooks(const toml_reader& file, hook_settings& out) {
   out.timeout = read_ms(*from, "timeout_ms", out.timeout);
 }
 
-void read_node(const toml_reader& from, understudy::node_validator& checks, config& out) {
-  auto node =
-      understudy::read_node_table(from, {"second_address"}, {"interface", "priority", "witness"});
+void read_node(const toml_reader& from, understudy::node_validator& checks,
+               const understudy::local_nodes& own, config& out) {
+  auto node = understudy::read_node_table(from, {"second_address"},
+                                          {"interface", "priority", "witness"}, own);
   node_settings local;
   local.paths.push_back(node.address);
   if (from.has("second_address")) local.paths.push_back(node.frontends.at("second_address"));
@@ -99,7 +100,8 @@ void read_node(const toml_reader& from, understudy::node_validator& checks, conf
   local.witness = from.boolean_or("witness", false);
   if (local.witness && from.has("interface"))
     from.fail("interface", "a witness holds no address; remove this key or witness = true");
-  if (!local.witness) local.interface = from.string("interface");
+  if (!local.witness && !from.has("interface")) from.fail("interface", "missing");
+  local.interface = node.interface;
   local.priority = static_cast<unsigned>(from.integer_or("priority", 1, 254, 100));
   out.nodes[node.name] = local;
   out.cluster.nodes.push_back(std::move(node));
@@ -117,17 +119,20 @@ void validate_nodes(const toml_reader& file, const config& parsed) {
               "may be a witness");
 }
 
-config read_file(const toml_reader& from, const std::string& file) {
+config read_file(const toml_reader& root, const std::string& file,
+                 const understudy::local_nodes& own = {}) {
+  const auto from = root.with_variables();
   from.allow_only({"cluster", "vip", "server", "hook", "node"});
   config parsed;
   parsed.cluster.file = file;
-  understudy::read_cluster_table(from, {"name", "profile", "insecure", "users", "anonymous"},
-                                 {"local", "lan", "wan"}, parsed.cluster);
+  understudy::read_cluster_table(
+      from, {"name", "profile", "insecure", "users", "anonymous", "http_hosts"},
+      {"local", "lan", "wan"}, parsed.cluster);
   read_vip(from, parsed);
   read_servers(from, parsed);
   read_hooks(from, parsed.hooks);
   understudy::node_validator checks{parsed.cluster.insecure, {}};
-  for (const auto& node : from.elements_of("node")) read_node(node, checks, parsed);
+  for (const auto& node : from.elements_of("node")) read_node(node, checks, own, parsed);
   validate_nodes(from, parsed);
   understudy::check_anonymous_access(from, parsed.cluster, {"second_address"});
   understudy::check_not_node_address(*from.table("vip"), parsed.addresses, parsed.cluster.nodes);
@@ -141,9 +146,9 @@ understudy::result<config> parse(std::string_view text, const std::string& file)
                                [&](const toml_reader& from) { return read_file(from, file); });
 }
 
-understudy::result<config> load(const std::string& file) {
+understudy::result<config> load(const std::string& file, const understudy::local_nodes& own) {
   return understudy::load_toml(file,
-                               [&](const toml_reader& from) { return read_file(from, file); });
+                               [&](const toml_reader& from) { return read_file(from, file, own); });
 }
 
 }  // namespace guard

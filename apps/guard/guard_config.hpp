@@ -8,6 +8,7 @@
 
 #include "actors/active_passive/group.hpp"
 #include "runtime/cluster/health_check.hpp"
+#include "runtime/config/command_line.hpp"
 #include "runtime/config/ip_prefix.hpp"
 
 #include <chrono>
@@ -47,7 +48,7 @@ struct config {
   std::map<std::string, node_settings> nodes;  ///< Keyed by node name.
 };
 
-understudy::result<config> load(const std::string& file);
+understudy::result<config> load(const std::string& file, const understudy::local_nodes& own = {});
 understudy::result<config> parse(std::string_view text, const std::string& file);
 
 }  // namespace guard

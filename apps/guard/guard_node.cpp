@@ -10,6 +10,7 @@
 #include "apps/guard/hook_runner.hpp"
 #include "runtime/cluster/cluster_id_actor.hpp"
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/live/live_executor.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 #include "runtime/net/datagrams/datagram_network.hpp"
@@ -41,7 +42,11 @@ bool post_to_group(const node_ptr& node, Command command) {
 class guard_node final : public understudy::node_assembly {
  public:
   guard_node(const config& settings, const std::string& name)
-      : settings_(settings), name_(name), local_(settings.nodes.at(name)) {
+      : settings_(settings),
+        name_(name),
+        local_(settings.nodes.at(name)),
+        listeners_(local_.paths) {
+    listeners_.front() = understudy::listen_endpoint(*settings.cluster.find_node(name));
     // A witness never holds the virtual IPs and therefore needs no health checks.
     if (local_.witness) settings_.checks.clear();
   }
@@ -53,10 +58,19 @@ class guard_node final : public understudy::node_assembly {
     hook_executor_->finish();
   }
 
+  // A node that cannot resolve a running peer would not hear the peer, and both would be active.
+  std::vector<understudy::endpoint> required_peers() const override {
+    std::vector<understudy::endpoint> peers;
+    for (const auto& [other, peer_settings] : settings_.nodes)
+      if (other != name_)
+        peers.insert(peers.end(), peer_settings.paths.begin(), peer_settings.paths.end());
+    return peers;
+  }
+
   understudy::status open_sockets(understudy::live_node_options& options) override {
     std::vector<understudy::datagram_path> paths;
     for (std::size_t i = 0; i < local_.paths.size(); ++i) {
-      understudy::datagram_path path{local_.paths[i], {}};
+      understudy::datagram_path path{listeners_[i], {}};
       for (const auto& [other, peer_settings] : settings_.nodes)
         if (other != name_ && i < peer_settings.paths.size())
           path.peers[understudy::node_id_of(other)] = peer_settings.paths[i];
@@ -111,8 +125,7 @@ class guard_node final : public understudy::node_assembly {
       if (other.name != name_)
         peers.push_back({other.name, understudy::node_certificate_name(settings_.cluster, other),
                          settings_.nodes.at(other.name).paths});
-    auto opened =
-        understudy::key_exchange::open(understudy::node_id_of(name_), local_.paths, peers);
+    auto opened = understudy::key_exchange::open(understudy::node_id_of(name_), listeners_, peers);
     if (!opened) return opened.error();
     keys_ = *opened;
     selection_ = {false, std::string{understudy::key_exchange::waiting_for_keys}};
@@ -185,6 +198,7 @@ class guard_node final : public understudy::node_assembly {
   config settings_;
   const std::string name_;
   const node_settings local_;
+  std::vector<understudy::endpoint> listeners_;  ///< The local endpoint of each path.
   std::shared_ptr<understudy::datagram_network> network_;
   std::shared_ptr<understudy::key_exchange> keys_;  ///< Null without TLS.
   std::mutex selection_mutex_;

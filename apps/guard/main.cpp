@@ -33,14 +33,16 @@ void add_commands(understudy::command_parser& parser, cli_options& cli) {
 }
 
 int dispatch(const understudy::command_parser& parser, cli_options& cli) {
+  const auto own = parser.is_selected("check") ? understudy::local_nodes{}
+                                               : understudy::local_nodes{cli.run.node};
   const auto load_cluster = [&]() -> understudy::result<understudy::cluster_config> {
-    const auto loaded = guard::load(parser.config_file());
+    const auto loaded = guard::load(parser.config_file(), own);
     if (!loaded) return loaded.error();
     return (*loaded).cluster;
   };
   if (parser.is_selected("certs")) return understudy::run_certs_command(cli.certs, load_cluster);
   if (parser.is_selected("users")) return understudy::run_users_command(cli.users, load_cluster);
-  const auto settings = guard::load(parser.config_file());
+  const auto settings = guard::load(parser.config_file(), own);
   if (!settings) return understudy::usage_error(settings.error().text);
   cli.run.log = parser.logging(understudy::severity::info);
   if (parser.is_selected("run")) return guard::run(*settings, cli.run);

@@ -42,6 +42,7 @@ void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix
   };
   for (const auto& node : nodes) {
     check(node.name, "address", node.address);
+    check(node.name, "listen", node.listen);
     check(node.name, "admin", node.admin);
     for (const auto& [key, listener] : node.frontends) check(node.name, key, listener);
   }

@@ -10,6 +10,19 @@
 
 namespace understudy {
 
+/// The nodes whose data directories and sockets a command uses. The default is all nodes.
+struct local_nodes {
+  /// The name of the only local node. An empty name means that no node is local.
+  std::optional<std::string> only = {};
+
+  bool contains(const std::string& node) const { return !only || *only == node; }
+};
+
+/// Like load_config(), but does not require the environment variables that only other nodes use.
+/// Defined in config.cpp.
+result<cluster_config> load_config(const std::string& file, const config_schema& schema,
+                                   const local_nodes& local);
+
 /// Opens /dev/null for each of stdin, stdout and stderr that is closed. Call this function first in
 /// main(). If a program is started with a closed descriptor (`kv run >&-`), the next opened file
 /// would get that descriptor, and log output could then overwrite the change log.

@@ -5,6 +5,7 @@
 
 #include <understudy/config.hpp>
 
+#include "runtime/config/command_line.hpp"
 #include "runtime/config/toml_reader.hpp"
 
 #include <string>
@@ -19,8 +20,11 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
 
 /// Reads a `[[node]]` table except for `priority`. The values of `endpoint_keys` are stored in
 /// node_config::frontends. The table may also contain `other_keys`.
+///
+/// Only the node itself uses `data`, `tls`, `listen` and `interface`. Unless the node is one of
+/// `local`, these keys may refer to unset variables, which then stay in the value.
 node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,
-                            const std::vector<std::string>& other_keys);
+                            const std::vector<std::string>& other_keys, const local_nodes& local);
 
 /// Checks that anonymous access beyond loopback is an explicit choice. `public_keys` lists the keys
 /// of the endpoints that take no login. Requires that the nodes have been read.

@@ -1,6 +1,7 @@
 #include <understudy/config.hpp>
 
 #include "runtime/config/common_tables.hpp"
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/toml_file.hpp"
 
@@ -179,12 +180,13 @@ bool uses_virtual_addresses(const cluster_config& config) {
   });
 }
 
-void read_nodes(const toml_reader& file, const config_schema& schema, cluster_config& out) {
+void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
+                cluster_config& out) {
   std::vector<std::string> keys{"priority"};
   if (uses_virtual_addresses(out)) keys.emplace_back("interface");
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
-    auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys));
+    auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys, local));
     node.priority = static_cast<unsigned>(from.integer_or("priority", 0, 100, node.priority));
     checks.add(from, node);
   }
@@ -291,16 +293,31 @@ void read_log(const toml_reader& from, log_config& out) {
       "snapshot_transfers_max", 1, 64, static_cast<std::int64_t>(out.snapshot_transfers_max)));
 }
 
-cluster_config read_file(const toml_reader& from, const std::string& file,
-                         const config_schema& schema) {
+std::vector<std::string> read_http_hosts(const toml_reader& from) {
+  std::vector<std::string> hosts;
+  for (const auto& each : from.strings_or("http_hosts", {})) {
+    const auto parsed = parse_endpoint(each + ":80");
+    if (!parsed)
+      from.fail("http_hosts", "\"" + each +
+                                  "\" is not a host name; list each name in full and without a "
+                                  "port, such as \"kv.example.com\"");
+    hosts.push_back(without_final_dot((*parsed).host));
+  }
+  return hosts;
+}
+
+cluster_config read_file(const toml_reader& root, const std::string& file,
+                         const config_schema& schema, const local_nodes& local = {}) {
+  const auto from = root.with_variables();
   std::vector<std::string> known{"cluster", "timing",    "link", "log",
                                  "service", "singleton", "node"};
   known.insert(known.end(), schema.tables.begin(), schema.tables.end());
   from.allow_only(known);
   cluster_config config;
   config.file = file;
-  read_cluster_table(from, {"name", "profile", "insecure", "existing", "users", "anonymous"},
-                     {"fast", "local", "lan", "wan"}, config);
+  read_cluster_table(
+      from, {"name", "profile", "insecure", "existing", "users", "anonymous", "http_hosts"},
+      {"fast", "local", "lan", "wan"}, config);
   if (auto overrides = from.table("timing")) read_timing(*overrides, config.timing);
   if (auto link = from.table("link")) {
     link->allow_only({"max_inflight"});
@@ -310,7 +327,7 @@ cluster_config read_file(const toml_reader& from, const std::string& file,
   }
   if (auto log = from.table("log")) read_log(*log, config.log);
   read_services(from, schema, config);
-  read_nodes(from, schema, config);
+  read_nodes(from, schema, local, config);
   check_anonymous_access(from, config, schema.public_frontend_keys);
   read_replicas(from, config);
   read_witnesses(from, config);
@@ -338,6 +355,7 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   if (from->has("users") && out.users.empty()) from->fail("users", "must be a file, is empty");
   if (from->has("anonymous"))
     out.anonymous = from->choice_or("anonymous", {"none", "read", "write", "operate"}, "none");
+  out.http_hosts = read_http_hosts(*from);
 }
 
 void check_anonymous_access(const toml_reader& file, const cluster_config& config,
@@ -358,8 +376,9 @@ void check_anonymous_access(const toml_reader& file, const cluster_config& confi
 }
 
 node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,
-                            const std::vector<std::string>& other_keys) {
-  std::vector<std::string> known{"name", "address", "admin", "data", "tls", "certificate_name"};
+                            const std::vector<std::string>& other_keys, const local_nodes& local) {
+  std::vector<std::string> known{"name", "address", "listen",          "admin",
+                                 "data", "tls",     "certificate_name"};
   known.insert(known.end(), other_keys.begin(), other_keys.end());
   known.insert(known.end(), endpoint_keys.begin(), endpoint_keys.end());
   from.allow_only(known);
@@ -368,10 +387,18 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
   check_name(from.location("name"), node.name);
   node.address = read_endpoint(from.location("address"), from.string("address"));
   if (from.has("admin")) node.admin = read_endpoint(from.location("admin"), from.string("admin"));
-  node.data = from.string("data");
+  const auto private_string = [&](const char* key) {
+    return (local.contains(node.name) ? from : from.tolerating_unset_variables(key))
+        .string_or(key, "");
+  };
+  if (const auto listen = private_string("listen");
+      from.has("listen") && (local.contains(node.name) || listen.find("${") == listen.npos))
+    node.listen = read_endpoint(from.location("listen"), listen);
+  if (!from.has("data")) from.fail("data", "missing");
+  node.data = private_string("data");
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
-  node.interface = from.string_or("interface", "");
-  node.tls = from.string_or("tls", "");
+  node.interface = private_string("interface");
+  node.tls = private_string("tls");
   if (from.has("tls") && node.tls.empty()) from.fail("tls", "must be a directory, is empty");
   node.certificate_name = from.string_or("certificate_name", "");
   for (const auto& key : endpoint_keys)
@@ -401,7 +428,13 @@ result<cluster_config> parse_config(std::string_view text, const std::string& fi
 }
 
 result<cluster_config> load_config(const std::string& file, const config_schema& schema) {
-  return load_toml(file, [&](const toml_reader& from) { return read_file(from, file, schema); });
+  return load_config(file, schema, local_nodes{});
+}
+
+result<cluster_config> load_config(const std::string& file, const config_schema& schema,
+                                   const local_nodes& local) {
+  return load_toml(file,
+                   [&](const toml_reader& from) { return read_file(from, file, schema, local); });
 }
 
 }  // namespace understudy

@@ -1,7 +1,10 @@
 #include <understudy/config.hpp>
 
+#include "runtime/config/node_endpoints.hpp"
+
 #include <algorithm>
 #include <arpa/inet.h>
+#include <array>
 #include <charconv>
 
 namespace understudy {
@@ -18,9 +21,20 @@ bool is_ipv6(const std::string& host) {
   return inet_pton(AF_INET6, host.c_str(), &parsed) == 1;
 }
 
+/// Returns the one text form of a valid IPv6 address (RFC 5952). An IPv4-mapped address becomes the
+/// IPv4 address.
+std::string canonical_ipv6(const std::string& host) {
+  in6_addr parsed{};
+  (void)inet_pton(AF_INET6, host.c_str(), &parsed);
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  return IN6_IS_ADDR_V4MAPPED(&parsed)
+             ? inet_ntop(AF_INET, &parsed.s6_addr[12], text.data(), INET6_ADDRSTRLEN)
+             : inet_ntop(AF_INET6, &parsed, text.data(), INET6_ADDRSTRLEN);
+}
+
 bool is_name_character(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-         c == '.';
+         c == '.' || c == '_';  // Container engines allow underscores in names.
 }
 
 // A host that consists only of digits and dots is a mistyped IPv4 address, not a DNS name.
@@ -62,19 +76,46 @@ result<endpoint> parse_endpoint(std::string_view text) {
     host = host.substr(1, host.size() - 2);
     if (!is_ipv6(host))
       return invalid_endpoint(text, "the host in brackets is not an IPv6 address");
-    return endpoint{host, port};
+    return endpoint{canonical_ipv6(host), port};
   }
   if (host.find(':') != std::string::npos)
     return invalid_endpoint(text, "an IPv6 address must be in brackets");
   if (!is_ipv4(host) && !is_dns_name(host))
     return invalid_endpoint(text, "the host is neither an address nor a DNS name");
+  for (auto& c : host)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   return endpoint{host, port};
 }
 
 bool may_be_same_endpoint(const endpoint& x, const endpoint& y) {
   if (x.port != y.port) return false;
-  const auto is_address = [](const endpoint& e) { return is_ipv4(e.host) || is_ipv6(e.host); };
-  return x.host == y.host || is_address(x) != is_address(y);
+  return without_final_dot(x.host) == without_final_dot(y.host) ||
+         has_host_name(x) != has_host_name(y);
+}
+
+bool is_wildcard(const endpoint& address) {
+  return address.host == "0.0.0.0" || address.host == "::";
+}
+
+bool has_host_name(const endpoint& address) {
+  return !is_ipv4(address.host) && !is_ipv6(address.host);
+}
+
+std::string without_final_dot(std::string host) {
+  if (host.ends_with('.')) host.pop_back();
+  return host;
+}
+
+endpoint listen_endpoint(const node_config& node) {
+  return node.listen.port != 0 ? node.listen : node.address;
+}
+
+endpoint reachable_endpoint(const node_config& node, const endpoint& listener) {
+  return {is_wildcard(listener) ? node.address.host : listener.host, listener.port};
+}
+
+endpoint admin_endpoint(const node_config& node) {
+  return reachable_endpoint(node, node.admin);
 }
 
 }  // namespace understudy

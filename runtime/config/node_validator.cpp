@@ -1,5 +1,7 @@
 #include "runtime/config/node_validator.hpp"
 
+#include "runtime/config/node_endpoints.hpp"
+
 #include <algorithm>
 #include <filesystem>
 
@@ -7,13 +9,9 @@ namespace understudy {
 
 namespace {
 
-bool is_wildcard(const endpoint& e) {
-  return e.host == "0.0.0.0" || e.host == "::";
-}
-
 // Normalizes a host for comparison, as far as possible without a DNS lookup.
 std::string canonical_host(const std::string& host) {
-  return host == "localhost" ? "127.0.0.1" : host;
+  return host == "localhost" ? "127.0.0.1" : without_final_dot(host);
 }
 
 }  // namespace
@@ -40,10 +38,13 @@ void node_validator::add(const toml_reader& from, const node_config& node) {
     from.fail("name", "\"" + node.name + "\" has the same id as \"" + it->second +
                           "\"; choose another name");
   if (is_wildcard(node.address))
-    from.fail("address", "peers cannot connect to " + node.address.host +
-                             "; name one address of this machine");
+    from.fail("address",
+              "peers cannot connect to " + node.address.host +
+                  "; set the host at which the other nodes reach this node, and listen = \"" +
+                  to_string(node.address) + "\"");
   add_certificate(from, node);
   add_listener(from, node, "address", node.address);
+  if (node.listen.port != 0) add_listener(from, node, "listen", node.listen);
   if (node.admin.port != 0) add_listener(from, node, "admin", node.admin);
   for (const auto& [key, address] : node.frontends) add_listener(from, node, key, address);
   add_data_directory(from, node);
@@ -69,12 +70,16 @@ void node_validator::add_certificate(const toml_reader& from, const node_config&
 
 // Two nodes may listen on the wildcard address with the same port, because the nodes may be on
 // different machines. Within one node, the wildcard address conflicts with every address on the
-// same port.
+// same port. Other nodes never connect to `listen`, so `listen` can conflict only within its node.
+// There, `listen` takes the place of `address`.
 void node_validator::add_listener(const toml_reader& from, const node_config& node,
                                   const std::string& key, const endpoint& address) {
   for (const auto& other : listeners_) {
     if (other.address.port != address.port) continue;
     auto same_node = other.node == node.name;
+    if (same_node ? other.key == "address" && node.listen.port != 0
+                  : key == "listen" || other.key == "listen")
+      continue;
     auto same_host = canonical_host(other.address.host) == canonical_host(address.host);
     auto overlaps = is_wildcard(other.address) || is_wildcard(address);
     if (same_node ? same_host || overlaps : same_host && !overlaps)

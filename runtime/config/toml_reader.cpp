@@ -1,5 +1,7 @@
 #include "runtime/config/toml_reader.hpp"
 
+#include "runtime/config/variables.hpp"
+
 #include <algorithm>
 #include <cmath>
 #include <numeric>
@@ -84,6 +86,34 @@ std::string toml_reader::dotted_key(std::string_view key) const {
   return path_ + "." + std::string{key};
 }
 
+toml_reader toml_reader::with_variables() const {
+  auto view = *this;
+  view.expands_variables_ = true;
+  return view;
+}
+
+toml_reader toml_reader::tolerating_unset_variables(std::string_view key) const {
+  auto view = *this;
+  if (const auto* node = find(key); node != nullptr && node->is_string())
+    if (const auto value = expand_variables(node->as_string()->get());
+        !value && value.error().code == errc::not_found)
+      view.expands_variables_ = false;
+  return view;
+}
+
+toml_reader toml_reader::child(const toml::table& table, std::string_view key) const {
+  toml_reader view{table, dotted_key(key), *file_};
+  view.expands_variables_ = expands_variables_;
+  return view;
+}
+
+std::string toml_reader::expand(std::string_view key, const std::string& text) const {
+  if (!expands_variables_) return text;
+  const auto expanded = expand_variables(text);
+  if (!expanded) fail(key, expanded.error().text);
+  return *expanded;
+}
+
 std::uint32_t toml_reader::line_of(std::string_view key) const {
   for (const auto& [name, node] : *table_)
     if (name.str() == key)
@@ -126,7 +156,7 @@ std::string toml_reader::string_or(std::string_view key, std::string fallback) c
   const auto* node = find(key);
   if (node == nullptr) return fallback;
   if (!node->is_string()) fail_wrong_type(key, *node, "a string");
-  return node->as_string()->get();
+  return expand(key, node->as_string()->get());
 }
 
 std::vector<std::string> toml_reader::strings(std::string_view key) const {
@@ -180,7 +210,7 @@ std::vector<std::string> toml_reader::strings_or(std::string_view key,
   std::vector<std::string> found;
   for (const auto& element : *node->as_array()) {
     if (!element.is_string()) fail_wrong_type(key, element, "an array of strings");
-    found.push_back(element.as_string()->get());
+    found.push_back(expand(key, element.as_string()->get()));
   }
   return found;
 }
@@ -196,7 +226,7 @@ std::optional<toml_reader> toml_reader::table(std::string_view key) const {
   if (node == nullptr) return std::nullopt;
   if (!node->is_table())
     fail_wrong_type(key, *node, ("a table: [" + dotted_key(key) + "]").c_str());
-  return toml_reader{*node->as_table(), dotted_key(key), *file_};
+  return child(*node->as_table(), key);
 }
 
 std::vector<std::pair<std::string, toml_reader>> toml_reader::tables_of(
@@ -220,7 +250,7 @@ std::vector<toml_reader> toml_reader::elements_of(std::string_view key) const {
   if (!node->is_array()) fail_wrong_type(key, *node, expected.c_str());
   for (const auto& element : *node->as_array()) {
     if (!element.is_table()) fail_wrong_type(key, element, expected.c_str());
-    found.emplace_back(*element.as_table(), dotted_key(key), *file_);
+    found.push_back(child(*element.as_table(), key));
   }
   return found;
 }

@@ -48,6 +48,13 @@ class toml_reader {
   toml_reader(const toml::table& table, std::string path, const std::string& file)
       : table_(&table), path_(std::move(path)), file_(&file) {}
 
+  /// Returns a view of the same table and its subtables that replaces `${NAME}` in each string
+  /// value by the environment variable NAME. Reading a string with an unset variable is an error.
+  toml_reader with_variables() const;
+  /// Returns a view that does not replace variables if the string at `key` refers to an unset
+  /// variable. Otherwise returns a copy of this view.
+  toml_reader tolerating_unset_variables(std::string_view key) const;
+
   /// Checks that the table contains no keys other than `keys`.
   /// @throws config_error for the first unknown key in file order, with a spelling suggestion if a
   ///   known key is similar.
@@ -107,6 +114,8 @@ class toml_reader {
  private:
   const toml::node* find(std::string_view key) const { return table_->get(key); }
   std::string dotted_key(std::string_view key) const;
+  toml_reader child(const toml::table& table, std::string_view key) const;
+  std::string expand(std::string_view key, const std::string& text) const;
   std::uint32_t line_of(std::string_view key) const;
   [[noreturn]] void fail_wrong_type(std::string_view key, const toml::node& actual,
                                     const char* expected) const;
@@ -114,6 +123,7 @@ class toml_reader {
   const toml::table* table_;
   std::string path_;
   const std::string* file_;
+  bool expands_variables_ = false;
 };
 
 /// Returns the candidate with the smallest edit distance to the misspelled `word`, or an empty

@@ -1,6 +1,7 @@
 #include "runtime/live/live_node.hpp"
 
 #include "runtime/caf/post.hpp"
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
@@ -71,10 +72,11 @@ void live_node::stop() {
 }
 
 status live_node::start_links(const cluster_config& cluster, const node_config& self_config) {
-  auto listener = listen_on(self_config.address, "address");
-  if (!listener) return listener.error();
+  auto bound = listen_endpoint(self_config);
+  auto listeners = listen_on_all(bound, self_config.listen.port != 0 ? "listen" : "address");
+  if (!listeners) return listeners.error();
+  bound.port = bound_port(listeners->front());
   auto network = std::dynamic_pointer_cast<link_network>(node_->ports.network);
-  const endpoint bound{self_config.address.host, bound_port(*listener)};
   const auto heartbeat_started =
       heartbeat_->start(node_, bound,
                         {[jobs = executor_] { return jobs->is_running_inline(); },
@@ -89,7 +91,7 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   setup->node = node_;
   setup->limits = cluster.link;
   setup->network = network;
-  setup->listener = std::move(*listener);
+  setup->listeners = std::move(*listeners);
   setup->address = self_config.address;
   setup->heartbeat = heartbeat_;
   auto by_node = std::make_shared<std::unordered_map<node_id, dialer*>>();

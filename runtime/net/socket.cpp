@@ -1,12 +1,20 @@
 #include "runtime/net/socket.hpp"
 
+#include "runtime/config/node_endpoints.hpp"
+#include "runtime/live/posix_error.hpp"
+
 #include <netdb.h>
 
+#include <algorithm>
 #include <arpa/inet.h>
 #include <cstring>
+#include <future>
 #include <netinet/in.h>
+#include <poll.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <system_error>
+#include <thread>
 #include <unistd.h>
 
 namespace understudy {
@@ -21,24 +29,74 @@ failure listen_error(const endpoint& address, const std::string& label, int erro
     return {errc::io_failed,
             subject + " is in use by another program; stop that program or choose another port"};
   if (error_number == EADDRNOTAVAIL)
-    return {errc::io_failed,
-            subject + " is not an address of this machine; choose a local address"};
+    return {errc::io_failed, subject +
+                                 " is not an address of this machine; choose a local address" +
+                                 (label == "address" ? ", or set listen to one" : "")};
   return {errc::io_failed,
           "cannot listen on " + subject + ": " + std::generic_category().message(error_number)};
 }
 
-result<owned_socket> bind_to(const endpoint& address, const std::string& label, bool stream) {
-  auto resolved = resolve_address(address, label);
-  if (!resolved) return resolved.error();
+void set_port(resolved_address& address, std::uint16_t port) {
+  if (address.storage.ss_family == AF_INET6)
+    reinterpret_cast<sockaddr_in6&>(address.storage).sin6_port = htons(port);
+  else
+    reinterpret_cast<sockaddr_in&>(address.storage).sin_port = htons(port);
+}
+
+/// Opens `socket` and binds the socket to `address`. Returns 0 or an errno value.
+int bind_one(owned_socket& socket, const resolved_address& address, bool stream) {
   const int type = stream ? SOCK_STREAM | SOCK_NONBLOCK : SOCK_DGRAM;
-  owned_socket s{::socket(resolved->storage.ss_family, type | SOCK_CLOEXEC, 0)};
-  int on = 1;
+  socket = owned_socket{::socket(address.storage.ss_family, type | SOCK_CLOEXEC, 0)};
+  if (!socket) return errno;
+  const int descriptor = socket.get(), on = 1, off = 0;
+  if (address.storage.ss_family == AF_INET6)
+    (void)::setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
   // Set SO_REUSEADDR only for TCP. For UDP, the option would let several sockets share the port.
-  if (!s || (stream && ::setsockopt(s.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
-      ::bind(s.get(), resolved->get(), resolved->size) != 0 ||
-      (stream && ::listen(s.get(), backlog) != 0))
-    return listen_error(address, label, errno);
-  return s;
+  if ((stream && ::setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
+      ::bind(descriptor, address.get(), address.size) != 0 ||
+      (stream && ::listen(descriptor, backlog) != 0))
+    return errno;
+  return 0;
+}
+
+bool means_not_local(int bind_error) {
+  return bind_error == EADDRNOTAVAIL || bind_error == EAFNOSUPPORT;
+}
+
+result<std::vector<owned_socket>> bind_to(const endpoint& address, const std::string& label,
+                                          bool stream) {
+  auto resolved = resolve_addresses(address, label);
+  if (!resolved) return resolved.error();
+  std::vector<owned_socket> sockets;
+  int error = 0;
+  for (auto& each : *resolved) {
+    if (!sockets.empty()) set_port(each, bound_port(sockets.front()));
+    owned_socket socket;
+    error = bind_one(socket, each, stream);
+    if (error == 0)
+      sockets.push_back(std::move(socket));
+    else if (!means_not_local(error))
+      return listen_error(address, label, error);
+  }
+  if (sockets.empty()) return listen_error(address, label, error);
+  return sockets;
+}
+
+result<std::vector<resolved_address>> call_getaddrinfo(const endpoint& address) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  const auto error =
+      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
+  if (error != 0) return failure{errc::unreachable, ::gai_strerror(error)};
+  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner{found, ::freeaddrinfo};
+  std::vector<resolved_address> addresses;
+  for (const auto* each = found; each != nullptr; each = each->ai_next) {
+    resolved_address next{.size = each->ai_addrlen};
+    std::memcpy(&next.storage, each->ai_addr, next.size);
+    if (std::ranges::find(addresses, next) == addresses.end()) addresses.push_back(unmapped(next));
+  }
+  return addresses;
 }
 
 }  // namespace
@@ -52,28 +110,90 @@ owned_socket::~owned_socket() {
   if (descriptor_ >= 0) ::close(descriptor_);
 }
 
-result<resolved_address> resolve_address(const endpoint& address, const std::string& label) {
-  addrinfo hints{};
-  hints.ai_family = AF_UNSPEC;
-  addrinfo* found = nullptr;
-  auto error =
-      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
-  if (error != 0)
-    return failure{errc::invalid_config, label + " " + to_string(address) +
-                                             " cannot be resolved: " + ::gai_strerror(error)};
-  std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
-  resolved_address first;
-  first.size = addresses->ai_addrlen;
-  std::memcpy(&first.storage, addresses->ai_addr, first.size);
-  return first;
+bool operator==(const resolved_address& x, const resolved_address& y) {
+  const auto first = unmapped(x).storage, second = unmapped(y).storage;
+  if (first.ss_family != second.ss_family) return false;
+  if (first.ss_family == AF_INET6) {
+    const auto& a = reinterpret_cast<const sockaddr_in6&>(first);
+    const auto& b = reinterpret_cast<const sockaddr_in6&>(second);
+    return a.sin6_port == b.sin6_port &&
+           std::memcmp(&a.sin6_addr, &b.sin6_addr, sizeof a.sin6_addr) == 0;
+  }
+  const auto& a = reinterpret_cast<const sockaddr_in&>(first);
+  const auto& b = reinterpret_cast<const sockaddr_in&>(second);
+  return a.sin_port == b.sin_port && a.sin_addr.s_addr == b.sin_addr.s_addr;
 }
 
-result<owned_socket> listen_on(const endpoint& address, const std::string& label) {
+resolved_address unmapped(const resolved_address& address) {
+  if (address.storage.ss_family != AF_INET6) return address;
+  sockaddr_in6 v6{};
+  std::memcpy(&v6, &address.storage, sizeof v6);
+  if (!IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr)) return address;
+  sockaddr_in v4{};
+  v4.sin_family = AF_INET;
+  v4.sin_port = v6.sin6_port;
+  std::memcpy(&v4.sin_addr, &v6.sin6_addr.s6_addr[12], sizeof v4.sin_addr);
+  resolved_address converted{.size = sizeof v4};
+  std::memcpy(&converted.storage, &v4, sizeof v4);
+  return converted;
+}
+
+// Nothing interrupts getaddrinfo(), which can wait for minutes if the name server is silent. A
+// lookup that may be cancelled therefore runs on a thread that nobody waits for.
+result<std::vector<resolved_address>> resolve_host(const endpoint& address, int cancel) {
+  if (cancel < 0 || !has_host_name(address)) return call_getaddrinfo(address);
+  const auto finished = std::make_shared<owned_socket>(::eventfd(0, EFD_CLOEXEC));
+  if (!*finished) return posix_failure("create", "an eventfd", errno);
+  std::packaged_task lookup{[address] { return call_getaddrinfo(address); }};
+  auto outcome = lookup.get_future();
+  try {
+    std::thread{[job = std::move(lookup), finished]() mutable {
+      job();
+      (void)::eventfd_write(finished->get(), 1);
+    }}.detach();
+  } catch (const std::system_error& e) {
+    return posix_failure("start", "a thread", e.code().value());
+  }
+  pollfd watched[2] = {{finished->get(), POLLIN, 0}, {cancel, POLLIN, 0}};
+  (void)retry_interrupted([&] { return ::poll(watched, 2, -1); });
+  if (watched[0].revents == 0) return failure{errc::unreachable, "no answer from the name server"};
+  return outcome.get();
+}
+
+result<std::vector<resolved_address>> resolve_addresses(const endpoint& address,
+                                                        const std::string& label, int cancel) {
+  auto resolved = resolve_host(address, cancel);
+  if (resolved) return resolved;
+  return failure{errc::invalid_config, label + " " + to_string(address) +
+                                           " cannot be resolved: " + resolved.error().text};
+}
+
+bool is_local_address(const resolved_address& address) {
+  auto any_port = address;
+  set_port(any_port, 0);
+  owned_socket socket;
+  return !means_not_local(bind_one(socket, any_port, /*stream=*/false));
+}
+
+result<std::vector<owned_socket>> listen_on_all(const endpoint& address, const std::string& label) {
   return bind_to(address, label, /*stream=*/true);
 }
 
-result<owned_socket> bind_datagrams(const endpoint& address, const std::string& label) {
+result<owned_socket> listen_on(const endpoint& address, const std::string& label) {
+  auto sockets = listen_on_all(address, label);
+  if (!sockets) return sockets.error();
+  return std::move(sockets->front());
+}
+
+result<std::vector<owned_socket>> bind_datagrams(const endpoint& address,
+                                                 const std::string& label) {
   return bind_to(address, label, /*stream=*/false);
+}
+
+bool is_connected_to_itself(int descriptor) {
+  resolved_address local, remote;
+  return ::getsockname(descriptor, local.get(), &local.size) == 0 &&
+         ::getpeername(descriptor, remote.get(), &remote.size) == 0 && local == remote;
 }
 
 bool send_without_waiting(int descriptor, std::string_view bytes) {
@@ -99,12 +219,14 @@ std::string peer_address_text(int descriptor) {
 }
 
 std::string address_text(const sockaddr_storage& socket_address) {
+  const auto address = unmapped({socket_address});
   char host[64];
   char port[16];
-  if (::getnameinfo(reinterpret_cast<const sockaddr*>(&socket_address), sizeof socket_address, host,
-                    sizeof host, port, sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+  if (::getnameinfo(address.get(), address.size, host, sizeof host, port, sizeof port,
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
     return "unknown";
-  return std::string{host} + ":" + port;
+  const bool is_v6 = address.storage.ss_family == AF_INET6;
+  return (is_v6 ? "[" + std::string{host} + "]" : std::string{host}) + ":" + port;
 }
 
 }  // namespace understudy

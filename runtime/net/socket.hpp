@@ -9,6 +9,7 @@
 #include <string>
 #include <sys/socket.h>
 #include <utility>
+#include <vector>
 
 namespace understudy {
 
@@ -47,17 +48,39 @@ struct resolved_address {
   const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
 };
 
-/// Returns the first IP address of a host. Blocks if the host name must be looked up. Error
-/// messages refer to the address by `label`.
-result<resolved_address> resolve_address(const endpoint& address, const std::string& label);
+/// Returns true if `x` and `y` have the same IP address and port. An IPv4-mapped IPv6 address
+/// equals the IPv4 address.
+bool operator==(const resolved_address& x, const resolved_address& y);
+/// Converts an IPv4-mapped address, under which a socket on [::] sees an IPv4 peer, to the IPv4
+/// address. Returns any other address unchanged.
+resolved_address unmapped(const resolved_address& address);
 
-/// Opens a listening TCP socket. Blocks if the host name must be resolved. Error messages refer to
-/// the address by `label`, as in "address 127.0.0.1:7101 is in use ...". With port 0, the kernel
-/// chooses a port.
+/// Returns the distinct IP addresses of a host, at least one. Blocks while a host name is looked
+/// up, but fails as soon as the descriptor `cancel` is readable. The error text is the resolver's
+/// reason, and does not repeat the host.
+result<std::vector<resolved_address>> resolve_host(const endpoint& address, int cancel = -1);
+/// Like resolve_host(), but the error text names the address by `label`, as in "admin
+/// host.example:8101 cannot be resolved: ...".
+result<std::vector<resolved_address>> resolve_addresses(const endpoint& address,
+                                                        const std::string& label, int cancel = -1);
+/// Returns false if no socket can be bound to the IP address, because the address belongs to
+/// another machine or because its IP version is disabled.
+bool is_local_address(const resolved_address& address);
+
+/// Opens a listening TCP socket for each IP address of the host that belongs to this machine, at
+/// least one. Blocks if the host name must be resolved. Error messages refer to the address by
+/// `label`, as in "address 127.0.0.1:7101 is in use ...". With port 0, the kernel chooses one port
+/// for all sockets. A socket on [::] also accepts IPv4 clients.
+result<std::vector<owned_socket>> listen_on_all(const endpoint& address, const std::string& label);
+/// Like listen_on_all(), but returns only the first socket. Suits a host that is an IP address.
 result<owned_socket> listen_on(const endpoint& address, const std::string& label);
 
-/// Opens a blocking UDP socket that is bound to `address`. Otherwise behaves like listen_on().
-result<owned_socket> bind_datagrams(const endpoint& address, const std::string& label);
+/// Opens blocking UDP sockets that are bound to `address`. Otherwise behaves like listen_on_all().
+result<std::vector<owned_socket>> bind_datagrams(const endpoint& address, const std::string& label);
+
+/// Returns true if a TCP socket is connected to itself. That happens if nothing listens on a local
+/// port and the kernel picks the same port as the source port (TCP simultaneous open).
+bool is_connected_to_itself(int descriptor);
 
 /// Sends a few bytes on a connected socket whose buffer is known to have room. Returns false if the
 /// socket did not accept all bytes.
@@ -69,7 +92,8 @@ std::uint16_t bound_port(const owned_socket& s);
 /// Returns the remote address of a socket, such as "127.0.0.1:41234", or "unknown" if the socket is
 /// not connected.
 std::string peer_address_text(int descriptor);
-/// Formats an IPv4 or IPv6 socket address as host and port.
+/// Formats a socket address as "127.0.0.1:80" or "[::1]:80". An IPv4-mapped address appears as the
+/// IPv4 address.
 std::string address_text(const sockaddr_storage& socket_address);
 
 }  // namespace understudy

@@ -92,9 +92,10 @@ TEST(AddressConfig, ReportsEachErrorInOneLine) {
   EXPECT_EQ(error_of(config_with(passive + addresses + interface + "[service.till]\n" + passive +
                                  "addresses = [\"10.0.0.5/32\"]\n" + interface)),
             "kv.toml:9: service.till.addresses: 10.0.0.5 is an address of kv already");
-  EXPECT_EQ(error_of(config_with("", 3, "interface = \"eth0\"\n")),
-            "kv.toml:8: node.interface: unknown key; known are name, address, admin, data, tls, "
-            "certificate_name or priority");
+  EXPECT_EQ(
+      error_of(config_with("", 3, "interface = \"eth0\"\n")),
+      "kv.toml:8: node.interface: unknown key; known are name, address, listen, admin, data, tls, "
+      "certificate_name or priority");
 }
 
 }  // namespace

@@ -36,9 +36,10 @@ TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
             "demo.toml:1: custer: unknown key; did you mean cluster?");
   EXPECT_EQ(after_node("rediss = \"127.0.0.1:6101\"\n"),
             "demo.toml:8: node.rediss: unknown key; did you mean redis?");
-  EXPECT_EQ(after_node("zone = \"x\"\n"),
-            "demo.toml:8: node.zone: unknown key; known are name, address, admin, data, tls, "
-            "certificate_name, priority or redis");
+  EXPECT_EQ(
+      after_node("zone = \"x\"\n"),
+      "demo.toml:8: node.zone: unknown key; known are name, address, listen, admin, data, tls, "
+      "certificate_name, priority or redis");
 }
 
 TEST(ConfigError, RejectsInvalidWitnesses) {
@@ -119,7 +120,7 @@ TEST(ConfigError, RejectsInvalidPartitionCounts) {
 TEST(ConfigError, ReportsTheFirstUnknownKeyOfATable) {
   EXPECT_EQ(parse_error_of("[cluster]\nzz = 1\naa = 2\n"),
             "demo.toml:2: cluster.zz: unknown key; known are name, profile, insecure, existing, "
-            "users or anonymous");
+            "users, anonymous or http_hosts");
 }
 
 TEST(ConfigError, ReportsWrongTypes) {
@@ -330,8 +331,8 @@ TEST(ConfigError, RejectsNonLoopbackAddressesUnlessInsecure) {
 
 TEST(ConfigError, RejectsWildcardOrMalformedNodeAddress) {
   EXPECT_EQ(after_cluster("[[node]]\nname = \"a\"\naddress = \"0.0.0.0:7101\"\ndata = \"a\"\n"),
-            "demo.toml:6: node.address: peers cannot connect to 0.0.0.0; name one address of "
-            "this machine");
+            "demo.toml:6: node.address: peers cannot connect to 0.0.0.0; set the host at which "
+            "the other nodes reach this node, and listen = \"0.0.0.0:7101\"");
   EXPECT_EQ(
       after_cluster("[[node]]\nname = \"a\"\naddress = \"7101\"\ndata = \"a\"\n"),
       "demo.toml:6: node.address: \"7101\" is not a valid host:port (the port is missing), such as "

@@ -88,7 +88,7 @@ TEST_P(BusyHeartbeat, ThatAreForgedCannotHideAFailure) {
       });
   datagram_transport attacker;
   ASSERT_TRUE(attacker.bind({"127.0.0.1", 0}));
-  const auto target = *resolve_address(cluster.nodes[1].address, "test");
+  const auto target = resolve_host(cluster.nodes[1].address)->front();
   attacker.start({.on_frame = [](auto&&...) {},
                   .on_timer =
                       [&] {

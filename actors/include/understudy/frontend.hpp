@@ -2,8 +2,8 @@
 /// Building blocks for a frontend: an actor that serves a network protocol on each node.
 ///
 /// A `frontend` tells the framework how to start the actor. The actor is usually a CAF broker that
-/// derives from `counted_broker` and accepts connections on a socket from `listen_on()`. The broker
-/// submits requests in batches through a `partitioned_client`. `is_loading()` and
+/// derives from `counted_broker` and accepts connections on the sockets of `listen_on_all()`. The
+/// broker submits requests in batches through a `partitioned_client`. `is_loading()` and
 /// `watch_nodes` report the state of the local replicas and of the other nodes, and
 /// `pooled_string` is a buffer for large input. The client counts each request in the node's
 /// metrics. A frontend reports the requests that it refuses by itself to the node's `telemetry`.

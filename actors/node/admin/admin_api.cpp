@@ -191,7 +191,7 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
     return with_node_view(reply, [this, reply](const node_view& view) {
       const auto reason = node_unready_reason(view, reported_);
       reply.send(reason.empty() ? http_response{200, ready_body(services_with_full_disk(view))}
-                                : error_response(503, reason));
+                                : error_response(503, reason + dial_errors_text(*node_, view)));
     });
   if (path == "/metrics") return send_metrics(*node_, reported_, reply);
   if (path == "/")

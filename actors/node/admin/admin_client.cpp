@@ -1,6 +1,7 @@
 #include "actors/node/admin/admin_client.hpp"
 
 #include "actors/node/admin/admin_responses.hpp"
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 
@@ -12,13 +13,6 @@ namespace {
 
 constexpr const char* target_node_header = "Understudy-Node";
 constexpr int http_misdirected_request = 421;
-
-/// Returns the admin address to connect to. If the node listens on a wildcard address, uses the
-/// host of the node's cluster address.
-endpoint admin_endpoint(const node_config& node) {
-  const bool is_wildcard = node.admin.host == "0.0.0.0" || node.admin.host == "::";
-  return {is_wildcard ? node.address.host : node.admin.host, node.admin.port};
-}
 
 /// Returns true if the node is starting or stopping and therefore did not execute the request.
 bool is_not_serving(const http_response& response) {

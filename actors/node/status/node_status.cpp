@@ -25,6 +25,8 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, co
   out.setLastContactMillis(self ? 0 : -1);
   if (const auto reason = context.identity->foreign_reason(subject.id, view.now); !reason.empty())
     out.setForeign(reason);
+  if (const auto error = context.ports.network->dial_error(subject.id); !error.empty())
+    out.setDialError(error);
   for (const auto& peer_status : view.peers) {
     if (peer_status.node != subject.id) continue;
     out.setState(to_string(peer_status.state));
@@ -32,6 +34,13 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, co
     auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_contact);
     out.setLastContactMillis(age.count());
   }
+}
+
+std::vector<peer> configured_and_added_nodes(const node_context& node, const node_view& view) {
+  auto peers = node.nodes();
+  for (const auto& peer_status : view.peers)
+    if (!node.has_node(peer_status.node)) peers.push_back({peer_status.node, peer_status.name});
+  return peers;
 }
 
 void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_context& node) {
@@ -99,9 +108,7 @@ std::string node_status_json(const node_context& node, const node_view& view,
     status.setClusterId(format_cluster_id(id));
   status.setUptimeMillis(
       static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
-  auto peers = node.nodes();
-  for (const auto& peer_status : view.peers)
-    if (!node.has_node(peer_status.node)) peers.push_back({peer_status.node, peer_status.name});
+  const auto peers = configured_and_added_nodes(node, view);
   auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
     fill_peer(nodes[i], view, peers[i], node);
@@ -121,6 +128,14 @@ std::string node_unready_reason(const node_view& view,
         !reason.empty())
       return reason;
   return {};
+}
+
+std::string dial_errors_text(const node_context& node, const node_view& view) {
+  std::string text;
+  for (const auto& each : configured_and_added_nodes(node, view))
+    if (const auto error = node.ports.network->dial_error(each.id); !error.empty())
+      text += "; cannot reach " + each.name + " at " + error;
+  return text;
 }
 
 std::string services_with_full_disk(const node_view& view) {

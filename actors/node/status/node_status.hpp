@@ -35,4 +35,8 @@ std::string services_with_full_disk(const node_view& view);
 /// Returns true if any group of the service has a member called `name`.
 bool has_member(const node_view& view, const std::string& service, std::string_view name);
 
+/// Returns "; cannot reach NODE at ADDRESS: ERROR" for each peer whose last connection attempt has
+/// failed, for appending to the reason why the node is not ready.
+std::string dial_errors_text(const node_context& node, const node_view& view);
+
 }  // namespace understudy

@@ -1,5 +1,6 @@
 #include "apps/cli/commands/common.hpp"
 #include "runtime/config/command_line.hpp"
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 
@@ -15,14 +16,15 @@ namespace {
 std::vector<std::string> certificate_names_of(const cluster_config& config, const node_config& node,
                                               const std::vector<std::string>& extra_hosts) {
   std::vector<std::string> names{node_certificate_name(config, node)};
-  const auto add = [&names](const std::string& host) {
+  const auto add = [&names](const std::string& given) {
+    const auto host = without_final_dot(given);
     if (std::ranges::find(names, host) == names.end()) names.push_back(host);
   };
   std::vector<endpoint> listeners{node.address};
   if (node.admin.port != 0) listeners.push_back(node.admin);
   for (const auto& [key, address] : node.frontends) listeners.push_back(address);
   for (const auto& each : listeners) {
-    const bool is_any = each.host == "0.0.0.0" || each.host == "::";
+    const bool is_any = is_wildcard(each);
     if (!is_any) add(each.host);
     if (is_any || each.is_loopback())
       for (const auto* local : {"localhost", "127.0.0.1", "::1"}) add(local);
@@ -30,6 +32,7 @@ std::vector<std::string> certificate_names_of(const cluster_config& config, cons
   for (const auto& service : config.services)
     if (service.addresses)
       for (const auto& each : service.addresses->addresses) add(address_text(each));
+  for (const auto& each : config.http_hosts) add(each);
   for (const auto& each : extra_hosts) add(each);
   return names;
 }

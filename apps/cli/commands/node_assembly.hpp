@@ -21,6 +21,8 @@ class node_assembly {
   /// Releases the resources. Runs after the root supervisor has exited and before the node stops.
   virtual ~node_assembly() = default;
 
+  /// Returns the endpoints of other nodes whose names must resolve before this node starts.
+  virtual std::vector<endpoint> required_peers() const { return {}; }
   /// Opens or checks the program's own sockets. May replace the TCP links by `options.network`.
   virtual status open_sockets(live_node_options& options) = 0;
   /// Opens the resources that need the node's disk or log.

@@ -3,6 +3,7 @@
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/name_waiter.hpp"
 #include "apps/cli/commands/node_assembly.hpp"
 #include "apps/cli/commands/shutdown_coordinator.hpp"
 #include "runtime/config/command_line.hpp"
@@ -31,7 +32,7 @@ class app_assembly final : public node_assembly {
   // can fix.
   status open_sockets(live_node_options&) override {
     for (const auto& [key, address] : local_.frontends)
-      if (auto available = listen_on(address, key); !available) return available.error();
+      if (auto available = listen_on_all(address, key); !available) return available.error();
     return done{};
   }
 
@@ -89,7 +90,8 @@ class node_runner {
               const run_options& options)
       : assemble_(assemble), config_(config), options_(options), shutdown_(options.ready_fd >= 0) {}
 
-  status prepare(const node_config& node);
+  /// Opens the resources of `node`. Returns false if a signal has cancelled the start.
+  result<bool> prepare(const node_config& node);
   int run();
 
  private:
@@ -105,24 +107,27 @@ class node_runner {
   std::deque<running_node> nodes_;
 };
 
-status node_runner::prepare(const node_config& node) {
+result<bool> node_runner::prepare(const node_config& node) {
   running_node n;
   n.assembly = assemble_(node);
-  if (node.admin.port != 0) {
-    auto bound = http_server::bind(node.admin, {node.address.host});
-    if (!bound) return bound.error();
-    n.admin = std::move(*bound);
-  }
   live_node_options options;
   options.style = {options_.log.json, options_.log.level, node.name};
   if (options_.node.empty()) options.local = local_;
-  if (auto opened = n.assembly->open_sockets(options); !opened) return opened;
+  auto resolved = name_waiter{config_, node, options.style, system_, shutdown_}.wait(
+      !options.local, n.assembly->required_peers());
+  if (!resolved || !*resolved) return resolved;
+  if (node.admin.port != 0) {
+    auto bound = bind_admin_port(config_, node);
+    if (!bound) return bound.error();
+    n.admin = std::move(*bound);
+  }
+  if (auto opened = n.assembly->open_sockets(options); !opened) return opened.error();
   auto live = make_live_node(system_, config_, node, options);
   if (!live) return live.error();
   n.live = std::move(*live);
-  if (auto prepared = n.assembly->prepare(n.live->node()); !prepared) return prepared;
+  if (auto prepared = n.assembly->prepare(n.live->node()); !prepared) return prepared.error();
   nodes_.push_back(std::move(n));
-  return done{};
+  return true;
 }
 
 void node_runner::start(running_node& n) {
@@ -157,7 +162,9 @@ bool node_runner::all_up() {
     }
     all = all && n.up;
   }
-  if (!all || options_.ready_fd < 0) return all;
+  if (!all) return false;
+  shutdown_.notifier().report_ready();
+  if (options_.ready_fd < 0) return true;
   line_output::shared({})->flush();  // The launcher must see the log lines before the ready byte.
   [[maybe_unused]] auto written = write(options_.ready_fd, "1", 1);
   close(options_.ready_fd);
@@ -175,8 +182,9 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
   node_runner runner{assemble, config, options};
   for (const auto& node : config.nodes) {
     if (!options.node.empty() && node.name != options.node) continue;
-    if (auto prepared = runner.prepare(node); !prepared)
-      return report_failure("node " + node.name + ": " + prepared.error().text);
+    const auto prepared = runner.prepare(node);
+    if (!prepared) return report_failure("node " + node.name + ": " + prepared.error().text);
+    if (!*prepared) return exit_ok;
   }
   return runner.run();
 }

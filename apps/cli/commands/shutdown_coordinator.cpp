@@ -49,6 +49,17 @@ void shutdown_coordinator::add(node_ptr node, const caf::actor& root) {
   });
 }
 
+bool shutdown_coordinator::is_cancelled_within(std::chrono::milliseconds delay) {
+  pollfd pending{signals_.fd(), POLLIN, 0};
+  (void)poll(&pending, 1, static_cast<int>(delay.count()));
+  while (const auto received = signals_.next())
+    if (received->requests_shutdown) {
+      notifier_.report_stopping();
+      return true;
+    }
+  return false;
+}
+
 int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
   if (is_starting) timer_.arm(ready_poll_interval);
   while (!all_exited()) {
@@ -91,7 +102,7 @@ void shutdown_coordinator::on_timer() {
 }
 
 void shutdown_coordinator::stop_all(caf::exit_reason reason) {
-  stopping_ = true;
+  if (!std::exchange(stopping_, true)) notifier_.report_stopping();
   timer_.arm(shutdown_timeout);
   for (const auto& watched : nodes_)
     if (!watched->exit_reason()) caf::anon_send_exit(watched->root, reason);

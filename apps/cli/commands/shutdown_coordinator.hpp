@@ -7,6 +7,7 @@
 /// immediately, unless the signal arrives within second_signal_delay of the first.
 
 #include "apps/cli/launcher/descriptors.hpp"
+#include "apps/cli/launcher/service_notifier.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>
@@ -26,6 +27,14 @@ class shutdown_coordinator {
   /// may send SIGTERM. The launcher uses SIGKILL to force an exit.
   explicit shutdown_coordinator(bool launched = false) : launched_(launched) {}
 
+  /// Returns the connection to the service manager. The coordinator reports only the shutdown.
+  const service_notifier& notifier() const { return notifier_; }
+  /// Returns a descriptor that is readable while a signal is pending.
+  int signal_descriptor() const { return signals_.fd(); }
+  /// Waits up to `delay` for a signal, before any node has started. Returns true if a signal has
+  /// requested the shutdown.
+  bool is_cancelled_within(std::chrono::milliseconds delay);
+
   /// Registers a node and the root supervisor of the node's actors.
   void add(node_ptr node, const caf::actor& root);
   /// Blocks until all nodes have exited. If the callback `is_starting` is set, calls the callback
@@ -41,6 +50,7 @@ class shutdown_coordinator {
   void stop_all(caf::exit_reason reason);
   bool all_exited();
 
+  service_notifier notifier_;
   signal_queue signals_;
   timer timer_;
   /// Started by the first shutdown signal. After this timer expires, another signal exits the

@@ -208,6 +208,19 @@ void print_foreign_nodes(cluster_status::Reader cluster) {
                    peer.getName().cStr(), peer.getForeign().cStr());
 }
 
+/// Prints why nodes cannot connect to their peers. Nodes that report the same error share a line.
+void print_dial_errors(cluster_status::Reader cluster) {
+  std::map<std::string, std::string> reporters;
+  for (auto node : cluster.getNodes())
+    for (auto peer : node.getStatus().getNodes()) {
+      if (!peer.hasDialError()) continue;
+      auto& names =
+          reporters[fmt::format("{} at {}", peer.getName().cStr(), peer.getDialError().cStr())];
+      names += (names.empty() ? "" : ", ") + std::string{node.getNode()};
+    }
+  for (const auto& [error, names] : reporters) fmt::print("{} cannot reach {}\n", names, error);
+}
+
 /// Prints the nodes with excessive clock skew, using the offset that each node reports for its own
 /// clock.
 void print_clock_offsets(cluster_status::Reader cluster) {
@@ -261,6 +274,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   print_leaderless_partitions(config, cluster);
   print_unavailable_reasons(config, cluster);
   print_full_disks(cluster);
+  print_dial_errors(cluster);
   print_foreign_nodes(cluster);
   print_clock_offsets(cluster);
   print_certificate_warnings(cluster);

@@ -1,6 +1,7 @@
 #include "apps/cli/launcher/launcher.hpp"
 
 #include "actors/node/vip_setup.hpp"
+#include "runtime/config/node_endpoints.hpp"
 
 #include <fmt/format.h>
 
@@ -66,9 +67,10 @@ void launcher::print_banner(const cluster_config& config) {
   for (const auto& node : config.nodes) {
     auto line = fmt::format("  {}  ", node.name);
     for (const auto& [key, address] : node.frontends)
-      line += fmt::format("{} {}  ", key, to_string(address));
+      line += fmt::format("{} {}  ", key, to_string(reachable_endpoint(node, address)));
     if (node.admin.port != 0)
-      line += fmt::format("{}://{}/", config.uses_tls() ? "https" : "http", to_string(node.admin));
+      line += fmt::format("{}://{}/", config.uses_tls() ? "https" : "http",
+                          to_string(admin_endpoint(node)));
     print_line(line);
   }
 }
@@ -96,6 +98,7 @@ void launcher::on_ready(child& c) {
   if (ready_announced_ || !std::ranges::all_of(children_, &child::was_ready)) return;
   ready_announced_ = true;
   print_line("every node is up");
+  if (!stopping_) notifier_.report_ready();
 }
 
 void launcher::on_alarm(child& c) {
@@ -138,6 +141,7 @@ void launcher::on_signal(const received_signal& received) {
 }
 
 void launcher::stop(int code) {
+  notifier_.report_stopping();
   stopping_ = true;
   exit_code_ = code;
   for (auto& c : children_)

@@ -12,6 +12,7 @@
 
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/launcher/child_process.hpp"
+#include "apps/cli/launcher/service_notifier.hpp"
 #include "runtime/live/output/line_output.hpp"
 
 #include <deque>
@@ -61,6 +62,7 @@ class launcher {
   std::vector<pollfd> poll_set();
   void handle_events(const std::vector<pollfd>& ready);
 
+  service_notifier notifier_;
   signal_queue signals_;
   /// Queues the output, so that a slow terminal or pipe blocks neither the launcher nor a child.
   line_output output_;

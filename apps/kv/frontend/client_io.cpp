@@ -44,18 +44,18 @@ client_io::client_io(broker_context& context, client_table& clients, backpressur
           "kv_clients_evicted_total",
           "Clients disconnected for a protocol error or for not reading replies")) {}
 
-void client_io::start(understudy::owned_socket listener) {
+void client_io::start(std::vector<understudy::owned_socket> listeners) {
   refresh_users();
   schedule_tick();
   if (!node_.certificates) {
-    acceptor_ = context_.add_doorman(listener.release());
+    for (auto& each : listeners) acceptors_.push_back(context_.add_doorman(each.release()));
     return;
   }
   const auto hand_over = [this, self = caf::actor_cast<caf::actor>(&context_)](
                              std::shared_ptr<understudy::tls_connection> accepted) {
     understudy::post(self, understudy::task{[this, accepted] { on_established(*accepted); }});
   };
-  tls_acceptor_.emplace(context_.local_node(), std::move(listener),
+  tls_acceptor_.emplace(context_.local_node(), std::move(listeners),
                         understudy::tls_acceptor::options{"redis", cleartext_error,
                                                           options_.handshakes_max, hand_over});
 }
@@ -267,7 +267,7 @@ void client_io::drain() {
   if (!context_.polling_started(0))  // The listener cannot be closed yet.
     return context_.after(close_retry_delay, [this] { drain(); });
   draining_ = true;
-  if (!tls_acceptor_) context_.close(acceptor_);
+  for (const auto& each : acceptors_) context_.close(each);
   stop_tls();
   clients_.for_each_attached([this](redis_client& client) {
     if (client.protocol.has_input()) return clients_.mark_ready(client);

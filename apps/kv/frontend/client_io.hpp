@@ -27,7 +27,7 @@ class client_io {
             scan_scheduler& scans, server_info& server, const redis_options& options);
 
   /// Starts accepting clients and checking their timeouts.
-  void start(understudy::owned_socket listener);
+  void start(std::vector<understudy::owned_socket> listeners);
 
   /// Stops accepting TLS clients, which ends the thread that refers to the actor.
   void stop_tls() { tls_acceptor_.reset(); }
@@ -82,8 +82,8 @@ class client_io {
   scan_scheduler& scans_;
   server_info& server_;
   const redis_options& options_;
-  caf::io::accept_handle acceptor_;
-  std::optional<understudy::tls_acceptor> tls_acceptor_;  ///< Replaces `acceptor_` with TLS.
+  std::vector<caf::io::accept_handle> acceptors_;
+  std::optional<understudy::tls_acceptor> tls_acceptor_;  ///< Replaces `acceptors_` with TLS.
   std::string decrypted_;                                 ///< A buffer that all TLS clients share.
   /// The clients that had to log in when they connected, the oldest first.
   std::deque<client_id> awaiting_login_;

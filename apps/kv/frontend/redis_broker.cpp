@@ -33,11 +33,11 @@ void complete_slot(connection& protocol, std::uint32_t slot, const understudy::o
 redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
                            redis_options options, understudy::endpoint address,
                            std::uint32_t partitions,
-                           std::shared_ptr<understudy::owned_socket> listener)
+                           std::shared_ptr<std::vector<understudy::owned_socket>> listeners)
     : broker_context(config, node),
       options_(options),
       partitions_(partitions),
-      listener_(std::move(listener)),
+      listeners_(std::move(listeners)),
       meter_(node->telemetry),
       clients_(*this, [this] { run_iteration(); }),
       batcher_(partitions, options_.leaderless, std::bind_front(&redis_broker::on_outcome, this)),
@@ -46,7 +46,7 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
       io_(*this, clients_, backpressure_, scans_, server_, options_),
       commands_counter_(
           node->metrics->make_counter("kv_commands_total", "Commands that clients sent")) {
-  address.port = understudy::bound_port(*listener_);
+  address.port = understudy::bound_port(listeners_->front());
   server_.node = node->name;
   server_.cluster = node->cluster;
   server_.listen_address = understudy::to_string(address);
@@ -83,7 +83,7 @@ caf::behavior redis_broker::make_behavior() {
     else
       quit(m.reason);
   });
-  io_.start(std::move(*listener_));
+  io_.start(std::move(*listeners_));
   return {
       [this](const caf::io::new_data_msg& m) { io_.on_data(m); },
       [this](const understudy::frame& f) { on_frame(f); },

@@ -33,7 +33,7 @@ class redis_broker final : public broker_context {
  public:
   redis_broker(caf::actor_config& config, understudy::node_ptr node, redis_options options,
                understudy::endpoint address, std::uint32_t partitions,
-               std::shared_ptr<understudy::owned_socket> listener);
+               std::shared_ptr<std::vector<understudy::owned_socket>> listeners);
   ~redis_broker() override;
 
   void on_exit() override;
@@ -54,7 +54,7 @@ class redis_broker final : public broker_context {
 
   redis_options options_;
   std::uint32_t partitions_;
-  std::shared_ptr<understudy::owned_socket> listener_;
+  std::shared_ptr<std::vector<understudy::owned_socket>> listeners_;
   server_info server_;
   command_meter meter_;
   client_table clients_;

@@ -33,9 +33,9 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
                                               const understudy::service_config& service) {
   options.reads = service.reads;
   options.leaderless = service.replication == understudy::replication_pattern::leaderless;
-  auto listener = understudy::listen_on(address, "redis");
-  if (!listener) return listener.error();
-  (void)::listen(listener->get(), listen_backlog);
+  auto listeners = understudy::listen_on_all(address, "redis");
+  if (!listeners) return listeners.error();
+  for (const auto& each : *listeners) (void)::listen(each.get(), listen_backlog);
   const auto requested = options.clients_max;
   limit_to_open_files(options, node->certificates != nullptr);
   if (options.clients_max < requested)
@@ -43,13 +43,13 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
         understudy::severity::warning, "redis_clients_limited",
         {{"clients_max", options.clients_max}, {"reason", "the limit of open files (ulimit -n)"}});
   auto bound = address;
-  bound.port = understudy::bound_port(*listener);
+  bound.port = understudy::bound_port(listeners->front());
   node->ports.log->write(understudy::severity::info, "redis_listening",
                          {{"at", understudy::to_string(bound)}});
   caf::actor_config config{&system.middleman().backend()};
   return system.spawn_class<redis_broker, caf::no_spawn_options>(
       config, node, options, address, service.partitions,
-      std::make_shared<understudy::owned_socket>(std::move(*listener)));
+      std::make_shared<std::vector<understudy::owned_socket>>(std::move(*listeners)));
 }
 
 }  // namespace

@@ -49,6 +49,7 @@ class socket_job final : public probe_job {
     int error = 0;
     socklen_t size = sizeof error;
     (void)::getsockopt(socket_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
+    if (error == 0 && is_connected_to_itself(socket_.get())) error = ECONNREFUSED;
     if (error != 0) return unhealthy(error_text(error));
     connected_ = true;
     if (probe_.kind == probe_kind::tcp) return probe_result{true, {}};

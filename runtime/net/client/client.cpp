@@ -1,5 +1,6 @@
 #include <understudy/client.hpp>
 
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/toml_file.hpp"
 #include "runtime/net/client/client_thread.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
@@ -41,9 +42,8 @@ cluster_config read_client_keys(const toml_reader& root, const std::string& file
     auto& node = config.nodes.emplace_back();
     node.name = from.string("name");
     node.admin = endpoint_at(from, "admin");
-    if (node.admin.host == "0.0.0.0" || node.admin.host == "::")
-      node.admin.host = endpoint_at(from, "address").host;
-    node.tls = from.string_or("tls", "");
+    if (is_wildcard(node.admin)) node.address = endpoint_at(from, "address");
+    node.tls = from.tolerating_unset_variables("tls").string_or("tls", "");
     node.certificate_name = from.string_or("certificate_name", "");
   }
   if (config.nodes.empty()) root.fail("node", "no node has the key admin, which a client needs");
@@ -78,12 +78,13 @@ outside::cluster_access make_access(const cluster_config& config,
 }
 
 outside::cluster_access access_from_file(const std::string& file, client_options options) {
-  const auto config = value_or_throw(
-      load_toml(file, [&](const toml_reader& root) { return read_client_keys(root, file); }));
+  const auto config = value_or_throw(load_toml(file, [&](const toml_reader& root) {
+    return read_client_keys(root.with_variables(), file);
+  }));
   std::vector<outside::node_address> nodes;
   for (const auto& node : config.nodes)
     nodes.push_back(
-        {node.admin, node_certificate_name(config, node), config.name + "/" + node.name});
+        {admin_endpoint(node), node_certificate_name(config, node), config.name + "/" + node.name});
   return make_access(config, std::move(nodes), std::move(options));
 }
 

@@ -5,8 +5,7 @@
 #include "runtime/net/datagrams/key_exchange.hpp"
 #include "runtime/net/links/link_hello.hpp"
 
-#include <cstring>
-#include <netinet/in.h>
+#include <algorithm>
 #include <utility>
 
 #include "messages/link.capnp.h"
@@ -16,19 +15,6 @@ namespace understudy {
 namespace {
 
 constexpr std::chrono::seconds hello_interval{1};
-
-bool is_same_socket_address(const sockaddr_storage& x, const sockaddr_storage& y) {
-  if (x.ss_family != y.ss_family) return false;
-  if (x.ss_family == AF_INET6) {
-    const auto& a = reinterpret_cast<const sockaddr_in6&>(x);
-    const auto& b = reinterpret_cast<const sockaddr_in6&>(y);
-    return a.sin6_port == b.sin6_port &&
-           std::memcmp(&a.sin6_addr, &b.sin6_addr, sizeof a.sin6_addr) == 0;
-  }
-  const auto& a = reinterpret_cast<const sockaddr_in&>(x);
-  const auto& b = reinterpret_cast<const sockaddr_in&>(y);
-  return a.sin_port == b.sin_port && a.sin_addr.s_addr == b.sin_addr.s_addr;
-}
 
 }  // namespace
 
@@ -46,9 +32,8 @@ status datagram_network::add(const datagram_path& from) {
   if (auto bound = transport_.bind(from.local); !bound) return bound;
   auto& added = paths_.emplace_back(path{from.local, {}});
   for (const auto& [node, address] : from.peers) {
-    auto resolved = resolve_address(address, "address");
-    if (!resolved) return resolved.error();
-    added.peers[node] = {*resolved, address};
+    if (auto resolved = addresses_.add(address); !resolved) return resolved;
+    added.peers[node] = {address};
   }
   return done{};
 }
@@ -80,14 +65,19 @@ errc datagram_network::send(node_id to, const frame& f) {
   for (std::size_t i = 0; i < paths_.size(); ++i) {
     const auto it = paths_[i].peers.find(to);
     if (it == paths_[i].peers.end()) continue;
-    send_hello(i, to, it->second);
-    const auto sent = transport_.send(i, to, it->second.resolved, f);
+    const auto candidates = addresses_.find(it->second.address);
+    const auto address = std::ranges::find_if(
+        candidates, [&](const resolved_address& each) { return transport_.can_send(i, each); });
+    if (address == candidates.end()) continue;
+    send_hello(i, to, it->second, *address);
+    const auto sent = transport_.send(i, to, *address, f);
     if (sent != errc::unreachable) outcome = sent;
   }
   return outcome;
 }
 
-void datagram_network::send_hello(std::size_t path_index, node_id to, target& destination) {
+void datagram_network::send_hello(std::size_t path_index, node_id to, target& destination,
+                                  const resolved_address& address) {
   if (!node_) return;
   const auto now = node_->ports.clock->now();
   {
@@ -95,7 +85,7 @@ void datagram_network::send_hello(std::size_t path_index, node_id to, target& de
     if (destination.hello_sent_at && now - *destination.hello_sent_at < hello_interval) return;
     destination.hello_sent_at = now;
   }
-  (void)transport_.send(path_index, to, destination.resolved,
+  (void)transport_.send(path_index, to, address,
                         make_hello(*node_, paths_[path_index].local, node_->name_of(to)));
 }
 
@@ -146,9 +136,9 @@ void datagram_network::report_foreign_node(node_id node, const std::string& from
                             node_->name + " ignores datagrams from " + from + ": " + reason);
 }
 
-node_id datagram_network::sender_of(const path& from, const resolved_address& source) {
-  for (const auto& [node, target] : from.peers)
-    if (is_same_socket_address(target.resolved.storage, source.storage)) return node;
+node_id datagram_network::sender_of(const path& from, const resolved_address& source) const {
+  for (const auto& [node, other] : from.peers)
+    if (std::ranges::count(addresses_.find(other.address), source) > 0) return node;
   return {};
 }
 

@@ -19,6 +19,7 @@
 
 #include <understudy/config.hpp>
 
+#include "runtime/net/datagrams/address_cache.hpp"
 #include "runtime/net/datagrams/datagram_transport.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"
@@ -62,7 +63,6 @@ class datagram_network final : public network {
 
  private:
   struct target {
-    resolved_address resolved;
     endpoint address;
     /// When this node last sent the peer a Hello, which identifies this node's cluster. Guarded by
     /// `hello_mutex_`.
@@ -78,7 +78,8 @@ class datagram_network final : public network {
 
   datagram_network() = default;
   status add(const datagram_path& from);
-  void send_hello(std::size_t path_index, node_id to, target& destination);
+  void send_hello(std::size_t path_index, node_id to, target& destination,
+                  const resolved_address& address);
   void deliver(path& from, const resolved_address& source, const frame& f);
   void count_dropped(std::string_view reason) const {
     count_dropped_datagram(*node_->metrics, reason);
@@ -88,9 +89,10 @@ class datagram_network final : public network {
                                      const resolved_address& source);
   void report_foreign_node(node_id node, const std::string& from, const std::string& reason,
                            bool should_log);
-  static node_id sender_of(const path& from, const resolved_address& source);
+  node_id sender_of(const path& from, const resolved_address& source) const;
 
   std::vector<path> paths_;  ///< In the order of the sockets of `transport_`.
+  address_cache addresses_;
   std::shared_ptr<key_exchange> keys_;
   std::mutex hello_mutex_;
   node_ptr node_;

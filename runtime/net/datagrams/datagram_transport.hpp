@@ -33,28 +33,32 @@ class datagram_transport {
   /// The size limit of a datagram in bytes, which avoids IP fragmentation on Ethernet.
   static constexpr std::size_t datagram_max = 1400;
 
-  /// The callbacks of the transport's thread. `socket` counts the calls of bind() from 0. All
+  /// The callbacks of the transport's thread. `local` counts the calls of bind() from 0. All
   /// callbacks except `on_frame` may be empty.
   struct callbacks {
-    std::function<void(std::size_t socket, const resolved_address& from, const frame&)> on_frame;
+    std::function<void(std::size_t local, const resolved_address& from, const frame&)> on_frame;
     /// Reports a dropped datagram. The reason is "malformed", "unauthenticated" or "replayed".
-    std::function<void(std::size_t socket, const resolved_address& from, std::string_view reason)>
+    std::function<void(std::size_t local, const resolved_address& from, std::string_view reason)>
         on_dropped = {};
     /// Reports the ICMP error "port unreachable" for an earlier datagram. The error shows that the
     /// machine at `to` is up, but that no process has opened the port.
-    std::function<void(std::size_t socket, const resolved_address& to)> on_refused = {};
+    std::function<void(std::size_t local, const resolved_address& to)> on_refused = {};
     /// Runs when the thread starts, and returns the delay until the callback runs again.
     std::function<duration()> on_timer = {};
   };
 
   ~datagram_transport() { stop(); }
 
-  /// Opens one more socket, which is bound to `local`. Must not be called after start(). On
-  /// failure, the error names the address.
+  /// Adds a local endpoint, with one socket for each of its IP addresses. Must not be called after
+  /// start(). On failure, the error names the address.
   status bind(const endpoint& local);
   /// Authenticates all datagrams with `keyring`, which must outlive the thread. Must not be called
   /// after start() or send().
   void authenticate_with(datagram_keyring& keyring) { keyring_ = &keyring; }
+  /// Returns true if the local endpoint number `local` has a socket for the IP version of `to`.
+  bool can_send(std::size_t local, const resolved_address& to) const {
+    return find_socket(local, to) != nullptr;
+  }
   /// Starts the thread. Requires a successful call of bind().
   void start(callbacks handlers);
   /// Stops the thread, if the thread is running, and destroys the callbacks.
@@ -63,16 +67,24 @@ class datagram_transport {
   /// Sends `f` to the node `receiver` at `to`, without blocking. Thread-safe.
   /// @returns errc::overloaded if the datagram would exceed `datagram_max`, and errc::unreachable
   /// if the kernel does not accept the datagram.
-  errc send(std::size_t socket, node_id receiver, const resolved_address& to, const frame& f) const;
+  errc send(std::size_t local, node_id receiver, const resolved_address& to, const frame& f) const;
 
  private:
-  void run();
-  void receive(std::size_t socket);
-  std::string_view deliver(std::size_t socket, const resolved_address& from,
-                           std::span<const std::byte> datagram);
-  void read_errors(std::size_t socket);
+  struct bound_socket {
+    owned_socket socket;
+    std::size_t local;  ///< The number of the local endpoint.
+    bool serves_ipv4;
+    bool serves_ipv6;
+  };
 
-  std::vector<owned_socket> sockets_;
+  const bound_socket* find_socket(std::size_t local, const resolved_address& to) const;
+  void run();
+  void receive(const bound_socket& bound);
+  std::string_view deliver(std::size_t local, const resolved_address& from,
+                           std::span<const std::byte> datagram);
+  void read_errors(const bound_socket& bound);
+
+  std::vector<bound_socket> sockets_;
   owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
   datagram_keyring* keyring_ = nullptr;
   callbacks handlers_;

@@ -25,18 +25,14 @@ result<std::shared_ptr<key_exchange>> key_exchange::open(
   made->stop_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   if (!made->stop_) return posix_failure("create", "an eventfd", errno);
   for (const auto& address : local) {
-    auto listener = listen_on(address, "address");
-    if (!listener) return listener.error();
-    made->listeners_.push_back(std::move(*listener));
+    auto listeners = listen_on_all(address, "address");
+    if (!listeners) return listeners.error();
+    for (auto& listener : *listeners) made->listeners_.push_back(std::move(listener));
   }
   for (const auto& each : peers) {
-    auto& added = made->peers_[node_id_of(each.name)];
-    added.settings = each;
-    for (const auto& address : each.addresses) {
-      const auto resolved = resolve_address(address, "address");
-      if (!resolved) return resolved.error();
-      added.addresses.push_back(*resolved);
-    }
+    made->peers_[node_id_of(each.name)].settings = each;
+    for (const auto& address : each.addresses)
+      if (const auto resolved = made->addresses_.add(address); !resolved) return resolved.error();
   }
   return made;
 }
@@ -122,9 +118,12 @@ void key_exchange::dial_if_due(peer_state& other, time_point now) {
   if (std::lock_guard lock{mutex_};
       now - other.authentic_at < std::max<duration>(exchange_interval, quiet_period_))
     return;
-  const auto& address = other.addresses[other.dials++ % other.addresses.size()];
+  const auto& paths = other.settings.addresses;
+  // If a host name has several IP addresses, each round over the paths uses the next IP address.
+  const auto candidates = addresses_.find(paths[other.dials % paths.size()]);
+  const auto& address = candidates[other.dials++ / paths.size() % candidates.size()];
   // The next address is tried at once. The pause follows the last address.
-  if (other.dials % other.addresses.size() == 0) other.next_dial_at = now + exchange_interval;
+  if (other.dials % paths.size() == 0) other.next_dial_at = now + exchange_interval;
   owned_socket socket{
       ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (!socket) return;
@@ -203,7 +202,8 @@ void key_exchange::finish(int descriptor, const std::string& error) {
   if (auto* other = ended.mapped().dialed) {
     other->is_dialing = false;
     other->unanswered = error.empty() ? other->unanswered + 1 : 0;
-    if (!error.empty() || other->unanswered >= other->addresses.size()) other->tls_error = error;
+    if (!error.empty() || other->unanswered >= other->settings.addresses.size())
+      other->tls_error = error;
   }
   if (!error.empty() &&
       rejections_.should_log(host_of(remote) + log_limiter::without_digits(error), monotonic_now()))
@@ -216,7 +216,7 @@ std::string key_exchange::startup_obstacle(const peer_state& other, time_point n
   const auto& name = other.settings.name;
   if (keyring_.has_session(node_id_of(name))) return {};
   if (!other.tls_error.empty()) return "cannot authenticate " + name + ": " + other.tls_error;
-  const auto rounds = other.unanswered / other.addresses.size();
+  const auto rounds = other.unanswered / other.settings.addresses.size();
   std::lock_guard lock{mutex_};
   const bool is_quiet = now - std::max(started_at_, other.unauthenticated_at) >= quiet_period_;
   if (rounds >= 1 && is_quiet) return {};

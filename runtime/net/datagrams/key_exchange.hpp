@@ -15,6 +15,7 @@
 /// The class owns one thread, which serves all sockets. Inbound connections are limited in number,
 /// bytes and time, and their handshakes get a quarter of the thread's time.
 
+#include "runtime/net/datagrams/address_cache.hpp"
 #include "runtime/net/datagrams/datagram_keyring.hpp"
 #include "runtime/net/log_limiter.hpp"
 #include "runtime/net/socket.hpp"
@@ -60,7 +61,6 @@ class key_exchange {
  private:
   struct peer_state {
     key_exchange_peer settings;
-    std::vector<resolved_address> addresses;
     std::size_t dials = 0;
     time_point next_dial_at = {};
     bool is_dialing = false;
@@ -92,6 +92,7 @@ class key_exchange {
   void check_startup(time_point now);
 
   datagram_keyring keyring_;
+  address_cache addresses_;
   std::vector<owned_socket> listeners_;
   owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
   node_ptr node_;

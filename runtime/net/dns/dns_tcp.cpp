@@ -146,12 +146,17 @@ class tcp_responder {
 result<std::unique_ptr<dns_server>> open_dns_tcp(
     const endpoint& address, const dns_tcp_options& options,
     std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry) {
-  auto bound = listen_on(address, "dns (TCP)");
+  auto bound = listen_on_all(address, "dns (TCP)");
   if (!bound) return bound.error();
-  auto responder =
-      std::make_shared<tcp_responder>(bound->get(), options, std::move(answers), *registry);
-  return std::make_unique<dns_server>(
-      std::move(*bound), [responder, registry](std::stop_token stop) { responder->run(stop); });
+  auto server = std::make_unique<dns_server>();
+  auto per_socket = options;
+  per_socket.connections_max = (options.connections_max + bound->size() - 1) / bound->size();
+  for (auto& socket : *bound) {
+    auto responder = std::make_shared<tcp_responder>(socket.get(), per_socket, answers, *registry);
+    server->add(std::move(socket),
+                [responder, registry](std::stop_token stop) { responder->run(stop); });
+  }
+  return server;
 }
 
 }  // namespace understudy

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cerrno>
+#include <cstddef>
 #include <cstring>
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -33,6 +34,20 @@ bool is_loopback(const sockaddr_storage& from) {
   if (from.ss_family == AF_INET6)
     return IN6_IS_ADDR_LOOPBACK(&reinterpret_cast<const sockaddr_in6&>(from).sin6_addr);
   return bytes_of(from)[0] == 127;
+}
+
+/// Clears the interface in the PKTINFO of a query. The routing table then chooses the interface of
+/// the response, which may differ from the interface on which the query has arrived.
+void clear_interface(cmsghdr& control) {
+  const auto offset = control.cmsg_level == IPPROTO_IP ? offsetof(in_pktinfo, ipi_ifindex)
+                                                       : offsetof(in6_pktinfo, ipi6_ifindex);
+  // A link-local IPv6 address is valid only together with its interface.
+  if (control.cmsg_level == IPPROTO_IPV6) {
+    in6_pktinfo info{};
+    std::memcpy(&info, CMSG_DATA(&control), sizeof info);
+    if (IN6_IS_ADDR_LINKLOCAL(&info.ipi6_addr)) return;
+  }
+  std::memset(CMSG_DATA(&control) + offset, 0, sizeof(int));
 }
 
 /// Holds the buffers for one batch of queries and responses, and wraps recvmmsg() and sendmmsg().
@@ -81,6 +96,7 @@ class datagram_batch {
     if (received_[i].msg_hdr.msg_controllen == 0) return;
     head.msg_control = control_[i].data();
     head.msg_controllen = received_[i].msg_hdr.msg_controllen;
+    clear_interface(*CMSG_FIRSTHDR(&head));
   }
 
   // Sends the queued responses. A response that the kernel rejects is dropped, and the client
@@ -99,7 +115,7 @@ class datagram_batch {
 
   per_datagram<std::array<std::uint8_t, query_max>> queries_;
   per_datagram<std::array<std::uint8_t, dns::datagram_max>> responses_;
-  per_datagram<std::array<std::uint8_t, 64>> control_;
+  alignas(cmsghdr) per_datagram<std::array<std::uint8_t, 64>> control_;
   per_datagram<sockaddr_storage> from_;
   per_datagram<iovec> in_;
   per_datagram<iovec> out_;
@@ -127,8 +143,9 @@ struct udp_responder {
   datagram_batch datagrams;
 
   dns::limit_action check_rate(unsigned i, std::chrono::steady_clock::time_point now) {
-    if (!limiter.is_enabled() || is_loopback(datagrams.from(i))) return dns::limit_action::send;
-    return limiter.check(bytes_of(datagrams.from(i)), now);
+    if (!limiter.is_enabled()) return dns::limit_action::send;
+    const auto client = unmapped({datagrams.from(i)}).storage;
+    return is_loopback(client) ? dns::limit_action::send : limiter.check(bytes_of(client), now);
   }
 
   void answer(unsigned i, const dns::answer_table* table, dns::limit_action action) {
@@ -179,11 +196,14 @@ result<std::unique_ptr<dns_server>> open_dns_udp(
     std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry) {
   auto bound = bind_datagrams(address, "dns (UDP)");
   if (!bound) return bound.error();
-  if (auto ready = configure(bound->get(), address); !ready) return ready.error();
-  auto responder =
-      std::make_shared<udp_responder>(bound->get(), options, std::move(answers), *registry);
-  return std::make_unique<dns_server>(
-      std::move(*bound), [responder, registry](std::stop_token stop) { responder->run(stop); });
+  auto server = std::make_unique<dns_server>();
+  for (auto& socket : *bound) {
+    if (auto ready = configure(socket.get(), address); !ready) return ready.error();
+    auto responder = std::make_shared<udp_responder>(socket.get(), options, answers, *registry);
+    server->add(std::move(socket),
+                [responder, registry](std::stop_token stop) { responder->run(stop); });
+  }
+  return server;
 }
 
 }  // namespace understudy

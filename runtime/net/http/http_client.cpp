@@ -2,35 +2,47 @@
 
 #include "runtime/net/http/kj_support.hpp"
 #include "runtime/net/http/tls_stream.hpp"
+#include "runtime/net/links/dialer.hpp"
 
 #include <kj/compat/http.h>
 
 #include <algorithm>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/timerfd.h>
 #include <thread>
 
 namespace understudy {
 
 namespace {
 
-constexpr auto http_connect_timeout = 1 * kj::SECONDS;
+/// Connects to `address`. The lookup of a host name counts towards `timeout`.
+result<owned_socket> connect_within(const endpoint& address, kj::Duration timeout) {
+  const owned_socket expired{::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)};
+  const auto ns = std::max<std::int64_t>(timeout / kj::NANOSECONDS, 1);
+  const itimerspec delay{{}, {ns / 1'000'000'000, ns % 1'000'000'000}};
+  (void)::timerfd_settime(expired.get(), 0, &delay, nullptr);
+  auto outcome = connect_to(address, expired.get());
+  if (outcome.socket) return std::move(outcome.socket);
+  return failure{errc::unreachable,
+                 outcome.refused ? "nothing listens at " + to_string(address) : outcome.error};
+}
 
 /// Performs http_call() with a new event loop on the calling thread.
 result<http_response> call_with_event_loop(const endpoint& address, const http_request& request,
                                            kj::Duration timeout,
                                            const client_credentials& credentials,
                                            const std::string& server_name) {
-  failure error{errc::unreachable, "nothing listens at " + to_string(address)};
+  failure error{errc::unreachable, "cannot connect to " + to_string(address)};
   try {
     auto io = start_kj_event_loop();
     auto& timer = io.provider->getTimer();
     const auto deadline = timer.now() + timeout;
-    auto connected = io.provider->getNetwork()
-                         .parseAddress(address.host.c_str(), address.port)
-                         .then([](kj::Own<kj::NetworkAddress> peer) {
-                           return peer->connect().attach(kj::mv(peer));
-                         });
-    auto socket = timer.timeoutAfter(std::min(timeout, http_connect_timeout), kj::mv(connected))
-                      .wait(io.waitScope);
+    auto connected = connect_within(address, timeout);
+    if (!connected) return connected.error();
+    const int on = 1;
+    (void)::setsockopt(connected->get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    auto socket = io.lowLevelProvider->wrapSocketFd(kj::AutoCloseFd{connected->release()});
     error.text = "the TLS handshake with " + to_string(address) + " did not finish";
     socket = timer.timeoutAt(deadline, credentials.secure(kj::mv(socket), server_name))
                  .wait(io.waitScope);

@@ -541,12 +541,14 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
 /// The event loop of the socket thread. The loop accepts connections and runs the posted jobs.
 class http_loop final : private kj::TaskSet::ErrorHandler {
  public:
-  http_loop(const http_settings& settings, owned_socket listener) : settings_(settings) {
+  http_loop(const http_settings& settings, std::vector<owned_socket> listeners)
+      : settings_(settings) {
     if (settings.uses_tls())
-      accept_tls(std::move(listener));
+      accept_tls(std::move(listeners));
     else
-      listener_ = io_.lowLevelProvider->wrapListenSocketFd(
-          listener.release(), kj::LowLevelAsyncIoProvider::TAKE_OWNERSHIP);
+      for (auto& each : listeners)
+        listeners_.push_back(io_.lowLevelProvider->wrapListenSocketFd(
+            each.release(), kj::LowLevelAsyncIoProvider::TAKE_OWNERSHIP));
 
     // Poll the sockets and the timers even if one fast client always has more input.
     io_.waitScope.setBusyPollInterval(1024);
@@ -557,7 +559,8 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
     using observer = kj::UnixEventPort::FdObserver;
     observer wakeup{io_.unixEventPort, settings_.mailbox->wakeup_descriptor(),
                     observer::OBSERVE_READ};
-    auto accepting = tls_ ? kj::Promise<void>{kj::READY_NOW} : accept().eagerlyEvaluate(nullptr);
+    kj::Vector<kj::Promise<void>> accepting;
+    for (auto& each : listeners_) accepting.add(accept(*each).eagerlyEvaluate(nullptr));
     while (!settings_.stopping) {
       auto woken = wakeup.whenBecomesReadable();
       settings_.mailbox->run_posted();
@@ -566,7 +569,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
       // Serve the sockets that are ready before the jobs run, so that batches are large.
       kj::evalLast([] {}).exclusiveJoin(timer_.afterDelay(kj::MILLISECONDS)).wait(io_.waitScope);
     }
-    accepting = nullptr;
+    accepting.clear();
     tls_.reset();
     const auto deadline = timer_.now() + kj::SECONDS;
     do {
@@ -580,8 +583,8 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
   }
 
  private:
-  kj::Promise<void> accept() {
-    return kj::evalLater([this] { return listener_->accept(); })
+  kj::Promise<void> accept(kj::ConnectionReceiver& listener) {
+    return kj::evalLater([&listener] { return listener.accept(); })
         .then([this](kj::Own<kj::AsyncIoStream> socket) {
           auto peer = peer_address_text(socket->getFd().orDefault(-1));
           serve(kj::mv(socket), {std::move(peer)});
@@ -591,10 +594,10 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
           table_.close_reading(1);
           return timer_.afterDelay(100 * kj::MILLISECONDS);
         })
-        .then([this] { return accept(); });
+        .then([this, &listener] { return accept(listener); });
   }
 
-  void accept_tls(owned_socket listener) {
+  void accept_tls(std::vector<owned_socket> listeners) {
     const auto adopt = [this](tls_connection& client) {
       http_client_identity identity{peer_address_text(client.socket.get()), client.client};
       auto socket = io_.lowLevelProvider->wrapSocketFd(kj::AutoCloseFd{client.socket.release()});
@@ -602,7 +605,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
                                  std::move(client.plaintext)),
             std::move(identity));
     };
-    tls_.emplace(settings_.node, std::move(listener),
+    tls_.emplace(settings_.node, std::move(listeners),
                  tls_acceptor::options{
                      "http", serialize_http(http_error(400, "this port uses TLS; use https://")),
                      table_.connections_max(),
@@ -632,7 +635,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
   const http_settings& settings_;
   kj::AsyncIoContext io_ = start_kj_event_loop();
   kj::Timer& timer_ = io_.provider->getTimer();
-  kj::Own<kj::ConnectionReceiver> listener_;  ///< Null with TLS.
+  std::vector<kj::Own<kj::ConnectionReceiver>> listeners_;  ///< Empty with TLS.
   http_connection_table table_;
   kj::TaskSet connections_{*this};
   std::optional<tls_acceptor> tls_;
@@ -641,7 +644,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
 }  // namespace
 
 struct http_server::impl : http_settings {
-  owned_socket listener;  ///< Moves to the socket thread.
+  std::vector<owned_socket> listeners;  ///< Move to the socket thread.
   std::uint16_t port = 0;
   std::thread loop;
   std::thread worker;
@@ -651,11 +654,11 @@ http_server::http_server(std::unique_ptr<impl> state) : impl_(std::move(state)) 
 
 result<std::unique_ptr<http_server>> http_server::bind(const endpoint& address,
                                                        std::vector<std::string> names) {
-  auto bound = listen_on(address, "admin");
+  auto bound = listen_on_all(address, "admin");
   if (!bound) return bound.error();
   auto state = std::make_unique<impl>();
-  state->listener = std::move(*bound);
-  state->port = bound_port(state->listener);
+  state->listeners = std::move(*bound);
+  state->port = bound_port(state->listeners.front());
   state->names = std::move(names);
   state->names.push_back(address.host);
   std::array<char, 256> own{};
@@ -673,7 +676,7 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
   impl_->timeouts = timeouts;
   impl_->worker = std::thread{[mailbox = impl_->mailbox] { mailbox->run_worker(); }};
   impl_->loop = std::thread{[settings = impl_.get()] {
-    http_loop{*settings, std::move(settings->listener)}.run();
+    http_loop{*settings, std::move(settings->listeners)}.run();
   }};
 }
 

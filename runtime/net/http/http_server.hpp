@@ -113,7 +113,7 @@ class http_server {
 
   /// Listens on `address`. Connections wait until serve() is called. `names` lists the accepted
   /// host names in addition to the host of `address` and this machine's name. Returns the errors of
-  /// listen_on().
+  /// listen_on_all().
   static result<std::unique_ptr<http_server>> bind(const endpoint& address,
                                                    std::vector<std::string> names = {});
   /// Stops accepting requests, and waits up to one second for the responses in progress.

@@ -1,5 +1,7 @@
 #include "runtime/net/http/origin_check.hpp"
 
+#include "runtime/config/node_endpoints.hpp"
+
 #include <algorithm>
 #include <arpa/inet.h>
 #include <array>
@@ -44,11 +46,12 @@ std::string check_host(const http_headers& headers, const std::vector<std::strin
   const auto host = host_without_port(host_header_of(headers));
   // Names without a dot, as localhost, are not in the public DNS. Without a Host it is no browser.
   if (host.find('.') == host.npos || is_ip_address(host) ||
-      std::ranges::any_of(
-          names, [&](const std::string& name) { return equals_ignoring_case(name, host); }))
+      std::ranges::any_of(names, [&](const std::string& name) {
+        return equals_ignoring_case(without_final_dot(name), host);
+      }))
     return {};
-  return "the Host header does not name this node: use the node's IP address or the host name in "
-         "the configuration file";
+  return "the Host header does not name this node: use the node's IP address, or add the name to "
+         "http_hosts in [cluster]";
 }
 
 }  // namespace understudy

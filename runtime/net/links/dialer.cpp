@@ -1,8 +1,7 @@
 #include "runtime/net/links/dialer.hpp"
 
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/live/posix_error.hpp"
-
-#include <netdb.h>
 
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -36,18 +35,43 @@ int await_connected(int descriptor, int stop) {
   return error;
 }
 
-connect_result connect_to(const addrinfo& candidate, int stop) {
-  owned_socket s{::socket(candidate.ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
+connect_result connect_one(const resolved_address& candidate, int stop) {
+  owned_socket s{
+      ::socket(candidate.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (!s) return {owned_socket{}, errno};
-  if (::connect(s.get(), candidate.ai_addr, candidate.ai_addrlen) == 0) return {std::move(s), 0};
   // After EINTR, the connect continues asynchronously, as after EINPROGRESS.
-  if (errno != EINPROGRESS && errno != EINTR) return {owned_socket{}, errno};
-  auto error = await_connected(s.get(), stop);
-  if (error != 0) return {owned_socket{}, error};
-  return {std::move(s), 0};
+  if (::connect(s.get(), candidate.get(), candidate.size) != 0 && errno != EINPROGRESS &&
+      errno != EINTR)
+    return {owned_socket{}, errno};
+  if (const auto error = await_connected(s.get(), stop); error != 0) return {owned_socket{}, error};
+  if (!is_connected_to_itself(s.get())) return {std::move(s), 0};
+  // Close with a reset, because a socket in TIME_WAIT would keep the peer from using its port.
+  const linger no_linger{1, 0};
+  (void)::setsockopt(s.get(), SOL_SOCKET, SO_LINGER, &no_linger, sizeof no_linger);
+  return {owned_socket{}, ECONNREFUSED};
 }
 
 }  // namespace
+
+dial_outcome connect_to(const endpoint& address, int cancel) {
+  const auto candidates = resolve_host(address, cancel);
+  if (!candidates)
+    return {owned_socket{}, false,
+            to_string(address) + ": the name does not resolve (" + candidates.error().text + ")"};
+  dial_outcome last;
+  last.refused = true;
+  for (const auto& candidate : *candidates) {
+    auto connection = connect_one(candidate, cancel);
+    if (connection.socket) return {std::move(connection.socket), false, {}};
+    const bool cancelled = connection.error == ECANCELED;
+    last.refused = last.refused && connection.error == ECONNREFUSED;
+    last.error = to_string(address) +
+                 (has_host_name(address) ? " (" + address_text(candidate.storage) + "): " : ": ") +
+                 std::generic_category().message(cancelled ? ETIMEDOUT : connection.error);
+    if (cancelled) break;
+  }
+  return last;
+}
 
 dialer::dialer(endpoint address)
     : address_(std::move(address)),
@@ -80,29 +104,8 @@ void dialer::run() {
       if (stopping_) return;
       on_done = std::exchange(pending_callback_, nullptr);
     }
-    on_done(attempt());
+    on_done(connect_to(address_, stop_.get()));
   }
-}
-
-dial_outcome dialer::attempt() {
-  addrinfo hints{};
-  hints.ai_family = AF_UNSPEC;
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  auto error =
-      ::getaddrinfo(address_.host.c_str(), std::to_string(address_.port).c_str(), &hints, &found);
-  if (error != 0) return {owned_socket{}, false, ::gai_strerror(error)};
-  std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
-  dial_outcome last;
-  last.refused = true;
-  for (auto* candidate = addresses.get(); candidate != nullptr; candidate = candidate->ai_next) {
-    auto connection = connect_to(*candidate, stop_.get());
-    if (connection.socket) return {std::move(connection.socket), false, {}};
-    last.refused = last.refused && connection.error == ECONNREFUSED;
-    last.error = std::generic_category().message(connection.error);
-    if (connection.error == ECANCELED) break;
-  }
-  return last;
 }
 
 }  // namespace understudy

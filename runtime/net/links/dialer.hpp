@@ -2,8 +2,9 @@
 /// Opens TCP connections to one endpoint on a background thread, because name resolution and
 /// connecting would block the event loop.
 ///
-/// The thread sleeps between attempts. The destructor interrupts a running connect, but has to wait
-/// for a running name resolution to finish or time out.
+/// The thread sleeps between attempts. Each attempt resolves the host name again, because a
+/// container returns under the same name with a new IP address. The destructor interrupts a running
+/// attempt.
 
 #include "runtime/net/socket.hpp"
 
@@ -17,8 +18,12 @@ namespace understudy {
 struct dial_outcome {
   owned_socket socket;   ///< A connected, non-blocking socket. Invalid if the attempt failed.
   bool refused = false;  ///< True if the host is reachable but no process listens on the port.
-  std::string error;     ///< The reason for a failed attempt.
+  std::string error;     ///< The address and the reason of a failed attempt.
 };
+
+/// Resolves `address`, and tries each IP address for up to one second. Blocks, but fails as soon as
+/// the descriptor `cancel` is readable.
+dial_outcome connect_to(const endpoint& address, int cancel);
 
 class dialer {
  public:
@@ -34,7 +39,6 @@ class dialer {
 
  private:
   void run();
-  dial_outcome attempt();
 
   endpoint address_;
   owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.

@@ -50,7 +50,7 @@ caf::behavior link_broker::make_behavior() {
   });
   setup_->network->attach(caf::actor_cast<caf::actor>(this));
   node_->registry->add(links_key(), caf::actor_cast<caf::actor>(this));
-  add_doorman(setup_->listener.release());
+  for (auto& listener : setup_->listeners) add_doorman(listener.release());
   for (auto& other : peers_) dial(*other);
   poll_busy_peers();
   const local_handlers local{[this](link_flush) { flush_all(); },
@@ -194,6 +194,7 @@ void link_broker::decrypt(const link_connection_ptr& connection, std::string_vie
 /// cleartext.
 void link_broker::on_tls_failure(const link_connection_ptr& connection, const std::string& reason) {
   admission_->report_tls_failure(connection->remote_address, dialed_name(*connection), reason);
+  connection->rejection = reason;
   if (connection->dialed != nullptr && connection->peer == nullptr)
     connection->dialed->reconnect().maximize_backoff();
   else if (!connection->tls || connection->tls->peer_sent_cleartext())
@@ -254,8 +255,7 @@ void link_broker::on_closed(const link_connection_ptr& connection) {
   if (connection->peer != nullptr) {
     if (connection->peer->connection() == connection) on_link_lost(*connection->peer);
   } else if (connection->dialed != nullptr) {
-    connection->dialed->reconnect().end_handshake();
-    dial_after_backoff(*connection->dialed);
+    on_handshake_failed(*connection);
   } else {
     unauthenticated_.remove(connection->descriptor);
   }
@@ -274,6 +274,7 @@ void link_broker::start_handshake_timer(const link_connection& connection) {
         node_->ports.clock->now() - setup_->heartbeat->last_busy_at(dialed->id()) <
             handshake_timeout)
       return start_handshake_timer(*pending);
+    pending->timed_out = true;
     disconnect(pending);
   });
 }
@@ -285,6 +286,7 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
     admission_->report_rejection(
         dialed->name(), dialed->name(),
         {"the peer rejected the handshake: " + rejection->reason, foreign_node});
+    connection->rejection = "the peer rejected the handshake: " + rejection->reason;
     dialed->reconnect().maximize_backoff();
     return disconnect(connection);
   }
@@ -297,6 +299,7 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   if (reason.reason.empty()) return on_valid_hello(connection, *handshake);
   admission_->report_rejection(remote + (handshake ? " (node '" + handshake->node + "')" : ""),
                                dialed_name(*connection), reason);
+  connection->rejection = reason.reason;
   if (dialed == nullptr)
     (void)connection->send_handshake_frame(make_rejection(*node_, reason));
   else
@@ -310,10 +313,7 @@ void link_broker::on_valid_hello(const link_connection_ptr& connection, const he
   if (sender == nullptr || (outbound && !sender->is_dialed_by_self()))
     return disconnect(connection);
   if (outbound) return establish(connection, *sender, received);
-  if (sender->is_dialed_by_self()) {
-    disconnect(connection);
-    return on_reconnect_request(*sender, received.incarnation);
-  }
+  if (sender->is_dialed_by_self()) return on_reconnect_request(connection, *sender, received);
   if (!connection->send_handshake_frame(make_hello(*node_, setup_->address, "")))
     return disconnect(connection);
   establish(connection, *sender, received);
@@ -321,11 +321,37 @@ void link_broker::on_valid_hello(const link_connection_ptr& connection, const he
 
 /// A request from a new incarnation proves that the current link is dead. A request from the linked
 /// incarnation is stale and leaves the link up.
-void link_broker::on_reconnect_request(link_peer& sender, std::uint64_t incarnation) {
-  if (sender.connection() && admission_->incarnation_of(sender.id()) != incarnation)
+void link_broker::on_reconnect_request(const link_connection_ptr& connection, link_peer& sender,
+                                       const hello& received) {
+  if (!sender.connection() && sender.is_repeated_request(received.incarnation))
+    if (const link_rejection moved{admission_->describe_move(received)}; !moved.reason.empty()) {
+      admission_->report_rejection(sender.name(), "", moved);
+      (void)connection->send_handshake_frame(make_rejection(*node_, moved));
+    }
+  disconnect(connection);
+  if (sender.connection() && admission_->incarnation_of(sender.id()) != received.incarnation)
     return disconnect(sender.connection());
   sender.reconnect().reset_backoff();
   dial(sender);
+}
+
+/// Handles the end of an outbound connection that has not become a link. For a reconnect request,
+/// a plain close is the expected end.
+void link_broker::on_handshake_failed(const link_connection& connection) {
+  auto& other = *connection.dialed;
+  other.reconnect().end_handshake();
+  if (other.connection()) return;
+  const auto prefix = to_string(admission_->address_of(other.id())) + ": ";
+  std::string error;
+  if (!connection.rejection.empty()) {
+    error = prefix + connection.rejection;  // The admission has logged the rejection.
+  } else if (connection.timed_out || other.is_dialed_by_self()) {
+    error = prefix + (connection.timed_out ? "connected, but the handshake timed out"
+                                           : "the connection was closed during the handshake");
+    other.log_dial_error(error, severity::info);
+  }
+  setup_->network->set_dial_error(other.id(), std::move(error));
+  dial_after_backoff(other);
 }
 
 void link_broker::establish(const link_connection_ptr& connection, link_peer& other,
@@ -335,6 +361,7 @@ void link_broker::establish(const link_connection_ptr& connection, link_peer& ot
   // A peer opens a new connection only if the previous connection is dead.
   if (auto previous = other.attach(connection)) disconnect(std::move(previous));
   admission_->on_link_up(other.id(), received, connection->remote_address);
+  setup_->network->set_dial_error(other.id(), {});
   ack_writes(handle_of(*connection), true);
   node_->ports.log->write(severity::info, "link_up", {{"peer", other.name()}});
   notify_monitor(link_up{other.id()});
@@ -429,6 +456,10 @@ void link_broker::on_dial_finished(link_peer& other, dial_outcome& outcome) {
   if (!outcome.socket) {
     if (outcome.refused && other.reconnect().on_connection_refused())
       notify_monitor(link_down{other.id(), true});
+    if (other.connection()) return;
+    // A refusal is normal while the peer starts or restarts.
+    other.log_dial_error(outcome.error, outcome.refused ? severity::info : severity::warning);
+    setup_->network->set_dial_error(other.id(), outcome.error);
     return dial_after_backoff(other);
   }
   if (other.connection()) return;

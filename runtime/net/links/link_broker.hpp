@@ -55,8 +55,8 @@ struct link_setup {
   /// The sender of UDP heartbeats during event loop stalls. The link broker passes it the peers'
   /// addresses.
   std::shared_ptr<live_busy_heartbeat> heartbeat;
-  owned_socket listener;
-  endpoint address;  ///< The address of this node.
+  std::vector<owned_socket> listeners;
+  endpoint address;  ///< The address at which the other nodes reach this node.
   std::map<node_id, endpoint> peer_addresses =
       {};  ///< The configured addresses of the other nodes.
   /// The DNS names in the certificates of the configured nodes, by node name.
@@ -98,7 +98,9 @@ class link_broker final : public caf::io::broker {
   void start_handshake_timer(const link_connection& connection);
   void on_handshake_frame(const link_connection_ptr& connection, const frame& received);
   void on_valid_hello(const link_connection_ptr& connection, const hello& received);
-  void on_reconnect_request(link_peer& sender, std::uint64_t incarnation);
+  void on_reconnect_request(const link_connection_ptr& connection, link_peer& sender,
+                            const hello& received);
+  void on_handshake_failed(const link_connection& connection);
   void establish(const link_connection_ptr& connection, link_peer& other, const hello& received);
   void disconnect_foreign_peers();
 

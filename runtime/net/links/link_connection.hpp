@@ -23,6 +23,8 @@ struct link_connection {
   /// The node at the other end of the connection. Null until the handshake has succeeded.
   link_peer* peer = nullptr;
   bool closed = false;
+  bool timed_out = false;  ///< True if the handshake has not completed in time.
+  std::string rejection;   ///< The reason for which one of the nodes has rejected the handshake.
   /// True if bytes have arrived. On an established link, the broker clears the flag periodically.
   bool has_received = false;
   std::optional<tls_channel> tls;  ///< Empty if the node does not use TLS.

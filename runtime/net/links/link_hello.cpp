@@ -8,6 +8,7 @@ namespace {
 
 // Strings from a remote node appear in logs and replies, so their length is limited.
 constexpr std::size_t name_length_max = 128;
+constexpr std::size_t address_length_max = 260;  // The longest DNS name, and a port.
 constexpr std::size_t reason_length_max = 512;
 
 std::string truncated_text(capnp::Text::Reader text, std::size_t length_max = name_length_max) {
@@ -49,7 +50,7 @@ std::optional<hello> read_hello(const frame& f) {
                  .expected_node = truncated_text(body.getExpectedNode()),
                  .incarnation = body.getIncarnation(),
                  .id = {body.getClusterId()},
-                 .address = truncated_text(body.getAddress())};
+                 .address = truncated_text(body.getAddress(), address_length_max)};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }

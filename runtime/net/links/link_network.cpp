@@ -24,6 +24,17 @@ outbox* link_network::add(node_id node) {
   return discovered_.emplace(node, std::make_unique<outbox>(bytes_max_)).first->second.get();
 }
 
+std::string link_network::dial_error(node_id to) const {
+  std::lock_guard lock{mutex_};
+  const auto it = dial_errors_.find(to);
+  return it == dial_errors_.end() ? std::string{} : it->second;
+}
+
+void link_network::set_dial_error(node_id to, std::string error) {
+  std::lock_guard lock{mutex_};
+  dial_errors_[to] = std::move(error);
+}
+
 errc link_network::send(node_id to, const frame& f) {
   auto* out = find(to);
   if (out == nullptr) return errc::unreachable;

@@ -28,6 +28,9 @@ class link_network final : public network {
   link_network(const std::vector<peer>& nodes, node_id self, const link_config& limits);
 
   errc send(node_id to, const frame& f) override;
+  std::string dial_error(node_id to) const override;
+  /// Sets the result of dial_error(). An empty `error` means that the last attempt succeeded.
+  void set_dial_error(node_id to, std::string error);
 
   /// Returns the send queue for `node`, or null if `node` is unknown or is the local node.
   outbox* find(node_id node) const;
@@ -51,6 +54,7 @@ class link_network final : public network {
   /// The outboxes of nodes that were discovered at run time. Guarded by `mutex_`. Entries are never
   /// removed.
   std::unordered_map<node_id, std::unique_ptr<outbox>> discovered_;
+  std::unordered_map<node_id, std::string> dial_errors_;  ///< Guarded by `mutex_`.
   std::size_t bytes_max_;
   std::size_t frame_max_;
   caf::actor broker_;

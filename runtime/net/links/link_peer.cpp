@@ -44,6 +44,8 @@ link_connection_ptr link_peer::attach(link_connection_ptr connection) {
   connection_->peer = this;
   up_since_ = self_.ports.clock->now();
   busy_ = false;
+  dial_errors_ = {};
+  requesting_incarnation_ = 0;
   reconnect_.on_link_up();
   set_tcp_user_timeout(connection_->descriptor, self_.timing.heartbeat_timeout);
   limit_unsent_bytes(connection_->descriptor);
@@ -57,6 +59,11 @@ duration link_peer::detach() {
   writer_.close();
   up_gauge_.set(0);
   return self_.ports.clock->now() - up_since_;
+}
+
+void link_peer::log_dial_error(const std::string& error, severity level) {
+  if (dial_errors_.should_log(error, self_.ports.clock->now()))
+    self_.ports.log->write(level, "peer_unreachable", {{"peer", name()}, {"error", error}});
 }
 
 void link_peer::set_busy(bool busy) {

@@ -6,6 +6,7 @@
 #include "runtime/net/links/link_connection.hpp"
 #include "runtime/net/links/link_writer.hpp"
 #include "runtime/net/links/reconnect_state.hpp"
+#include "runtime/net/log_limiter.hpp"
 #include "runtime/node/context.hpp"
 
 #include <memory>
@@ -42,6 +43,15 @@ class link_peer {
   /// close the connection and lose the requests in flight. Requires an established connection.
   void set_busy(bool busy);
 
+  /// Logs a failed connection attempt. While the link stays down, each distinct error is logged
+  /// once in ten minutes.
+  void log_dial_error(const std::string& error, severity level);
+  /// Records a reconnect request. Returns true if the previous request came from the same
+  /// incarnation of the peer and did not lead to a link.
+  bool is_repeated_request(std::uint64_t incarnation) {
+    return std::exchange(requesting_incarnation_, incarnation) == incarnation;
+  }
+
   link_writer& writer() { return writer_; }
   reconnect_state& reconnect() { return reconnect_; }
 
@@ -54,6 +64,8 @@ class link_peer {
   reconnect_state reconnect_;
   link_connection_ptr connection_;
   time_point up_since_;
+  log_limiter dial_errors_;
+  std::uint64_t requesting_incarnation_ = 0;
   bool busy_ = false;
 };
 

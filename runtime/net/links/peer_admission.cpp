@@ -84,6 +84,15 @@ bool peer_admission::tolerates_address(peer_history& history, const hello& recei
   return now - *history.unexpected_address_since >= unexpected_address_delay;
 }
 
+std::string peer_admission::describe_move(const hello& received) const {
+  const auto expected = to_string(address_of(node_id_of(received.node)));
+  if (received.address == expected) return {};
+  return fmt::format(
+      "node '{0}' has the address {1}, but node '{2}' dials {3}: correct the configuration file of "
+      "'{2}', or for an added member, run members remove and members add with the new address",
+      received.node, received.address, node_->name, expected);
+}
+
 void peer_admission::on_link_up(node_id peer, const hello& accepted,
                                 const std::string& remote_address) {
   auto& history = peers_.at(peer);

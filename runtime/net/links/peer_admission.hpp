@@ -31,6 +31,8 @@ class peer_admission {
   /// Starts tracking the handshakes of `peer`.
   void add_peer(node_id peer) { peers_.try_emplace(peer); }
   void set_address(node_id peer, const endpoint& address) { addresses_[peer] = address; }
+  /// Returns the address at which this node dials `peer`, which must be a known peer.
+  const endpoint& address_of(node_id peer) const { return addresses_.at(peer); }
 
   /// Validates a handshake message (Hello) that arrived from `remote_address`. `dialed` names the
   /// node that this node connected to, and is empty for an inbound connection.
@@ -39,6 +41,10 @@ class peer_admission {
   /// @param tls The connection's open channel, or null if this node does not use TLS.
   link_rejection check(hello received, const std::string& remote_address, std::string_view dialed,
                        const tls_channel* tls);
+
+  /// Returns advice for the operator if the accepted Hello `received` announces another address
+  /// than the address that this node dials. Otherwise returns an empty string.
+  std::string describe_move(const hello& received) const;
 
   /// Records that `accepted` has established the link to `peer`.
   void on_link_up(node_id peer, const hello& accepted, const std::string& remote_address);

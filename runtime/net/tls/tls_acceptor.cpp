@@ -23,10 +23,12 @@ namespace understudy {
 /// queue, so each queue is ordered by age, and epoll events from an earlier queue match nothing.
 class tls_acceptor::worker {
  public:
-  worker(node_ptr node, owned_socket listener, options settings)
-      : node_(std::move(node)), listener_(std::move(listener)), options_(std::move(settings)) {
+  worker(node_ptr node, std::vector<owned_socket> listeners, options settings)
+      : node_(std::move(node)), listeners_(std::move(listeners)), options_(std::move(settings)) {
     if (!epoll_ || !stop_ || !watch(stop_.get(), stop_serial, EPOLLIN) ||
-        !watch(listener_.get(), listener_serial, EPOLLIN))
+        !std::ranges::all_of(listeners_, [this](const owned_socket& each) {
+          return watch(each.get(), listener_serial, EPOLLIN);
+        }))
       throw std::system_error{errno, std::generic_category(), "cannot accept TLS connections"};
     thread_ = std::thread{[this] { run(); }};
   }
@@ -75,7 +77,9 @@ class tls_acceptor::worker {
         else
           on_event(serial);
       }
-      if (has_backlog_) accept_connections();
+      if (std::exchange(has_backlog_, false))
+        for (const auto& listener : listeners_)
+          if (!accept_connections(listener.get())) has_backlog_ = true;
       serve_handshakes();
       expire(silent_, client_timeout);
       expire(waiting_, turn_timeout);
@@ -107,14 +111,14 @@ class tls_acceptor::worker {
   }
 
   /// Accepts a batch of connections. Without room, the connections stay in the kernel's backlog.
-  void accept_connections() {
+  /// Returns false if the caller must try again, because no event will announce the backlog.
+  bool accept_connections(int listener) {
     for (int i = 0; i < 128; ++i) {
       const bool is_full = size() >= options_.connections_max;
       const bool has_silent = is_overdue(silent_, silent_grace_period);
-      if (is_full && !has_silent && !is_overdue(begun_, begun_grace_period)) return;
-      owned_socket socket{
-          ::accept4(listener_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
-      if (!socket && errno != EAGAIN) return;  // For example, the process has no descriptor left.
+      if (is_full && !has_silent && !is_overdue(begun_, begun_grace_period)) return false;
+      owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
+      if (!socket && errno != EAGAIN) return false;  // For example, no descriptor is left.
       if (!socket) break;
       if (is_full) evict_oldest(has_silent ? silent_ : begun_);
       const int on = 1;
@@ -122,7 +126,7 @@ class tls_acceptor::worker {
       auto peer = peer_address_text(socket.get());
       enter(silent_, {{std::move(socket), nullptr}, std::move(peer)}, EPOLLIN);
     }
-    has_backlog_ = !watch(listener_.get(), listener_serial, EPOLLIN);
+    return watch(listener, listener_serial, EPOLLIN);
   }
 
   void on_event(std::uint64_t serial) {
@@ -271,7 +275,7 @@ class tls_acceptor::worker {
   }
 
   const node_ptr node_;
-  const owned_socket listener_;
+  const std::vector<owned_socket> listeners_;
   const options options_;
   const owned_socket epoll_{::epoll_create1(EPOLL_CLOEXEC)};
   const owned_socket stop_{::eventfd(0, EFD_CLOEXEC)};
@@ -288,9 +292,9 @@ class tls_acceptor::worker {
   std::thread thread_;
 };
 
-tls_acceptor::tls_acceptor(node_ptr node, owned_socket listener, options settings)
-    : worker_(std::make_unique<worker>(std::move(node), std::move(listener), std::move(settings))) {
-}
+tls_acceptor::tls_acceptor(node_ptr node, std::vector<owned_socket> listeners, options settings)
+    : worker_(
+          std::make_unique<worker>(std::move(node), std::move(listeners), std::move(settings))) {}
 
 tls_acceptor::~tls_acceptor() = default;
 

@@ -36,7 +36,7 @@ struct tls_connection {
   login client = {};
 };
 
-/// Serves the TLS handshakes of one listening socket.
+/// Serves the TLS handshakes of one port.
 class tls_acceptor {
  public:
   /// The settings of one port.
@@ -48,9 +48,10 @@ class tls_acceptor {
     std::function<void(std::shared_ptr<tls_connection>)> on_established;
   };
 
-  /// Starts to accept connections on `listener`. `node->certificates` must not be null.
-  tls_acceptor(std::shared_ptr<const node_context> node, owned_socket listener, options settings);
-  /// Closes the listener and all unfinished connections, and waits for the thread to end.
+  /// Starts to accept connections on `listeners`. `node->certificates` must not be null.
+  tls_acceptor(std::shared_ptr<const node_context> node, std::vector<owned_socket> listeners,
+               options settings);
+  /// Closes the listeners and all unfinished connections, and waits for the thread to end.
   ~tls_acceptor();
 
  private:

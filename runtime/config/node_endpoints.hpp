@@ -1,0 +1,27 @@
+#pragma once
+/// The rules for where a node listens, and where other machines reach the node. The functions do
+/// not resolve names, and are defined in endpoint.cpp.
+
+#include <understudy/config.hpp>
+
+#include <string>
+
+namespace understudy {
+
+/// Returns true if the host is 0.0.0.0 or ::, which stand for every address of a machine.
+bool is_wildcard(const endpoint& address);
+/// Returns true if the host is a DNS name, and false if the host is an IP address.
+bool has_host_name(const endpoint& address);
+/// Returns `host` without the final dot of an absolute DNS name. Certificates and comparisons use
+/// this form.
+std::string without_final_dot(std::string host);
+
+/// Returns the local endpoint for the traffic between nodes: `listen`, or else `address`.
+endpoint listen_endpoint(const node_config& node);
+/// Returns the endpoint at which other machines reach `listener`, which is the admin port or a
+/// frontend of `node`. A wildcard host is replaced by the host of the node's `address`.
+endpoint reachable_endpoint(const node_config& node, const endpoint& listener);
+/// Returns the endpoint at which commands and other nodes reach the admin port of `node`.
+endpoint admin_endpoint(const node_config& node);
+
+}  // namespace understudy

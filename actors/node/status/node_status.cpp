@@ -17,6 +17,10 @@ namespace {
 
 using std::chrono::milliseconds;
 
+std::string dial_error_of(const node_context& node, node_id other) {
+  return node.ports.network ? node.ports.network->dial_error(other) : std::string{};
+}
+
 void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, const peer& subject,
                const node_context& context) {
   const bool self = subject.id == context.id;
@@ -25,7 +29,7 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, co
   out.setLastContactMillis(self ? 0 : -1);
   if (const auto reason = context.identity->foreign_reason(subject.id, view.now); !reason.empty())
     out.setForeign(reason);
-  if (const auto error = context.ports.network->dial_error(subject.id); !error.empty())
+  if (const auto error = dial_error_of(context, subject.id); !error.empty())
     out.setDialError(error);
   for (const auto& peer_status : view.peers) {
     if (peer_status.node != subject.id) continue;
@@ -133,7 +137,7 @@ std::string node_unready_reason(const node_view& view,
 std::string dial_errors_text(const node_context& node, const node_view& view) {
   std::string text;
   for (const auto& each : configured_and_added_nodes(node, view))
-    if (const auto error = node.ports.network->dial_error(each.id); !error.empty())
+    if (const auto error = dial_error_of(node, each.id); !error.empty())
       text += "; cannot reach " + each.name + " at " + error;
   return text;
 }

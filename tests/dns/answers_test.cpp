@@ -206,8 +206,9 @@ TEST_F(Truncation, DoesNotOccurWhenAnswerFits) {
 }
 
 TEST_F(Truncation, ClampsClientUdpPayloadSize) {
-  z.backends.resize(z.backends.size() + 10, {"x", "many", "", "10.2.0.1", 80, 1});
-  for (std::size_t i = 0; i < 10; ++i) z.backends[73 + i].name = "x" + std::to_string(i);
+  for (int i = 1; i <= 10; ++i)
+    z.backends.push_back(
+        {"x" + std::to_string(i), "many", "", "10.2.0." + std::to_string(i), 80, 1});
   table = table_of(z);
   EXPECT_TRUE(ldns_pkt_tc(get(4096).parsed.get()));
   EXPECT_FALSE(ldns_pkt_tc(get(0, transport::tcp).parsed.get()));

@@ -91,6 +91,20 @@ TEST_F(Containers, PodsShareOneFileAndMaySwapTheirIpAddresses) {
   EXPECT_TRUE(prints("b", "kv status | grep -c 'cannot reach'", "0"));
 }
 
+TEST_F(Containers, PodOfAVanishedMachineReturnsUnderAnotherIpAddress) {
+  write("cluster.toml", shared_file(wildcard_listen));
+  set_hosts(all_hosts);
+  start_all();
+  ASSERT_TRUE(prints("b", "curl -s a.kv.test:8101/readyz", "\"ready\""));
+  stop("c", SIGKILL);
+  pods->set_link_up("a", false);  // b does not see the end of its link to a.
+  stop("a", SIGKILL);
+  set_hosts("10.77.0.3 a.kv.test\n10.77.0.2 b.kv.test\n");
+  start_node("a", "c");
+  ASSERT_TRUE(prints("b", "curl -s a.kv.test:8101/readyz", "\"ready\""));
+  EXPECT_THAT(run("b", "kv status"), Not(HasSubstr("foreign")));
+}
+
 TEST_F(Containers, NodeListensApartFromItsAdvertisedAddress) {
   auto text = shared_file(wildcard_listen);
   text.replace(text.find("a.kv.test:7101"), 14, "10.77.0.100:17101");

@@ -55,7 +55,10 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
   return {"node '" + received.node + "' is already connected from " + *history->linked_host +
               " with the address " + history->last_hello.address +
               ": a second node with the same name is connecting from " + host +
-              " with the address " + announced + ", and only one of them may run",
+              " with the address " + announced + ", and only one of them may run" +
+              (announced == history->last_hello.address
+                   ? "; a node that has moved is admitted once its previous link times out"
+                   : ""),
           sender};
 }
 
@@ -98,6 +101,9 @@ void peer_admission::on_link_up(node_id peer, const hello& accepted,
   auto& history = peers_.at(peer);
   history.last_hello = accepted;
   history.linked_host = host_of(remote_address);
+  // Withdraw an earlier report, such as for a node that has returned with another IP address. A
+  // foreign node that is still running renews the report within a second.
+  node_->identity->record_foreign_node(peer, {}, node_->ports.clock->now());
 }
 
 bool peer_admission::revoke_if_foreign(node_id peer) {

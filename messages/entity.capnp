@@ -35,6 +35,11 @@ struct StoredMessage {
   effectId @15 :Text;        # For an effect: the id that every attempt receives.
 }
 
+struct DeliveryPause {
+  backupId @0 :UInt64;
+  untilMillis @1 :Int64;     # The end of the pause, by the partition's clock.
+}
+
 struct ChannelPosition {
   # One end of a channel. The tail names the last message that was sent, the head names the last
   # message that was erased, and the receiver's inbox names the last message that was handled.
@@ -83,6 +88,11 @@ struct OutboxRequest {
     listDeadLetters @14 :Void;
     replayDeadLetter @15 :Text;
     discardDeadLetter @16 :Text;
+    pauseDelivery :group {   # Makes `deliver` handle no message, while a backup pins its snapshots.
+      backupId @18 :UInt64;
+      millis @19 :UInt32;    # The time after which the pause ends without resumeDelivery.
+    }
+    resumeDelivery @20 :UInt64;  # Ends the pause of the backup with this id.
   }
 }
 
@@ -96,6 +106,8 @@ struct OutboxReply {
   blocked @4 :Text;          # deliver and fireTimers: why a message must wait.
   events @5 :List(Text);     # Sentences for the operator's log.
   nowMillis @6 :Int64;       # The time of the partition.
+  isPaused @7 :Bool;         # deliver: true if no message was handled because of pauseDelivery.
+  pauseEndedEarly @8 :Bool;  # resumeDelivery: true if messages may have been handled meanwhile.
 }
 
 # -- Frames between nodes

@@ -1,6 +1,6 @@
 @0xd4a7c3e19b5f8062;
 # The snapshot transfer between replicas, which all replication patterns use, and the request that
-# imports a snapshot. runtime/storage/snapshot/snapshot_format.hpp describes the transferred bytes.
+# restores a backup. runtime/storage/snapshot/snapshot_format.hpp describes the transferred bytes.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
@@ -35,15 +35,28 @@ struct SnapshotRequest {
 }
 
 struct ImportRecords {
-  # A built-in request of every service, which writes one part of an imported snapshot.
-  clear @0 :Bool;          # If true, all existing records are erased first.
-  records @1 :List(Record);
-
-  struct Record {
-    key @0 :Data;
-    value @1 :Data;
-    erased @2 :Bool;
+  # A built-in request of every service: one step of a restore in one partition. See
+  # runtime/service/import_records.hpp.
+  partition @0 :UInt32;
+  attemptId @1 :UInt64;      # Identifies one run of the command `restore`.
+  backupId @2 :UInt64;
+  union {
+    inspect @3 :Void;        # Returns the state of the partition.
+    begin @4 :Void;          # Stores the marker. Rejected if the partition is occupied.
+    write @5 :Data;          # Stores records in the encoding of encode_record().
+    seal @6 :Void;           # Declares that all partitions have all their records.
+    finish @7 :Void;         # Erases the marker.
   }
 
-  struct Reply {}
+  enum State {
+    empty @0;
+    occupied @1;             # The partition has records, and no marker.
+    loading @2;
+    loaded @3;
+  }
+
+  struct Reply {
+    state @0 :State;
+    backupId @1 :UInt64;     # The backup that the marker names.
+  }
 }

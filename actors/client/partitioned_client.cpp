@@ -24,10 +24,6 @@ std::uint32_t partition_of_token(log_index tagged) {
   return static_cast<std::uint32_t>(tagged.value % partitions_max);
 }
 
-log_index index_of_token(log_index tagged) {
-  return {tagged.value / partitions_max};
-}
-
 /// Prefixes the version vector `seen` with the partition index (2 bytes, big-endian) to form a
 /// session token.
 std::string tag_with_partition(std::string_view seen, std::uint32_t partition) {
@@ -44,6 +40,10 @@ std::string untag_for_partition(std::uint32_t partition, const std::string& tagg
 }
 
 }  // namespace
+
+log_index index_of_token(log_index tagged) {
+  return {tagged.value / partitions_max};
+}
 
 std::string merge_session_tokens(std::string_view first, std::string_view second) {
   constexpr std::size_t tag_bytes = 2;

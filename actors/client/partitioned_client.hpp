@@ -34,6 +34,9 @@ class request_meter;
 /// belong to different partitions.
 std::string merge_session_tokens(std::string_view first, std::string_view second);
 
+/// Returns the log index in outcome::index of a service with several partitions.
+log_index index_of_token(log_index tagged);
+
 /// Submits requests to a service with any number of partitions.
 class partitioned_client : public std::enable_shared_from_this<partitioned_client> {
  public:

@@ -284,7 +284,7 @@ class relay final : public node_actor {
         },
         [this, partition, channel](const outbox_reply* reply) {
           auto& progress = partitions_[partition].channels.at(channel);
-          if (reply == nullptr) return end(progress, relay_retry_delay);
+          if (reply == nullptr || (*reply)->getIsPaused()) return end(progress, relay_retry_delay);
           if (const auto through = (*reply)->getThrough(); through.getNumber() > 0)
             progress.delivered = {through.getCreatedMillis(), through.getNumber()};
           end(progress, (*reply)->hasBlocked() ? relay_blocked_delay : 0ms);

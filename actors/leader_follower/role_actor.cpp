@@ -1,6 +1,7 @@
 #include "actors/leader_follower/role_actor.hpp"
 
 #include "actors/leader_follower/election/leadership_transfer.hpp"
+#include "actors/replica/replica_position.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
@@ -123,7 +124,6 @@ void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) 
 void role_base::transition_to(role next, std::string reason, frame pending, bool transfer) {
   if (is_ending()) return;
   begin_ending();
-  store_->feed->cancel_export("the replica changed its role during the export; try again");
   transition_ = role_ended{next, std::move(reason), transfer, {}, nullptr};
   if (!pending.empty()) transition_->pending.push_back(std::move(pending));
   drain_pending(transition_->pending);
@@ -220,7 +220,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
                {[on_node_status = std::move(hooks.on_node_status)](const node_status_changed& m) {
                   if (on_node_status) on_node_status(m);
                 },
-                [this](const export_snapshot& request) { start_export(request); },
+                [this](const export_snapshot& request) { run_export_step(request); },
                 [on_view_changed = std::move(hooks.on_view_changed)](const view_changed&) {
                   if (on_view_changed) on_view_changed();
                 },
@@ -233,12 +233,11 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
                });
 }
 
-void role_base::start_export(const export_snapshot& request) {
+void role_base::run_export_step(const export_snapshot& request) {
   if (store_->recovery.counts_for_quorum() && !store_->recovery.witness && !is_removed())
-    return store_->feed->start_export(*this, request);
+    return request.completion->finish(request.step(*store_->feed, {store_->applied}));
   request.completion->finish(
-      failure{errc::unreachable, node().name + " does not have the records of " + group_->name +
-                                     ": export the snapshot on a node whose replica is in sync"});
+      failure{errc::unreachable, "the replica has no complete copy of the records"});
 }
 
 replica_view role_base::view() const {

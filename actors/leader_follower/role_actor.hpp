@@ -162,7 +162,7 @@ class role_base : public supervised_role, public inspectable {
   void on_late_message(const local_message& msg) override;
   void finish_when_idle();
   void attach_loss_journal();
-  void start_export(const export_snapshot& request);
+  void run_export_step(const export_snapshot& request);
   void fill_status(message::ServiceStatus::Builder status);
   void fill_members(message::ServiceStatus::Builder status) const;
 

@@ -53,6 +53,12 @@ void replica_store::resume_feed() {
   if (feed && applied >= consistent_index && !recovery.witness) feed->resume();
 }
 
+void replica_store::announce_changes() {
+  if (!feed || !feed->is_exporting()) return;
+  for (const auto& each : changes_)
+    each.kind == change_kind::cleared ? feed->before_clear() : feed->before_change(each.key);
+}
+
 void replica_store::publish_changes() {
   if (!feed || !feed->is_observed()) return;
   std::vector<record_change> published;
@@ -95,6 +101,7 @@ void replica_store::apply(const log_entry& entry) {
   // opened.
   if (entry.index > state->applied().index) {
     for (auto change : content.getChanges()) changes_.push_back(view_of(change));
+    announce_changes();
     state->apply(changes_, {entry.index, entry.epoch});
   }
   for (auto mark : content.getSessions())

@@ -137,6 +137,7 @@ struct replica_store {
   /// full.
   bool try_apply(const log_entry& entry);
 
+  void announce_changes();
   void publish_changes();
   void resume_feed();
   /// Scratch buffer for the changes of the entry being applied.

@@ -63,7 +63,7 @@ class leader final : public node_actor {
     for (auto& each : multi_writer::unsupported_command_handlers(*this, group_))
       table.add(std::move(each));
     return serve(std::move(table),
-                 {[this](const export_snapshot& request) { core_->start_export(request); },
+                 {[this](const export_snapshot& request) { core_->run_export_step(request); },
                   [this](const view_changed& change) {
                     if (!group_.matches(*change.view))
                       send_exit(handle(), caf::exit_reason::user_shutdown);

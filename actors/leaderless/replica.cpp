@@ -50,7 +50,7 @@ class replica final : public node_actor {
          [this](const start_round& command) { core_->replication().start_round(command.round); },
          [this](const run_task& command) { run(command.task); },
          [this](const placement_status& status) { placement_ = status; },
-         [this](const export_snapshot& request) { core_->start_export(request); },
+         [this](const export_snapshot& request) { core_->run_export_step(request); },
          [this](const report_status& command) { send_status(command); }});
   }
 

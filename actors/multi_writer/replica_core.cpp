@@ -1,6 +1,7 @@
 #include "actors/multi_writer/replica_core.hpp"
 
 #include "actors/multi_writer/reporting.hpp"
+#include "actors/replica/replica_position.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
@@ -368,10 +369,11 @@ void replica_core::on_merge_ended(bool installed) {
   notify();
 }
 
-void replica_core::start_export(const export_snapshot& request) {
-  if (is_serving()) return open_->feed.start_export(self_, request);
+void replica_core::run_export_step(const export_snapshot& request) {
+  if (!is_serving())
+    return request.completion->finish(failure{errc::unreachable, "the replica is not serving"});
   request.completion->finish(
-      failure{errc::unreachable, "the replica of " + name_ + " is not serving; try again"});
+      request.step(open_->feed, {.vector = open_->data->records().applied()}));
 }
 
 // -- Status and shutdown

@@ -55,8 +55,8 @@ class replica_core {
   bool is_open() const { return open_ != nullptr; }
   /// Describes the state for the operator, apart from the field `leader`.
   void fill_status(message::ServiceStatus::Builder status) const;
-  /// Starts an export, or rejects the request unless the replica is serving.
-  void start_export(const export_snapshot& request);
+  /// Runs a step of an export, or rejects the request unless the replica is serving.
+  void run_export_step(const export_snapshot& request);
   /// Starts to drain. The owning actor should quit once is_drained() returns true.
   void stop();
   /// Returns true if the replica is stopping, its log is durable and the reachable peers have its

@@ -7,6 +7,7 @@
 #include "actors/entity/relay.hpp"
 #include "actors/entity/watch_hub.hpp"
 #include "actors/node/admin/admin_actor.hpp"
+#include "actors/node/backup/backup_agent.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/health/heartbeat_monitor.hpp"
 #include "actors/node/partitions/configured_view.hpp"
@@ -109,6 +110,8 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
     if (service.has_entities())
       spec.children.push_back({.name = "relay " + service.name(),
                                .start = start_with(entities::spawn_relay, node, service.name())});
+  spec.children.push_back(
+      {.name = "backup agent", .start = start_with(backup::spawn_agent, node, plan->config)});
   for (const auto& singleton : application.singletons)
     spec.children.push_back(singleton_child(node, plan, singleton));
   for (const auto& singleton : application.singletons)

@@ -16,16 +16,21 @@ change_feed::change_feed(node_ptr node, std::string service, partition_id partit
       hook_(std::move(hook)),
       records_(std::move(records)) {}
 
+void change_feed::before_change(std::string_view key) {
+  if (const auto running = export_.lock()) running->before_change(*records_, key);
+}
+
+void change_feed::before_clear() {
+  cancel_export("all records were erased during the backup");
+}
+
 void change_feed::publish(std::span<const record_change> changes) {
-  if (suspended_ || changes.empty()) return;
-  if (const auto running = export_.lock())
-    for (const auto& each : changes) running->on_changed(each.key);
-  call_hook(/*is_reset=*/false, changes);
+  if (!suspended_ && !changes.empty()) call_hook(/*is_reset=*/false, changes);
 }
 
 void change_feed::suspend() {
   suspended_ = true;
-  cancel_export("the records were replaced during the export; try again");
+  cancel_export("the replica has replaced its records during the backup");
 }
 
 void change_feed::resume() {
@@ -40,21 +45,20 @@ void change_feed::call_hook(bool is_reset, std::span<const record_change> change
   throw std::runtime_error{"the commit hook failed: " + rejection_from_exception().text};
 }
 
-void change_feed::start_export(node_actor& owner, const export_snapshot& request) {
-  const auto name = group_name(service_, partition_);
-  if (suspended_)
-    return request.completion->finish(
-        failure{errc::unreachable, "the replica of " + name + " is catching up; try again"});
-  if (const auto running = export_.lock(); running && !running->is_finished())
-    return request.completion->finish(
-        failure{errc::overloaded, "another export of " + name + " is running; try again"});
-  const auto started = std::make_shared<snapshot_export>(owner, *records_, request);
-  export_ = started;
-  started->start(export_label(service_, partition_));
+void change_feed::start_export(const std::shared_ptr<snapshot_export>& snapshot) {
+  cancel_export("another backup has started");
+  export_ = snapshot;
+}
+
+result<std::string> change_feed::read_export(snapshot_export& snapshot) {
+  if (export_.lock().get() != &snapshot)
+    snapshot.fail({errc::unreachable, "the replica has restarted during the backup; try again"});
+  return snapshot.read_chunk(*records_);
 }
 
 void change_feed::cancel_export(const std::string& reason) {
-  if (const auto running = export_.lock()) running->finish(failure{errc::unreachable, reason});
+  if (const auto running = std::exchange(export_, {}).lock())
+    running->fail({errc::unreachable, reason + "; try again"});
 }
 
 }  // namespace understudy

@@ -25,9 +25,16 @@ class change_feed {
               std::unique_ptr<committed_records> records);
 
   const committed_records& records() const { return *records_; }
+  bool is_suspended() const { return suspended_; }
   /// Returns true if publish() has a consumer. Otherwise the caller need not collect the changes.
-  bool is_observed() const { return !suspended_ && (hook_ || !export_.expired()); }
+  bool is_observed() const { return !suspended_ && hook_; }
+  /// Returns true if the caller must announce each change with before_change() or before_clear().
+  bool is_exporting() const { return !export_.expired(); }
 
+  /// Announces that the record `key` is about to be written or erased.
+  void before_change(std::string_view key);
+  /// Announces that all records are about to be erased. Cancels a running export.
+  void before_clear();
   /// Reports the changes of one applied log entry.
   void publish(std::span<const record_change> changes);
   /// Announces that the records are being replaced. Cancels a running export.
@@ -35,21 +42,23 @@ class change_feed {
   /// Reports a reset if the feed is suspended.
   void resume();
 
-  /// Starts an export whose steps run in the actor `owner`. Rejects the request if the feed is
-  /// suspended or another export is running.
-  void start_export(node_actor& owner, const export_snapshot& request);
-  /// Fails a running export with `reason`. Call before the owner of the export gives up the store.
-  void cancel_export(const std::string& reason);
+  /// Pins the current records as the content of `snapshot`, and cancels an earlier export. The
+  /// export ends when its last owner releases it. Requires that the feed is not suspended.
+  void start_export(const std::shared_ptr<snapshot_export>& snapshot);
+  /// Returns the next chunk of `snapshot`. Fails if this feed has not started the export, as after
+  /// a restart of the replica. See snapshot_export::read_chunk() for the other errors.
+  result<std::string> read_export(snapshot_export& snapshot);
 
  private:
   void call_hook(bool is_reset, std::span<const record_change> changes) const;
+  void cancel_export(const std::string& reason);
 
   node_ptr node_;
   std::string service_;
   partition_id partition_;
   commit_hook hook_;
   std::unique_ptr<committed_records> records_;
-  std::weak_ptr<snapshot_export> export_;  ///< The export's pending step keeps the export alive.
+  std::weak_ptr<snapshot_export> export_;
   bool suspended_ = true;
 };
 

@@ -6,7 +6,7 @@
 /// - Status: the replica answers message::StatusRequest with message::ServiceStatus.
 /// - View changed: the replica handles the local message `view_changed`.
 /// - Export snapshot: the replica handles the local message `export_snapshot`.
-/// - Import snapshot: the replica executes message::ImportRecords like any other write.
+/// - Import records: the replica executes message::ImportRecords like any other write.
 /// - Drain: on the exit reason `user_shutdown`, the replica hands over its work and exits.
 ///
 /// A replica reports its committed changes to the commit hook (change_feed.hpp).
@@ -29,9 +29,15 @@ struct view_changed {
   view_ptr view;
 };
 
-/// Receives the number of records that an export or import has written, or the error. Runs once, on
-/// any thread of the node.
-using snapshot_callback = std::function<void(result<std::uint64_t> records)>;
+class change_feed;
+struct replica_position;
+
+/// One step of an export, such as pinning a snapshot or reading a chunk. Runs in the replica's
+/// actor, and receives the replica's feed and position.
+using export_step = std::function<result<std::string>(change_feed&, const replica_position&)>;
+
+/// Receives the result of an export_step. Runs once, on any thread of the node.
+using snapshot_callback = std::function<void(result<std::string>)>;
 
 /// Calls a snapshot_callback exactly once. If the last message or actor that holds the completion
 /// is destroyed first, the callback receives the error `unreachable`.
@@ -41,12 +47,11 @@ class snapshot_completion {
   snapshot_completion(const snapshot_completion&) = delete;
   snapshot_completion& operator=(const snapshot_completion&) = delete;
   ~snapshot_completion() {
-    finish(failure{errc::unreachable,
-                   "the replica is not running on this node, or has changed its role; try again"});
+    finish(failure{errc::unreachable, "the replica is not running on this node"});
   }
 
   /// Passes `outcome` to the callback, unless the callback has already run.
-  void finish(result<std::uint64_t> outcome) {
+  void finish(result<std::string> outcome) {
     if (const auto callback = std::exchange(callback_, nullptr)) callback(std::move(outcome));
   }
 
@@ -54,9 +59,10 @@ class snapshot_completion {
   snapshot_callback callback_;
 };
 
-/// Makes a replica write its committed records to a snapshot file (snapshot_export.hpp).
+/// Makes a replica run one step of an export (snapshot_export.hpp). A replica that has no complete
+/// copy of the records reports the error `unreachable` instead.
 struct export_snapshot {
-  std::string path;  ///< The file to create or replace, relative to the node's data directory.
+  export_step step;
   std::shared_ptr<snapshot_completion> completion;
 };
 

@@ -1,6 +1,7 @@
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/program.hpp"
 #include "apps/cli/command_parser.hpp"
+#include "apps/cli/commands/backup_commands.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/net/http/client_credentials.hpp"
 
@@ -20,6 +21,8 @@ struct cli_options {
   users_options users;
   lead_options lead;
   dead_letters_options dead_letters;
+  backup_command_options backup;
+  restore_command_options restore;
   call_options call;
   std::vector<std::string> call_args;
 };
@@ -135,6 +138,28 @@ void add_dead_letters_command(command_parser& parser, dead_letters_options& opti
       "letter stays. `resume` restarts the periodic tasks that were parked after two crashes.");
 }
 
+void add_backup_commands(command_parser& parser, cli_options& cli) {
+  auto* save = parser.add_command("backup", "Write the data of the running cluster to one file");
+  save->add_option("--to", cli.backup.to, "The file to write, or - for the standard output")
+      ->required();
+  save->add_option("-n,--node", cli.backup.node,
+                   "Prefer this node's replicas (default: the first reachable node)");
+  save->add_flag("--best-effort", cli.backup.best_effort,
+                 "Save the available data even if acknowledged writes may be missing");
+  save->footer(
+      "The backup holds every write that was acknowledged before the command started. Clients\n"
+      "are not paused. An existing file is replaced only by a complete backup.");
+
+  auto* load = parser.add_command("restore", "Load a backup into a running, empty cluster");
+  load->add_option("--from", cli.restore.from, "The backup file")->required();
+  load->add_flag("--verify-only", cli.restore.verify_only,
+                 "Check and describe the file, without contacting a cluster");
+  load->footer(
+      "The cluster may have other nodes and another replication pattern than the backed-up one,\n"
+      "but needs the same `partitions`. The cluster rejects requests until the restore has\n"
+      "finished. After an interruption, run the command again.");
+}
+
 void add_commands(command_parser& parser, cli_options& cli, const app& application) {
   parser.add_run_command("Run nodes in this process", cli.run);
 
@@ -152,6 +177,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   add_losses_command(parser, cli);
   add_members_command(parser, cli);
   add_dead_letters_command(parser, cli.dead_letters);
+  add_backup_commands(parser, cli);
 
   auto* lead = parser.add_command("lead", "Transfer leadership to another node");
   lead->add_option("-n,--node", cli.lead.node, "The node that should become the leader")
@@ -193,6 +219,7 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
              const app_factory& make_app) {
   const bool losses = parser.is_selected("losses");
   if (losses && !cli.losses.replay) return list_losses(application, cli.losses);
+  if (cli.restore.verify_only) return run_restore_command(application, nullptr, cli.restore);
   const auto load = [&] {
     return load_config(parser.config_file(), config_language_of(application),
                        local_nodes_of(parser, cli));
@@ -213,6 +240,8 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   if (losses) return replay_losses(application, *config, cli.losses);
   if (parser.is_selected("status")) return show_status(*config, cli.status);
   if (parser.is_selected("members")) return run_members_command(*config, cli.members);
+  if (parser.is_selected("backup")) return run_backup_command(*config, cli.backup);
+  if (parser.is_selected("restore")) return run_restore_command(application, &*config, cli.restore);
   if (parser.is_selected("lead")) return transfer_leadership(*config, cli.lead);
   if (parser.is_selected("dead-letters"))
     return run_dead_letters_command(application, *config, cli.dead_letters);

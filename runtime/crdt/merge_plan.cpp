@@ -1,5 +1,7 @@
 #include "runtime/crdt/merge_plan.hpp"
 
+#include "runtime/service/import_records.hpp"
+
 #include <algorithm>
 
 namespace understudy::crdt {
@@ -142,7 +144,7 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
 }
 
 const merge_plan* merge_plans::find(std::string_view key) const {
-  if (plans_ == nullptr) return nullptr;
+  if (plans_ == nullptr || key == restore_marker_key) return nullptr;
   for (const auto& each : *plans_)
     if (key.starts_with(each.prefix)) return each.plan.is_trivial() ? nullptr : &each.plan;
   return nullptr;

@@ -58,6 +58,8 @@ class outbox_step {
       case OutboxRequest::DISCARD_DEAD_LETTER:
         take_dead_letter(request.getDiscardDeadLetter().cStr());
         break;
+      case OutboxRequest::PAUSE_DELIVERY: pause_delivery(request.getPauseDelivery()); break;
+      case OutboxRequest::RESUME_DELIVERY: resume_delivery(request.getResumeDelivery()); break;
       default: throw rejected{"this node does not know the outbox request; finish the upgrade"};
     }
     report_events();
@@ -79,9 +81,37 @@ class outbox_step {
                 serialize<message::ChannelPosition>([](auto) {}));
   }
 
+  void pause_delivery(OutboxRequest::PauseDelivery::Reader request) {
+    outbox_.put(section::pause, "", serialize<message::DeliveryPause>([&](auto pause) {
+                  pause.setBackupId(request.getBackupId());
+                  pause.setUntilMillis(view_.now_ms() + request.getMillis());
+                }));
+  }
+
+  void resume_delivery(std::uint64_t backup_id) {
+    const stored_record<message::DeliveryPause> pause{outbox_.get(section::pause, "")};
+    if (!pause.exists() || pause->getBackupId() != backup_id)
+      return reply_.setPauseEndedEarly(true);
+    outbox_.erase(section::pause, "");
+  }
+
+  /// Returns true while a backup pauses the delivery. Erases an expired pause, so that the backup
+  /// learns without any clock that its snapshots may be inconsistent.
+  bool is_delivery_paused() {
+    const stored_record<message::DeliveryPause> pause{outbox_.get(section::pause, "")};
+    if (!pause.exists() || mutant(bug::backup_without_pause)) return false;
+    if (view_.now_ms() < pause->getUntilMillis()) return true;
+    outbox_.erase(section::pause, "");
+    return false;
+  }
+
   /// Handles the messages after the channel's inbox position in order, and advances the position in
   /// the same log entry. The position makes a repeated delivery harmless.
   void deliver(OutboxRequest::Deliver::Reader delivery) {
+    if (is_delivery_paused()) {
+      reply_.setIsPaused(true);
+      return view_.read_only();
+    }
     const std::string source = delivery.getSource();
     small_message_builder position;
     position.setRoot(*stored_position{outbox_.get(section::inbox, source)});

@@ -10,8 +10,8 @@ namespace understudy::entities {
 
 namespace {
 
-constexpr std::array<std::string_view, 9> section_names{
-    "tail", "head", "message", "inbox", "timer", "serial", "effect", "dead", "barrier"};
+constexpr std::array<std::string_view, 10> section_names{
+    "tail", "head", "message", "inbox", "timer", "serial", "effect", "dead", "barrier", "pause"};
 
 const std::string& hidden_prefix() {
   static const std::string prefix = kind_prefix(hidden_kind);

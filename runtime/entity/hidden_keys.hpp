@@ -17,6 +17,7 @@
 /// | effect  | SERVICE/EFFECT/TIME-NUMBER-WRITER    | StoredMessage   |
 /// | dead    | ID                                   | StoredMessage   |
 /// | barrier | NODE                                 | ChannelPosition |
+/// | pause   | empty                                | DeliveryPause   |
 
 #include <cstdint>
 #include <optional>
@@ -37,7 +38,8 @@ enum class section : unsigned char {
   serial,
   effect,
   dead,
-  barrier
+  barrier,
+  pause
 };
 
 /// One end of an ordered channel, written as `SERVICE/PARTITION/WRITER`. The sender names a channel

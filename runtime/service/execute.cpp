@@ -1,6 +1,6 @@
 #include "runtime/service/execute.hpp"
 
-#include "messages/text.hpp"
+#include "runtime/service/import_records.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <kj/exception.h>
@@ -56,7 +56,8 @@ class partition_guard final : public record_view {
 
  private:
   bool is_first_foreign(std::string_view key) const {
-    return !foreign_key_ && target_.owning_partition(key, partition_.count) != partition_.index;
+    return !foreign_key_ && key != restore_marker_key &&
+           target_.owning_partition(key, partition_.count) != partition_.index;
   }
 
   const service& target_;
@@ -75,27 +76,10 @@ rejection foreign_write_rejection(const service& target, const partition_guard& 
               foreign_key_message(target, *guard.foreign_key(), guard.partition())};
 }
 
-void import_records(record_view& records, capnp::AnyPointer::Reader body,
-                    capnp::MessageBuilder& reply) {
-  const auto request = body.getAs<message::ImportRecords>();
-  if (request.getClear()) records.clear();
-  for (const auto each : request.getRecords())
-    if (each.getErased())
-      records.erase(text_of(each.getKey()));
-    else
-      records.overwrite(text_of(each.getKey()), std::string{text_of(each.getValue())});
-  reply.initRoot<message::ImportRecords::Reply>();
-}
-
 /// Returns the service's own request type `id`, a built-in request type, or null. Built-in requests
 /// have no name, so clients outside the cluster cannot call them.
 const service::request_type* find_request_type(const service& target, std::uint64_t id) {
-  static const service::request_type import_type{.id = capnp::typeId<message::ImportRecords>(),
-                                                 .request = {},
-                                                 .reply = {},
-                                                 .run = import_records,
-                                                 .label = "the import of a snapshot"};
-  return id == import_type.id ? &import_type : target.find(id);
+  return id == capnp::typeId<message::ImportRecords>() ? &import_request_type() : target.find(id);
 }
 
 }  // namespace
@@ -158,6 +142,7 @@ execution_result execute(const service& target, message::Request::Reader request
 periodic_task_result execute(const service& target, const service::periodic_task& periodic,
                              record_view& records, busy_heartbeat& heartbeat) {
   try {
+    if (is_restore_marker(records.get(restore_marker_key))) return {};
     const handler_scope scope{heartbeat, periodic.label};
     partition_guard guard{target, records};
     const bool has_more = periodic.run(guard.view());

@@ -51,7 +51,7 @@ struct periodic_task_result {
   std::optional<rejection> error = {};
 };
 /// Runs a periodic task of `target` once. An exception from the task, or a write outside the
-/// partition of `records`, is returned as a rejection.
+/// partition of `records`, is returned as a rejection. Skips the task during a restore.
 periodic_task_result execute(const service& target, const service::periodic_task& periodic,
                              record_view& records, busy_heartbeat& heartbeat);
 

@@ -1,6 +1,7 @@
 #include <understudy/service.hpp>
 
 #include "runtime/entity/hidden_keys.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <mutex>
 #include <set>
@@ -66,8 +67,8 @@ std::string service::validate() const {
 
 request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader request,
                              std::uint32_t partitions) const {
-  const auto* handler = find(type);
   if (partitions <= 1) return {};
+  const auto* handler = type == import_request_type().id ? &import_request_type() : find(type);
   if (handler == nullptr) return {.error = "service " + name_ + " has no such request"};
   if (!handler->keys_of) return {.error = "the request type does not declare its keys"};
   return route_of(handler->keys_of(request), partitions, partition_key_);

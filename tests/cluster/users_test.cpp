@@ -186,8 +186,8 @@ TEST(Users, OperateTheClusterFromTheCommandLine) {
     const scoped_variable secret{"UNDERSTUDY_SECRET", cluster.secrets.at("writer")};
     EXPECT_EQ(cluster.command("a", "status").code, 0);
     EXPECT_EQ(cluster.command("a", R"(call Command '{"arguments":["SET","k","1"]}')").code, 0);
-    EXPECT_THAT(cluster.command("a", "members remove --node b").output,
-                HasSubstr("needs the role operate"));
+    for (const auto* words : {"members remove --node b", "backup --to /dev/null"})
+      EXPECT_THAT(cluster.command("a", words).output, HasSubstr("needs the role operate"));
     const test_authority other;
     const scoped_variable trust{"UNDERSTUDY_TLS", other.directory()};
     EXPECT_THAT(cluster.command("a", "status").output, HasSubstr("certificate for a.node.test"));
@@ -203,6 +203,8 @@ TEST(Users, OperateTheClusterFromTheCommandLine) {
   EXPECT_TRUE(cluster.logs("audit: admin at 127.0.0.1:"));
   EXPECT_THAT(cluster.output("a"),
               HasSubstr(R"(POST /api/v1/services/kv/members {"action":"promote","node":"b"})"));
+  EXPECT_EQ(cluster.command("a", "backup --to /dev/null").code, 0);
+  EXPECT_TRUE(cluster.logs("requests backup"));
 }
 
 }  // namespace

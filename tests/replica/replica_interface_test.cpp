@@ -1,10 +1,9 @@
 // Tests the interface that all replication patterns share, with the same tests for each pattern:
-// the partition manager, the commit hook, and the export and import of snapshots.
+// the partition manager and the commit hook. The backup tests cover exports and imports.
 
 #include <understudy/testing.hpp>
 
 #include "actors/node/partitions/partition_manager.hpp"
-#include "runtime/ports/whole_file.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
@@ -18,7 +17,6 @@ namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
-using testing::HasSubstr;
 
 /// The values of the counters, by stored key.
 using counter_values = std::map<std::string, std::int64_t>;
@@ -67,11 +65,10 @@ struct mirror {
 /// A simulated cluster of the counter service, with one mirror per node.
 class observed_cluster {
  public:
-  explicit observed_cluster(const cluster_options& options,
-                            partition_key_function partition_key = nullptr)
-      : cluster(options, app_factory{[mirrors = mirrors_, partition_key] {
+  explicit observed_cluster(const cluster_options& options)
+      : cluster(options, app_factory{[mirrors = mirrors_] {
                   return app{.name = "counter",
-                             .services = {counter_service().partition_by(partition_key)},
+                             .services = {counter_service()},
                              .on_commit = [mirrors](const commit_event& event) {
                                (*mirrors)[event.node.name].apply(event);
                              }};
@@ -117,20 +114,6 @@ class observed_cluster {
     cluster.node(node).call([&] { change_view(*context, next); });
   }
 
-  /// Runs export_partition() or import_partition() at `node`, and waits for the outcome.
-  result<std::uint64_t> run(decltype(&export_partition) operation, const std::string& node,
-                            const snapshot_location& location = {"counter", 0, "backup"}) {
-    const auto outcome = std::make_shared<std::optional<result<std::uint64_t>>>();
-    cluster.node(node).call([&] {
-      operation(*cluster.node(node).context(), location,
-                [outcome](result<std::uint64_t> records) { *outcome = std::move(records); });
-    });
-    if (cluster.advance_until([&] { return outcome->has_value(); }, 30s)) return **outcome;
-    return failure{errc::io_failed, "the callback was not called"};
-  }
-
-  disk& disk_at(const std::string& node) { return *cluster.node(node).context()->ports.disk; }
-
  private:
   std::shared_ptr<std::map<std::string, mirror>> mirrors_ =
       std::make_shared<std::map<std::string, mirror>>();
@@ -147,12 +130,6 @@ class ReplicaInterface : public testing::TestWithParam<replication_pattern> {
  protected:
   static cluster_options options_for(replication_pattern pattern) {
     return {.seed = test_seed(), .replication = pattern};
-  }
-
-  void copy_backup(const std::string& from, observed_cluster& target, const std::string& to) {
-    const auto bytes = read_whole_file(run.disk_at(from), "backup", 64u << 20);
-    ASSERT_TRUE(bytes) << bytes.error().text;
-    ASSERT_TRUE(replace_file(target.disk_at(to), "backup", *bytes));
   }
 
   observed_cluster run{options_for(GetParam())};
@@ -251,120 +228,6 @@ TEST_P(ReplicaInterface, AMirrorBuiltFromTheHookMatchesTheRecordsUnderFaults) {
     EXPECT_EQ(run.mirror_at(node).mismatches, 0) << node;
     EXPECT_EQ(run.mirror_at(node).values, run.mirror_at("a").values) << node;
   }
-}
-
-// -- Export and import
-
-TEST_P(ReplicaInterface, AnExportCanBeImportedUnderEveryPattern) {
-  run.fill("a", 30, 20'000);
-  run.add("a", observed_cluster::long_name(7, 20'000));
-  run.cluster.advance(1s);
-  const auto exported = run.run(export_partition, "b");
-  ASSERT_TRUE(exported) << exported.error().text;
-  EXPECT_EQ(*exported, 30u);
-
-  for (const auto pattern : replicated_patterns) {
-    observed_cluster target{options_for(pattern)};
-    target.add("a", "not in the snapshot");
-    target.add("a", observed_cluster::long_name(7, 20'000));
-    target.cluster.advance(1s);
-    copy_backup("b", target, "c");
-    const auto imported = target.run(import_partition, "c");
-    ASSERT_TRUE(imported) << imported.error().text;
-    target.cluster.advance(1s);
-    for (const auto& node : target.cluster.nodes()) {
-      EXPECT_TRUE(target.mirror_at(node).values == run.mirror_at("b").values) << node;
-      EXPECT_EQ(target.mirror_at(node).resets, 2) << node;
-    }
-    EXPECT_EQ(target.add("b", observed_cluster::long_name(7, 20'000)), 3);
-  }
-}
-
-// One client increments the counters in turn, so every state of the replica has this shape: the
-// values never rise with the counter's number, and differ by at most 1.
-TEST_P(ReplicaInterface, AnExportDuringWritesHoldsTheStateOfOneMoment) {
-  constexpr int counters = 40;
-  constexpr std::size_t name_bytes = 30'000;
-  run.fill("a", counters, name_bytes);
-  std::optional<call_result<counter::Total>> call;
-  int writes = 0;
-  bool writing = true;
-  run.cluster.run_every(100us, [&] {
-    if (writing && (!call || call->done()))
-      call = run.start_add("a", observed_cluster::long_name(writes++ % counters, name_bytes));
-    return writing;
-  });
-  const auto exported = run.run(export_partition, "a");
-  writing = false;
-  run.cluster.advance(1s);
-  ASSERT_TRUE(exported) << exported.error().text;
-  EXPECT_GT(writes, 2);
-
-  ASSERT_TRUE(run.run(import_partition, "a"));
-  run.cluster.advance(1s);
-  std::vector<std::int64_t> values;
-  for (int i = 0; i < counters; ++i)
-    values.push_back(run.add("a", observed_cluster::long_name(i, name_bytes)));
-  EXPECT_TRUE(std::ranges::is_sorted(values, std::greater{})) << testing::PrintToString(values);
-  EXPECT_LE(values.front() - values.back(), 1);
-}
-
-TEST_P(ReplicaInterface, AnImportOfAnUnsuitableFileChangesNothing) {
-  run.fill("a", 5, 100);
-  ASSERT_TRUE(run.run(export_partition, "a"));
-  run.add("a", "newer than the snapshot");
-
-  observed_cluster partitioned{{.seed = test_seed(), .partitions = 2, .replication = GetParam()}};
-  copy_backup("a", partitioned, "a");
-  const auto misplaced = partitioned.run(import_partition, "a");
-  ASSERT_FALSE(misplaced);
-  EXPECT_EQ(misplaced.error().text,
-            "backup is not an export of counter (1 of 2), but of counter (1 of 1)");
-
-  ASSERT_TRUE(run.cluster.node("a").disk().corrupt_byte("backup", 400));
-  const auto damaged = run.run(import_partition, "a");
-  ASSERT_FALSE(damaged);
-  EXPECT_EQ(damaged.error().code, errc::corrupted);
-  EXPECT_EQ(run.run(import_partition, "a", {"counter", 0, "absent"}).error().code, errc::not_found);
-  EXPECT_EQ(run.run(import_partition, "a", {"counter", 1, "backup"}).error().code, errc::not_found);
-  EXPECT_EQ(run.mirror_at("a").resets, 1);
-  EXPECT_EQ(run.mirror_at("a").values.size(), 6u);
-}
-
-TEST_P(ReplicaInterface, AnImportOfAKeyOfAnotherPartitionChangesNothing) {
-  ASSERT_EQ(partition_of("a", 2), 0u);
-  ASSERT_EQ(partition_of("user:1000", 2), 1u);
-  const cluster_options options{.seed = test_seed(), .partitions = 2, .replication = GetParam()};
-  observed_cluster source{options, [](std::string_view) { return std::string_view{"a"}; }};
-  source.add("a", "user:1000");
-  source.cluster.advance(1s);
-  ASSERT_TRUE(source.run(export_partition, "a"));
-  const auto bytes = read_whole_file(source.disk_at("a"), "backup", 1u << 20);
-  ASSERT_TRUE(bytes);
-
-  observed_cluster target{options};
-  target.add("a", "a");
-  ASSERT_TRUE(replace_file(target.disk_at("a"), "backup", *bytes));
-  const auto imported = target.run(import_partition, "a");
-  ASSERT_FALSE(imported);
-  EXPECT_EQ(
-      imported.error().text,
-      "cannot import backup: the key \"user:1000\" belongs to partition 1, not to partition 0");
-  EXPECT_EQ(target.add("a", "a"), 2);
-}
-
-TEST_P(ReplicaInterface, AFailedExportReportsTheCauseAndLeavesNoFile) {
-  run.fill("a", 20, 20'000);
-  run.cluster.advance(1s);
-  auto& image = run.cluster.node("b").disk();
-  image.capacity(image.used_bytes() + 100'000);
-  EXPECT_EQ(run.run(export_partition, "b").error().code, errc::disk_full);
-  run.cluster.advance(1s);
-  EXPECT_THAT(image.list(""), testing::Each(testing::Not(HasSubstr("backup"))));
-
-  run.assign("c", {"a", "b"});
-  ASSERT_TRUE(run.cluster.advance_until([&] { return !run.runs_replica("c"); }, 5s));
-  EXPECT_EQ(run.run(export_partition, "c").error().code, errc::unreachable);
 }
 
 INSTANTIATE_TEST_SUITE_P(Patterns, ReplicaInterface, testing::ValuesIn(replicated_patterns),

@@ -1,6 +1,7 @@
 // Tests that execute() rejects every kind of write to a record of another partition.
 #include "messages/text.hpp"
 #include "runtime/service/execute.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/runtime/map_view.hpp"
 
 #include <gmock/gmock.h>
@@ -32,9 +33,10 @@ class PartitionGuard : public testing::Test {
     return send<ledger::Deposit>(target, [](auto) {});
   }
   std::string import_error(const std::string& stored_key) {
-    return send<message::ImportRecords>(base, [&](message::ImportRecords::Builder body) {
-      body.initRecords(1)[0].setKey(data_of(stored_key));
-    });
+    std::string encoded;
+    encode_record(stored_key, "", encoded);
+    (void)send<message::ImportRecords>(base, [](auto body) { body.setBegin(); });
+    return send<message::ImportRecords>(base, [&](auto body) { body.setWrite(data_of(encoded)); });
   }
   template <class Request, class Fill>
   std::string send(const service& target, Fill fill) {

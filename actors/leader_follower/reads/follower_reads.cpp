@@ -2,6 +2,7 @@
 
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -80,11 +81,13 @@ std::vector<frame> execute_all(role_base* self, const Base& base,
   replies.reserve(batch.getRequests().size());
   const auto bytes_max = 2 * self->group().limits.frame_bytes;
   std::size_t bytes = 0;
+  const bool is_restoring = is_restore_marker(base.get(restore_marker_key));
   for (auto request : batch.getRequests()) {
-    replies.push_back(bytes < bytes_max
-                          ? execute_read(self, base, request, now_ms)
-                          : rejected_read({request.getSequence()}, message::Reason::OVERLOADED,
-                                          replies_too_large_text));
+    auto refusal = is_restoring ? reject_during_restore(request) : std::nullopt;
+    if (bytes >= bytes_max) refusal = {message::Reason::OVERLOADED, replies_too_large_text};
+    replies.push_back(
+        refusal ? rejected_read({request.getSequence()}, refusal->reason, std::move(refusal->text))
+                : execute_read(self, base, request, now_ms));
     bytes += replies.back().body.size();
   }
   return encode_replies({self->node().id, self->group().replica}, from, self->epoch(), header,

@@ -3,6 +3,7 @@
 #include "actors/replica/client_messages.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <capnp/any.h>
 #include <xxhash.h>
@@ -41,6 +42,7 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
   const auto outcomes_before = outcomes_added_;
   const auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
   limits.read_only = submitted.getReadOnly();
+  limits.is_restoring = is_restore_marker(uncommitted_.get(restore_marker_key));
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
   for (auto request : requests) {
@@ -115,6 +117,8 @@ request_batch::reply_type request_batch::execute_one(session_id session,
     if (auto cached = find_idempotent_reply(session, request)) return *cached;
   if (limits.stopping)
     return {sequence, message::Outcome::REDIRECTED, message::Reason::STOPPING, {}, {}};
+  if (auto refusal = limits.is_restoring ? reject_during_restore(request) : std::nullopt)
+    return reject(session, sequence, std::move(*refusal));
   if (limits.is_overloaded())
     return reject(
         session, sequence,

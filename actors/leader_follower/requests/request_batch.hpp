@@ -39,7 +39,8 @@ struct batch_limits {
   bool has_spare_reserve = false;
   /// If true, a leadership transfer is in progress and requests are redirected.
   bool stopping = false;
-  bool read_only = false;  ///< If true, requests that may change records are rejected.
+  bool read_only = false;     ///< If true, requests that may change records are rejected.
+  bool is_restoring = false;  ///< If true, only the steps of a restore are executed.
 
   bool is_overloaded() const { return available_bytes == 0; }
 };

@@ -5,6 +5,7 @@
 #include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <xxhash.h>
 
@@ -99,7 +100,8 @@ struct request_executor::batch_context {
   crdt::version_vector token;
   executed_batch result;
   std::optional<rejection> reject_all = {};
-  bool repeated = false;  ///< True if a reply was taken from an earlier attempt.
+  bool repeated = false;      ///< True if a reply was taken from an earlier attempt.
+  bool is_restoring = false;  ///< If true, only the steps of a restore are executed.
 
   session_id session() const { return {requests.getSession()}; }
 };
@@ -122,6 +124,8 @@ executed_batch request_executor::execute(message::SubmitBatch::Reader requests, 
                       crdt::version_vector::decode(client_vector).value_or(crdt::version_vector{}),
                       {.client = from.node, .required = options.required}};
   batch.reject_all = check_batch(batch);
+  batch.is_restoring =
+      !batch.reject_all && is_restore_marker(store_.records().get(restore_marker_key).value);
   store_.clock().observe({requests.getFirstSentAt()});
   store_.requests().advance(batch.session(), {requests.getFirstPending()});
 
@@ -237,6 +241,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                         std::uint64_t fingerprint, request_reply& reply) {
   auto& view = batch.view;
   view.reset();
+  if (auto refusal = batch.is_restoring ? reject_during_restore(request) : std::nullopt)
+    return reject(reply, std::move(*refusal));
   const auto bytes_max = group_.limits.request_bytes();
   auto ran = handler_times_.run([&] {
     return understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat,

@@ -86,6 +86,15 @@ void store::attach(caf::actor owner, entry_log::callbacks handlers, change_feed*
 
 // -- Change feed
 
+void store::announce_changes(const crdt::entry& next) {
+  if (feed_ == nullptr || !feed_->is_exporting()) return;
+  for (const auto& each : next.changes)
+    if (each.kind == crdt::change_kind::clear)
+      feed_->before_clear();
+    else if (each.kind != crdt::change_kind::base_vector)
+      feed_->before_change(each.key);
+}
+
 /// Reports the values that a read returns after `applied`, which may be those of a concurrent write
 /// that wins. A clear spares concurrent writes, and is therefore reported as a reset.
 void store::publish_changes(const crdt::entry& applied) {
@@ -160,6 +169,7 @@ void store::start_entry(std::int64_t now_ms) {
 
 void store::write_entry() {
   ensure(!is_merging());
+  announce_changes(entry_);
   const auto applied = records_.apply_local(entry_);
   ensure(applied && *applied == crdt::apply_outcome::applied, entry_.id.number);
   if (!batch_) {
@@ -199,6 +209,7 @@ store::apply_result store::apply_remote_batch(entry_bytes batch,
     const auto id = next.id;
     if (!range.none() && id != crdt::dot{range.origin, range.last + 1})
       return failure{errc::corrupted, "an entry batch has a gap or entries of several origins"};
+    if (!records_.applied().covers(id)) announce_changes(next);
     const auto applied = records_.apply(next, &conflicts);
     if (!applied) return applied.error();
     outcome.last = id;

@@ -115,6 +115,7 @@ class store {
   void write_entry();
   void on_remote_entry(const crdt::entry& remote, log_index index);
   void index_changes(const crdt::entry& applied, log_index index);
+  void announce_changes(const crdt::entry& next);
   void publish_changes(const crdt::entry& applied);
 
   std::string node_;

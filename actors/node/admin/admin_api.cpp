@@ -7,6 +7,7 @@
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
+#include "actors/node/backup/backup_api.hpp"
 #include "actors/node/status/group_requests.hpp"
 #include "actors/node/status/node_metrics.hpp"
 #include "actors/node/status/partition_status.hpp"
@@ -157,6 +158,8 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
   const http_access access{*node_, request};
   if (is_service_request(request)) return handle_call(std::move(request), access, reply);
+  if (request.path == backup::api_path)
+    return backup::handle_http_request(*node_, std::move(request), access, reply);
   // A client needs the description or a page before its first call, even if the client may access
   // only some keys.
   const bool is_description = request.method == "GET" && request.path == "/api/v1/services";

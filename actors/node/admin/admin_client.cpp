@@ -51,8 +51,9 @@ result<http_response> call_node(const cluster_config& config, const node_config&
   if (response && response->status == http_misdirected_request)
     return failure{errc::unreachable,
                    "another node responds at " + to_string(address) + ": " + response->body};
-  // A node responds to these requests only with JSON, including errors.
-  if (response && !response->content_type.starts_with("application/json"))
+  // A node responds to these requests only with JSON or Cap'n Proto, including errors.
+  if (response && !response->content_type.starts_with("application/json") &&
+      response->content_type != capnp_content_type)
     return failure{errc::unreachable, "another program responds at " + to_string(address)};
   return response;
 }

@@ -16,6 +16,9 @@
 
 namespace understudy {
 
+/// The Content-Type of a response that is a Cap'n Proto message.
+inline constexpr const char* capnp_content_type = "application/x-capnp";
+
 /// Returns a 421 response if the request names a different node or cluster, otherwise nullopt.
 std::optional<http_response> reject_if_misdirected(const node_context& node,
                                                    const http_request& request);

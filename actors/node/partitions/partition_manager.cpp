@@ -1,6 +1,5 @@
 #include "actors/node/partitions/partition_manager.hpp"
 
-#include "actors/node/partitions/snapshot_import.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/supervision/supervisor.hpp"
@@ -17,14 +16,6 @@ namespace {
 actor_key partition_manager_key() {
   return actor_key_of("partition manager");
 }
-
-struct snapshot_command {
-  enum class kind : unsigned char { export_file, import_file };
-
-  kind action;
-  snapshot_location location;
-  std::shared_ptr<snapshot_completion> completion;
-};
 
 /// One partition of one service. The position in the list is the position of the supervised child.
 struct managed_partition {
@@ -44,12 +35,6 @@ class partition_manager final : public supervisor {
 
   const char* name() const override { return "partition manager"; }
 
-  void on_exit() override {
-    supervisor::on_exit();
-    for (const auto& each : std::exchange(imports_, {}))
-      if (const auto running = caf::actor_cast<caf::actor>(each)) kill_now(running);
-  }
-
  private:
   bool is_wanted(std::size_t index) const override {
     const auto& partition = partitions_[index];
@@ -59,8 +44,7 @@ class partition_manager final : public supervisor {
   }
 
   local_handlers make_handlers() override {
-    return {[this](const cluster_view& next) { adopt(next); },
-            [this](const snapshot_command& command) { run(command); }};
+    return {[this](const cluster_view& next) { adopt(next); }};
   }
 
   void adopt(const cluster_view& next) {
@@ -91,34 +75,8 @@ class partition_manager final : public supervisor {
       post(node().registry->find(recipient), node_discovered{other.id, other.name, other.address});
   }
 
-  void run(const snapshot_command& command) {
-    const auto& location = command.location;
-    const auto found = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
-      return each.definition->name() == location.service && each.id.index == location.partition;
-    });
-    if (found == partitions_.end())
-      return command.completion->finish(
-          failure{errc::not_found, "there is no partition " + std::to_string(location.partition) +
-                                       " of a service \"" + location.service + "\""});
-    if (command.action == snapshot_command::kind::export_file)
-      return post(child_actor(static_cast<std::size_t>(found - partitions_.begin())),
-                  export_snapshot{location.path, command.completion});
-    std::erase_if(imports_, [](const auto& each) { return !caf::actor_cast<caf::actor>(each); });
-    imports_.push_back(spawn_snapshot_import(system(), shared_node(), found->definition, found->id,
-                                             location.path, command.completion)
-                           .address());
-  }
-
   std::vector<managed_partition> partitions_;
-  std::vector<caf::actor_addr> imports_;
 };
-
-void send_command(const node_context& node, snapshot_command::kind action,
-                  snapshot_location location, snapshot_callback callback) {
-  post(node.registry->find(partition_manager_key()),
-       snapshot_command{action, std::move(location),
-                        std::make_shared<snapshot_completion>(std::move(callback))});
-}
 
 }  // namespace
 
@@ -147,16 +105,6 @@ caf::actor spawn_partition_manager(caf::actor_system& system, const node_ptr& no
 
 void change_view(const node_context& node, cluster_view next) {
   post(node.registry->find(partition_manager_key()), std::move(next));
-}
-
-void export_partition(const node_context& node, snapshot_location target,
-                      snapshot_callback callback) {
-  send_command(node, snapshot_command::kind::export_file, std::move(target), std::move(callback));
-}
-
-void import_partition(const node_context& node, snapshot_location source,
-                      snapshot_callback callback) {
-  send_command(node, snapshot_command::kind::import_file, std::move(source), std::move(callback));
 }
 
 }  // namespace understudy

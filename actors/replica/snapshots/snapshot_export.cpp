@@ -1,123 +1,111 @@
 #include "actors/replica/snapshots/snapshot_export.hpp"
 
 #include "runtime/service/execute.hpp"
-#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "runtime/storage/state/state.hpp"
 
+#include <xxhash.h>
+
+#include <algorithm>
 #include <utility>
 
 namespace understudy {
 
 namespace {
 
-constexpr std::size_t export_chunk_bytes = 256u << 10;
-
-/// Writes and syncs one chunk. Syncing each chunk bounds the delay for the log's own syncs.
-status write_export_chunk(disk& storage, const std::string& path, std::uint64_t offset,
-                          const std::string& bytes) {
-  if (const auto directory = parent_of(path); offset == 0 && !directory.empty())
-    if (auto created = make_log_directory(storage, directory); !created) return created;
-  auto opened = storage.open(path, offset == 0 ? open_mode::create : open_mode::read_write);
-  if (!opened) return opened.error();
-  auto written = (*opened)->truncate(offset);
-  if (written) written = (*opened)->write_at(offset, std::as_bytes(std::span{bytes}));
-  return written ? (*opened)->sync() : written;
-}
+/// The memory for remembering one key, including the unused capacity of the vector.
+constexpr std::size_t changed_key_bytes = 16;
+/// The memory for one element of a std::map.
+constexpr std::size_t changed_slot_bytes = 96;
 
 }  // namespace
 
-std::string export_label(std::string_view service, const partition_id& partition) {
-  return std::string{service} + " (" + std::to_string(partition.index + 1) + " of " +
-         std::to_string(partition.count) + ")";
-}
-
-snapshot_export::snapshot_export(node_actor& owner, const committed_records& records,
-                                 export_snapshot request)
-    : owner_(owner),
-      records_(records),
-      request_(std::move(request)),
-      id_{{}, {}, owner.node().ports.random->next()},
-      partial_path_(request_.path + ".partial") {}
-
-void snapshot_export::start(const std::string& label) {
-  std::string bytes;
-  encode_snapshot_header(id_, bytes);
-  append_block(id_, snapshot_block_kind::exported, label, bytes, 0);
-  write(std::move(bytes), /*is_last=*/false);
-}
-
-void snapshot_export::on_changed(std::string_view key) {
-  if (state::slot_of(key) < next_slot_) changed_keys_.emplace(key);
-}
-
-void snapshot_export::write_next_chunk() {
-  std::string bytes;
-  try {
-    append_changed_records(bytes);
-    append_next_records(bytes);
-  } catch (...) {  // The service's merge function has failed.
-    return finish(failure{errc::invalid_input, rejection_from_exception().text});
+void snapshot_export::before_change(const committed_records& records, std::string_view key) try {
+  const auto slot = state::slot_of(key);
+  if (!is_scanning() || slot < next_slot_) return;
+  auto& hashes = changed_[slot];
+  const auto hash = hash_of(key);
+  const auto position = std::ranges::lower_bound(hashes, hash);
+  if (position != hashes.end() && *position == hash) return;
+  auto added_bytes = changed_key_bytes + (hashes.empty() ? changed_slot_bytes : 0);
+  hashes.insert(position, hash);
+  if (const auto value = records.get(key)) {
+    if (saved_.empty() || saved_.back().size() >= chunk_bytes) {
+      if (!saved_.empty()) saved_.back().shrink_to_fit();
+      saved_.emplace_back();
+    }
+    const auto size_before = saved_.back().size();
+    encode_record(key, *value, saved_.back());
+    added_bytes += saved_.back().size() - size_before;
   }
-  const bool is_last = next_slot_ == 0;
-  if (is_last) {
-    std::string footer;
-    encode_footer({{}, record_count_}, footer);
-    append_block(id_, snapshot_block_kind::end, footer, bytes, offset_);
-  }
-  write(std::move(bytes), is_last);
+  charge(added_bytes);
+} catch (...) {  // The service's merge function has failed.
+  fail({errc::invalid_input, rejection_from_exception().text});
 }
 
-void snapshot_export::append_changed_records(std::string& out) {
-  std::string written;
-  std::string erased;
-  for (const auto& key : std::exchange(changed_keys_, {})) {
-    const auto value = records_.get(key);
-    encode_record(key, value ? *value : std::string_view{}, value ? written : erased);
-    ++record_count_;
+result<std::string> snapshot_export::read_chunk(const committed_records& records) try {
+  if (failure_) return *failure_;
+  std::string chunk;
+  if (!saved_.empty()) {
+    chunk = std::move(saved_.front());
+    saved_.pop_front();
+    release(chunk.size());
   }
-  if (!written.empty()) append_block(id_, snapshot_block_kind::records, written, out, offset_);
-  if (!erased.empty()) append_block(id_, snapshot_block_kind::erased, erased, out, offset_);
+  // A steady trickle of saved values must not stop the scan.
+  if (saved_.empty() && is_scanning()) chunk += scan_chunk(records);
+  return chunk;
+} catch (...) {  // The service's merge function has failed.
+  fail({errc::invalid_input, rejection_from_exception().text});
+  return *failure_;
 }
 
-void snapshot_export::append_next_records(std::string& out) {
-  const auto block = begin_block(out);
+std::string snapshot_export::scan_chunk(const committed_records& records) {
+  std::string chunk;
   scan_budget budget;
-  next_slot_ = records_.scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
-    encode_record(key, value, out);
-    ++record_count_;
-    if (out.size() - block >= export_chunk_bytes) budget.exhaust();
-  });
-  end_block(id_, snapshot_block_kind::records, out, block, offset_ + block);
-}
-
-void snapshot_export::write(std::string bytes, bool is_last) {
-  const auto offset = std::exchange(offset_, offset_ + bytes.size());
-  owner_.run_job(
-      lane::bulk,
-      [storage = owner_.node().ports.disk, partial = partial_path_, path = request_.path, offset,
-       bytes = std::move(bytes), is_last]() -> status {
-        auto written = write_export_chunk(*storage, partial, offset, bytes);
-        if (!written || !is_last) return written;
-        if (auto renamed = storage->rename(partial, path); !renamed) return renamed;
-        return storage->sync_directory(parent_of(path));
-      },
-      [self = shared_from_this(), is_last](const status& written) {
-        if (self->finished_) return;
-        if (!written) return self->finish(written.error());
-        is_last ? self->finish(self->record_count_) : self->write_next_chunk();
+  const auto next =
+      records.scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
+        if (!was_changed(key)) encode_record(key, value, chunk);
+        if (chunk.size() >= chunk_bytes) budget.exhaust();
       });
+  next_slot_ = next == 0 ? slots_per_partition : next;
+  while (!changed_.empty() && changed_.begin()->first < next_slot_) {
+    release(changed_slot_bytes + changed_key_bytes * changed_.begin()->second.size());
+    changed_.erase(changed_.begin());
+  }
+  return chunk;
 }
 
-void snapshot_export::finish(result<std::uint64_t> outcome) {
-  if (std::exchange(finished_, true)) return;
-  if (!outcome)
-    owner_.run_job(
-        lane::bulk,
-        [storage = owner_.node().ports.disk, path = partial_path_] {
-          return storage->remove(path);
-        },
-        [](const status&) {});
-  request_.completion->finish(std::move(outcome));
+void snapshot_export::fail(failure cause) {
+  if (failure_ || is_complete()) return;
+  failure_ = std::move(cause);
+  changed_.clear();
+  saved_.clear();
+  release(charged_bytes_);
+}
+
+std::uint64_t snapshot_export::hash_of(std::string_view key) const {
+  return XXH3_64bits_withSeed(key.data(), key.size(), salt_);
+}
+
+bool snapshot_export::was_changed(std::string_view key) const {
+  if (changed_.empty()) return false;
+  const auto found = changed_.find(state::slot_of(key));
+  return found != changed_.end() && std::ranges::binary_search(found->second, hash_of(key));
+}
+
+void snapshot_export::charge(std::size_t bytes) {
+  charged_bytes_ += bytes;
+  budget_->bytes += bytes;
+  if (budget_->bytes <= budget_->bytes_max) return;
+  fail({errc::overloaded,
+        "records are overwritten faster than the backup is stored, and the old values exceed " +
+            std::to_string(budget_->bytes_max >> 20) +
+            " MiB; write the backup to a faster disk, or try again under less load"});
+}
+
+void snapshot_export::release(std::size_t bytes) {
+  charged_bytes_ -= bytes;
+  budget_->bytes -= bytes;
 }
 
 }  // namespace understudy

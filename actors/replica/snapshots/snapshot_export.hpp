@@ -1,58 +1,84 @@
 #pragma once
-/// Writes the committed records of a running replica to a snapshot file, for any replication
-/// pattern. The file can be imported into the same partition of any cluster (snapshot_import.hpp).
+/// A point-in-time snapshot of a running replica's records, for any replication pattern. The reader
+/// pulls the snapshot in chunks while writes continue, and nothing is written to disk.
 ///
-/// The export scans the records in chunks while writes continue. If a record changes after the
-/// scan has passed it, the next chunk repeats the record. The file therefore holds the exact state
-/// of the replica at the moment of the last chunk. The export needs memory for one chunk, plus the
-/// records that change while one chunk is written.
+/// The snapshot is copy-on-write. The export scans the records in slot order. Before a record in a
+/// slot that the scan has not reached is changed for the first time, the export saves the old value
+/// and remembers the key, which the scan later skips. Each record therefore appears exactly once,
+/// with the value that the record had when the export started.
 ///
-/// The file receives its name only after all bytes are synced. Errors: disk errors, and the reason
-/// that was passed to finish().
+/// Saved values leave with the next chunk. If writes outpace the reader and the saved data exceeds
+/// the budget, the export fails, and the writes continue.
+///
+/// Use an export only on the node's event loop.
 
-#include <understudy/actor.hpp>
+#include <understudy/commit_hook.hpp>
+#include <understudy/error.hpp>
 
-#include "actors/replica/replica_interface.hpp"
-#include "runtime/storage/snapshot/snapshot_format.hpp"
+#include "runtime/storage/state/key_hash.hpp"
 
+#include <cstdint>
+#include <deque>
+#include <map>
 #include <memory>
-#include <set>
+#include <optional>
 #include <string>
+#include <vector>
 
 namespace understudy {
 
-/// Returns the text that identifies a partition in an exported snapshot, such as "kv (2 of 4)".
-std::string export_label(std::string_view service, const partition_id& partition);
+/// Bounds the memory that all exports of one backup use on a node.
+struct export_budget {
+  std::size_t bytes_max = 128u << 20;
+  std::size_t bytes = 0;
+};
 
-class snapshot_export : public std::enable_shared_from_this<snapshot_export> {
+class snapshot_export {
  public:
-  /// The steps of the export run in `owner`. `records` must be valid until the export has finished.
-  snapshot_export(node_actor& owner, const committed_records& records, export_snapshot request);
+  /// The size at which a chunk is full. The last slot of a chunk may exceed this size.
+  static constexpr std::size_t chunk_bytes = 256u << 10;
 
-  /// Starts to write the file. `label` is the result of export_label().
-  void start(const std::string& label);
-  /// Records that the record `key` was written or erased.
-  void on_changed(std::string_view key);
-  /// Ends the export and reports `outcome`. Does nothing if the export has already finished.
-  void finish(result<std::uint64_t> outcome);
-  bool is_finished() const { return finished_; }
+  /// `salt` is a random number that keeps clients from constructing keys with equal hashes.
+  snapshot_export(std::shared_ptr<export_budget> budget, std::uint64_t salt)
+      : budget_(std::move(budget)), salt_(salt) {}
+  snapshot_export(const snapshot_export&) = delete;
+  snapshot_export& operator=(const snapshot_export&) = delete;
+  ~snapshot_export() { release(charged_bytes_); }
+
+  /// Saves the record `key` if the snapshot still needs the record. Call before the record changes.
+  /// @throws state_failure if the records are unreadable.
+  void before_change(const committed_records& records, std::string_view key);
+  /// Returns the next records, encoded by encode_record(). The result may be empty before the end.
+  /// Errors: overloaded if the budget was exceeded, invalid_input if a merge function has failed,
+  /// and the error that was passed to fail().
+  /// @throws state_failure if the records are unreadable.
+  result<std::string> read_chunk(const committed_records& records);
+  /// Frees the saved data, and makes read_chunk() return `cause`. Keeps an earlier cause.
+  void fail(failure cause);
+
+  /// Returns true once read_chunk() has returned all records.
+  bool is_complete() const { return !failure_ && is_scanned() && saved_.empty(); }
+  /// Returns true if the export needs calls of before_change().
+  bool is_scanning() const { return !failure_ && !is_scanned(); }
+  /// Returns the memory that the export uses, in bytes.
+  std::size_t charged_bytes() const { return charged_bytes_; }
 
  private:
-  void append_changed_records(std::string& out);
-  void append_next_records(std::string& out);
-  void write(std::string bytes, bool is_last);
-  void write_next_chunk();
+  bool is_scanned() const { return next_slot_ == slots_per_partition; }
+  std::uint64_t hash_of(std::string_view key) const;
+  bool was_changed(std::string_view key) const;
+  std::string scan_chunk(const committed_records& records);
+  void charge(std::size_t bytes);
+  void release(std::size_t bytes);
 
-  node_actor& owner_;
-  const committed_records& records_;
-  export_snapshot request_;
-  snapshot_id id_;
-  std::string partial_path_;
-  std::uint64_t offset_ = 0;  ///< The size of the file.
+  std::shared_ptr<export_budget> budget_;
+  std::uint64_t salt_;
   std::uint32_t next_slot_ = 0;
-  std::uint64_t record_count_ = 0;
-  std::set<std::string, std::less<>> changed_keys_;  ///< Changed after the scan had passed them.
-  bool finished_ = false;
+  /// For each slot that the scan has not reached: the sorted hashes of the changed keys.
+  std::map<std::uint32_t, std::vector<std::uint64_t>> changed_;
+  std::deque<std::string> saved_;  ///< Chunks with the old values of changed records.
+  std::size_t charged_bytes_ = 0;
+  std::optional<failure> failure_;
 };
 
 }  // namespace understudy

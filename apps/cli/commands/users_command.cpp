@@ -2,6 +2,7 @@
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/config/toml_file.hpp"
+#include "runtime/live/atomic_file.hpp"
 #include "runtime/net/socket.hpp"
 #include "runtime/users/user_table.hpp"
 
@@ -54,26 +55,6 @@ result<std::string> change_users(user_table& users, const users_options& options
   return report;
 }
 
-/// Replaces `file` atomically and durably. An existing file keeps its owner and mode, and a new
-/// file is readable only by its owner. Returns false and sets errno on failure.
-bool replace_users_file(const std::string& file, const std::string& text, int directory) {
-  std::string temporary = file + ".XXXXXX";
-  const owned_socket out{::mkstemp(temporary.data())};
-  if (!out) return false;
-  struct stat previous {};
-  const bool has_attributes = ::stat(file.c_str(), &previous) != 0 ||
-                              (::fchown(out.get(), previous.st_uid, previous.st_gid) == 0 &&
-                               ::fchmod(out.get(), previous.st_mode & 0777) == 0);
-  if (has_attributes) errno = ENOSPC;  // A partial write sets no error.
-  if (has_attributes && ::write(out.get(), text.data(), text.size()) == std::ssize(text) &&
-      ::fsync(out.get()) == 0 && ::rename(temporary.c_str(), file.c_str()) == 0)
-    return ::fsync(directory) == 0;
-  const int error = errno;
-  ::unlink(temporary.c_str());
-  errno = error;
-  return false;
-}
-
 }  // namespace
 
 int run_users_command(users_options options,
@@ -107,8 +88,8 @@ int run_users_command(users_options options,
   }
   const auto report = change_users(*users, options);
   if (!report) return usage_error(options.file + ": " + report.error().text);
-  if (!replace_users_file(path, users->to_toml(), directory.get()))
-    return report_failure(options.file + ": cannot be written: " + std::strerror(errno));
+  if (const auto written = write_atomically(path, users->to_toml()); !written)
+    return report_failure(written.error().text);
   fmt::print("{}\n", *report);
   return exit_ok;
 }

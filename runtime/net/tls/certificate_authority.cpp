@@ -1,5 +1,6 @@
 #include "runtime/net/tls/certificate_authority.hpp"
 
+#include "runtime/live/atomic_file.hpp"
 #include "runtime/live/posix_error.hpp"
 #include "runtime/net/socket.hpp"
 
@@ -83,21 +84,10 @@ result<signed_pair> sign_new_key(const std::string& common_name, const validity_
 
 /// Replaces the file `path` atomically and durably.
 status replace_pem_file(const std::string& path, const std::string& text, mode_t mode) {
-  std::error_code ignored;  // mkostemp() reports the error.
-  const auto parent = std::filesystem::absolute(path, ignored).parent_path();
-  std::filesystem::create_directories(parent, ignored);
-  auto temporary = path + ".XXXXXX";
-  const owned_socket file{::mkostemp(temporary.data(), O_CLOEXEC)};
-  if (!file) return posix_failure("write", path, errno);
-  const owned_socket directory{::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-  errno = ENOSPC;  // A short write sets no error.
-  if (::write(file.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
-      ::fchmod(file.get(), mode) == 0 && ::fsync(file.get()) == 0 &&
-      ::rename(temporary.c_str(), path.c_str()) == 0 && ::fsync(directory.get()) == 0)
-    return done{};
-  auto error = posix_failure("write", path, errno);
-  ::unlink(temporary.c_str());
-  return error;
+  std::error_code ignored;  // write_atomically() reports the error.
+  std::filesystem::create_directories(std::filesystem::absolute(path, ignored).parent_path(),
+                                      ignored);
+  return write_atomically(path, text, mode);
 }
 
 /// Writes STEM.key and STEM.crt.

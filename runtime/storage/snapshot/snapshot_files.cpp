@@ -139,12 +139,7 @@ struct snapshot_reader::impl {
                                                     std::uint64_t offset) {
     bool valid = false;
     switch (block.kind) {
-      case snapshot_block_kind::records:
-        valid = handle_records(block.payload, change_kind::put);
-        break;
-      case snapshot_block_kind::erased:
-        valid = handle_records(block.payload, change_kind::erased);
-        break;
+      case snapshot_block_kind::records: valid = handle_records(block.payload); break;
       case snapshot_block_kind::store: valid = handle_store(block.payload); break;
       case snapshot_block_kind::end: return handle_end(block.payload, offset);
       default: valid = visit.on_block(block.kind, block.payload);
@@ -152,10 +147,10 @@ struct snapshot_reader::impl {
     return valid ? std::nullopt : std::optional<result<snapshot_info>>{corruption_error(offset)};
   }
 
-  bool handle_records(std::string_view payload, change_kind kind) {
+  bool handle_records(std::string_view payload) {
     changes.clear();
     const bool valid = decode_records(payload, [&](auto key, auto value) {
-      changes.push_back({kind, key, value});
+      changes.push_back({change_kind::put, key, value});
     });
     if (!valid || store.number != 0) return false;
     records += changes.size();

@@ -56,7 +56,7 @@ bool references_store(disk& storage, const std::string& path);
 
 /// Receives the blocks of a snapshot.
 struct snapshot_visitor {
-  /// Receives the records of one block as `put` or `erased` changes.
+  /// Receives the records of one block as `put` changes.
   std::function<void(std::span<const state_change> records)> on_records;
   /// Receives each block that the replication pattern defines, such as the client sessions. Returns
   /// false if the payload is malformed or the snapshot must not contain such a block.

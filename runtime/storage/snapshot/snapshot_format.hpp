@@ -19,11 +19,9 @@
 /// use contains no records. Instead, a `store` block names the database, which holds the state as
 /// of some entry at or after `index`.
 ///
-/// Two other kinds of snapshots use the same container:
-/// - An exported snapshot holds the exact records of one partition, independently of the
-///   replication pattern. A record may appear in several blocks, and the last block is valid.
-/// - A multi-writer replica sends a peer `log_records` blocks, which hold all concurrent versions
-///   of the records, followed by the entries that were written during the transfer.
+/// A multi-writer replica uses the same container to send a peer `log_records` blocks, which hold
+/// all concurrent versions of the records, followed by the entries that were written during the
+/// transfer.
 ///
 /// Invariant: a block passes its checksum only in the snapshot and at the offset that the block was
 /// written for.
@@ -63,9 +61,7 @@ enum class snapshot_block_kind : std::uint32_t {
   epochs = 4,
   members = 5,
   store = 6,
-  erased = 7,      ///< Keys whose records an earlier block contains, but which no longer exist.
-  exported = 8,    ///< Marks an exported snapshot, and names the partition.
-  log_records = 9  ///< Log records of a multi-writer replica, each preceded by its length.
+  log_records = 7  ///< Log records of a multi-writer replica, each preceded by its length.
 };
 
 /// Says where the records of a snapshot are stored.

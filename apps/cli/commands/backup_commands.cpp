@@ -1,0 +1,212 @@
+#include "apps/cli/commands/backup_commands.hpp"
+
+#include "actors/node/admin/admin_client.hpp"
+#include "actors/node/backup/backup_api.hpp"
+#include "actors/node/backup/restore_backup.hpp"
+#include "actors/node/backup/take_backup.hpp"
+#include "apps/cli/commands/common.hpp"
+#include "runtime/live/atomic_file.hpp"
+#include "runtime/live/posix_error.hpp"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <atomic>
+#include <csignal>
+#include <fcntl.h>
+#include <poll.h>
+#include <random>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+std::atomic<bool> is_transfer_interrupted{false};
+
+/// Lets the first SIGINT or SIGTERM end the command in order, so that the command releases the
+/// nodes and deletes its temporary file. A second signal ends the process.
+void catch_interruptions() {
+  struct sigaction action {};
+  action.sa_handler = [](int) { is_transfer_interrupted = true; };
+  action.sa_flags = static_cast<int>(SA_RESETHAND);
+  for (const int number : {SIGINT, SIGTERM}) ::sigaction(number, &action, nullptr);
+  std::signal(SIGPIPE, SIG_IGN);
+}
+
+failure interruption() {
+  return {errc::io_failed, "stopped by a signal"};
+}
+
+std::uint64_t random_attempt_id() {
+  std::random_device source;
+  return std::uint64_t{source()} << 32 | source();
+}
+
+std::string describe_size(const backup::totals& size) {
+  return fmt::format("{} record{}, {:.1f} MiB", size.records, size.records == 1 ? "" : "s",
+                     static_cast<double>(size.bytes) / (1 << 20));
+}
+
+/// Prints the progress to stderr: in place on a terminal, otherwise one line every two seconds.
+class progress_display {
+ public:
+  progress_display() = default;
+  progress_display(const progress_display&) = delete;
+  ~progress_display() { clear(); }
+
+  void show(const std::string& text) {
+    const auto now = std::chrono::steady_clock::now();
+    if (now - last_shown_ < std::chrono::milliseconds{is_terminal_ ? 200 : 2000}) return;
+    last_shown_ = now;
+    fmt::print(stderr, "{}{}{}", is_terminal_ ? "\r\033[K" : "", text, is_terminal_ ? "" : "\n");
+  }
+  void clear() const {
+    if (is_terminal_) fmt::print(stderr, "\r\033[K");
+  }
+
+ private:
+  bool is_terminal_ = ::isatty(STDERR_FILENO) == 1;
+  std::chrono::steady_clock::time_point last_shown_ = std::chrono::steady_clock::now();
+};
+
+backup::transport http_transport(const cluster_config& config, const std::string& preferred) {
+  backup::transport nodes{
+      {},
+      [&config](const std::string& node, std::string request, bool is_probe) {
+        return backup::call_over_http(config, node, std::move(request), is_probe);
+      },
+      [](std::chrono::milliseconds delay) { ::poll(nullptr, 0, static_cast<int>(delay.count())); }};
+  for (const auto* each : admin_nodes(config))
+    nodes.nodes.insert(each->name == preferred ? nodes.nodes.begin() : nodes.nodes.end(),
+                       each->name);
+  return nodes;
+}
+
+/// The target of a backup: a regular file that is replaced atomically, or a stream.
+class backup_target {
+ public:
+  status open(const std::string& path) {
+    name_ = path == "-" ? "the standard output" : path;
+    struct stat info {};
+    if (path == "-" && ::isatty(STDOUT_FILENO) == 1)
+      return failure{errc::invalid_input,
+                     "--to -: redirect the standard output to a file or a pipe"};
+    if (path == "-" || (::stat(path.c_str(), &info) == 0 && !S_ISREG(info.st_mode))) {
+      stream_ = owned_socket{path == "-" ? ::dup(STDOUT_FILENO)
+                                         : ::open(path.c_str(), O_WRONLY | O_CLOEXEC)};
+      return stream_ ? status{done{}} : posix_failure("write", name_, errno);
+    }
+    auto created = atomic_file::create(path, 0600);
+    if (!created) return created.error();
+    file_.emplace(std::move(*created));
+    return done{};
+  }
+
+  status append(std::string_view bytes) {
+    if (is_transfer_interrupted) return interruption();
+    return file_ ? file_->append(bytes) : write_fully(stream_.get(), bytes, name_);
+  }
+  status commit() { return file_ ? file_->commit() : status{done{}}; }
+  const std::string& name() const { return name_; }
+
+ private:
+  std::string name_;
+  std::optional<atomic_file> file_;
+  owned_socket stream_;
+};
+
+result<backup::byte_source> open_backup_file(const std::string& path) {
+  const auto input = std::make_shared<owned_socket>(
+      path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  struct stat info {};
+  if (!*input || ::fstat(input->get(), &info) != 0) return posix_failure("read", path, errno);
+  if (!S_ISREG(info.st_mode))
+    return failure{errc::invalid_input,
+                   path +
+                       " is not a regular file; a restore verifies the whole backup before it "
+                       "changes anything, so save a stream to a file first"};
+  const auto read = [input, path](std::uint64_t offset, std::size_t count) -> result<std::string> {
+    if (is_transfer_interrupted) return interruption();
+    std::string bytes(count, '\0');
+    for (std::size_t filled = 0; filled < count;) {
+      const auto received = retry_interrupted([&] {
+        return ::pread(input->get(), bytes.data() + filled, count - filled,
+                       static_cast<off_t>(offset + filled));
+      });
+      if (received <= 0) return posix_failure("read", path, received == 0 ? ENODATA : errno);
+      filled += static_cast<std::size_t>(received);
+    }
+    return bytes;
+  };
+  return backup::byte_source{path, static_cast<std::uint64_t>(info.st_size), read};
+}
+
+void print_backup_warnings(const backup::manifest& content) {
+  for (const auto& each : content.warnings)
+    fmt::print(stderr, "warning: the backup may lack writes or messages: {}\n", each);
+}
+
+std::string describe_backup(const backup::manifest& content, const backup::totals& size) {
+  std::string services;
+  for (const auto& [name, count] : content.partitions)
+    services += fmt::format("{}{} with {} partition{}", services.empty() ? "" : ", ", name, count,
+                            count == 1 ? "" : "s");
+  return fmt::format("cluster {} at {:%Y-%m-%d %H:%M:%S} UTC: {}; {}", content.cluster,
+                     fmt::gmtime(static_cast<std::time_t>(content.created_ms / 1000)), services,
+                     describe_size(size));
+}
+
+}  // namespace
+
+int run_backup_command(const cluster_config& config, const backup_command_options& options) {
+  if (!options.node.empty() && admin_nodes(config, options.node).empty())
+    return usage_error("--node: there is no node " + options.node + " with an admin address");
+  backup_target target;
+  if (const auto opened = target.open(options.to); !opened) return usage_error(opened.error().text);
+  catch_interruptions();
+  progress_display progress;
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  const auto report = backup::take_backup(
+      http_transport(config, options.node),
+      {.backup_id = random_attempt_id(),
+       .cluster = config.name,
+       .now_ms = now / std::chrono::milliseconds{1},
+       .best_effort = options.best_effort,
+       .on_progress = [&](auto& size) { progress.show("copying: " + describe_size(size)); }},
+      [&](std::string_view bytes) { return target.append(bytes); });
+  progress.clear();
+  if (const auto saved = report ? target.commit() : status{report.error()}; !saved)
+    return report_failure("no backup was written: " + saved.error().text);
+  print_backup_warnings((*report).content);
+  fmt::print(options.to == "-" ? stderr : stdout, "saved to {}: {}\n", target.name(),
+             describe_backup((*report).content, (*report).size));
+  return exit_ok;
+}
+
+int run_restore_command(const app& application, const cluster_config* config,
+                        const restore_command_options& options) {
+  const auto source = open_backup_file(options.from);
+  if (!source) return usage_error(source.error().text);
+  catch_interruptions();
+  progress_display progress;
+  const backup::restore_options settings{
+      random_attempt_id(), application.services,
+      [&](backup::restore_phase phase, const backup::totals& size) {
+        progress.show(fmt::format(
+            "{}: {} % ({})", phase == backup::restore_phase::verifying ? "verifying" : "restoring",
+            100 * size.bytes / (*source).size, describe_size(size)));
+      }};
+  const auto report = options.verify_only
+                          ? backup::verify_backup(*source, settings)
+                          : backup::restore_backup(http_transport(*config, {}), *source, settings);
+  progress.clear();
+  if (!report) return report_failure(report.error().text);
+  print_backup_warnings((*report).content);
+  fmt::print("{} {}: {}\n", options.verify_only ? "verified" : "restored", options.from,
+             describe_backup((*report).content, (*report).size));
+  return exit_ok;
+}
+
+}  // namespace understudy

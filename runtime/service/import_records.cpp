@@ -1,0 +1,117 @@
+#include "runtime/service/import_records.hpp"
+
+#include "messages/text.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
+
+#include "messages/snapshot.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+using message::ImportRecords;
+
+/// The value of the marker record: the magic number and three fields, each of 8 bytes.
+struct restore_marker {
+  static constexpr std::string_view magic = "UNDSRSTR";
+  static constexpr std::size_t bytes = 32;
+
+  std::uint64_t backup_id = 0;
+  std::uint64_t attempt_id = 0;
+  bool is_loaded = false;
+
+  static std::optional<restore_marker> decode(const record_bytes& value) {
+    if (!value || value->size() != bytes || !value->starts_with(magic)) return std::nullopt;
+    const auto* fields = value->data() + magic.size();
+    return restore_marker{get_u64(fields), get_u64(fields + 8), get_u64(fields + 16) != 0};
+  }
+
+  void store(record_view& records) const {
+    std::string value{magic};
+    put_u64(value, backup_id);
+    put_u64(value, attempt_id);
+    put_u64(value, is_loaded ? 1 : 0);
+    records.overwrite(restore_marker_key, std::move(value));
+  }
+};
+
+void inspect_partition(record_view& records, const std::optional<restore_marker>& marker,
+                       ImportRecords::Reply::Builder reply) {
+  using state = ImportRecords::State;
+  records.read_only();
+  // Depends on all records, so the reply's log index covers every earlier write.
+  const bool is_empty = records.empty();
+  if (!marker) return reply.setState(is_empty ? state::EMPTY : state::OCCUPIED);
+  reply.setState(marker->is_loaded ? state::LOADED : state::LOADING);
+  reply.setBackupId(marker->backup_id);
+}
+
+void write_imported_records(record_view& records, std::string_view encoded) {
+  const bool is_valid = decode_records(encoded, [&](std::string_view key, std::string_view value) {
+    if (key == restore_marker_key) throw rejected{"the backup contains a reserved key"};
+    records.overwrite(key, std::string{value});
+  });
+  if (!is_valid) throw rejected{"the imported records are malformed"};
+}
+
+void import_records(record_view& records, capnp::AnyPointer::Reader body,
+                    capnp::MessageBuilder& reply_message) {
+  const auto request = body.getAs<ImportRecords>();
+  const auto reply = reply_message.initRoot<ImportRecords::Reply>();
+  const auto marker = restore_marker::decode(records.get(restore_marker_key));
+  const bool is_same_attempt = marker && marker->attempt_id == request.getAttemptId();
+  constexpr const char* superseded = "another restore has taken over the partition";
+  switch (request.which()) {
+    case ImportRecords::INSPECT: return inspect_partition(records, marker, reply);
+    case ImportRecords::BEGIN:
+      if (is_same_attempt) return;
+      if (marker)
+        records.clear();
+      else if (!records.empty())
+        throw rejected{"the partition is not empty"};
+      return restore_marker{request.getBackupId(), request.getAttemptId()}.store(records);
+    case ImportRecords::WRITE:
+      if (!is_same_attempt || marker->is_loaded) throw rejected{superseded};
+      return write_imported_records(records, text_of(request.getWrite()));
+    case ImportRecords::SEAL:
+      if (!is_same_attempt) throw rejected{superseded};
+      return restore_marker{marker->backup_id, marker->attempt_id, true}.store(records);
+    case ImportRecords::FINISH:
+      if (!marker) return;
+      if (!marker->is_loaded || marker->backup_id != request.getBackupId())
+        throw rejected{superseded};
+      return records.erase(restore_marker_key);
+  }
+  throw rejected{"this node does not know the step of the restore; finish the upgrade"};
+}
+
+}  // namespace
+
+bool is_restore_marker(const record_bytes& value) {
+  return restore_marker::decode(value) && !mutant(bug::restore_with_running_relay);
+}
+
+std::optional<rejection> reject_during_restore(message::Request::Reader request) {
+  if (request.getType() == capnp::typeId<ImportRecords>()) return std::nullopt;
+  return rejection{message::Reason::OVERLOADED,
+                   "a restore has not finished: wait for `restore`, or run it again if it was "
+                   "interrupted"};
+}
+
+const service::request_type& import_request_type() {
+  static const service::request_type type{
+      .id = capnp::typeId<ImportRecords>(),
+      .request = capnp::Schema::from<ImportRecords>(),
+      .reply = {},
+      .run = import_records,
+      .is_internal = true,
+      .keys_of =
+          [](capnp::AnyPointer::Reader body) {
+            return key_set{.partition = body.getAs<ImportRecords>().getPartition()};
+          },
+      .label = "the restore of a backup"};
+  return type;
+}
+
+}  // namespace understudy

@@ -3,6 +3,7 @@
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <fmt/format.h>
 
@@ -43,6 +44,10 @@ void message_checker::observe_record(const commit_event& event, std::string_view
   const entities::stored_position position{value};
   const auto number = position->getNumber();
   if (part == section::tail) known.sent = std::max(known.sent, number);
+  if (event.records.get(restore_marker_key)) {  // A restore writes the positions in any order.
+    if (part == section::inbox) known.handled = std::max(known.handled, number);
+    return;
+  }
   if (part == section::head && number > known.handled)
     violation_ =
         fmt::format("{} has erased message {}, but {} has committed the handling of only {}", from,

@@ -39,12 +39,23 @@ us::backup::byte_source source_of(const std::string& file) {
           [&file](std::uint64_t offset, std::size_t count) { return file.substr(offset, count); }};
 }
 
+/// Gives the counter service the replication and the partitions of the first service.
+us::cluster_options with_counter_settings(us::cluster_options options) {
+  options.configure = [](us::cluster_config& config) {
+    auto settings = config.services.front();
+    settings.name = "counter";
+    config.services.push_back(std::move(settings));
+  };
+  return options;
+}
+
 /// A cluster together with the commands `backup` and `restore`.
 class backup_cluster : public courier_cluster {
  public:
   explicit backup_cluster(us::cluster_options options,
                           const us::app_factory& factory = courier_and_counter_app)
-      : courier_cluster(std::move(options), factory), services_(factory().services) {
+      : courier_cluster(with_counter_settings(std::move(options)), factory),
+        services_(factory().services) {
     advance(1s);
   }
 
@@ -189,7 +200,14 @@ TEST_P(Backup, HoldsTheStateOfOneMomentWhileWritesContinue) {
 }
 
 TEST_P(Backup, WaitsForAReplicaThatLacksAnAcknowledgedWrite) {
-  backup_cluster source{options(1)};
+  // With several writers, a replica that is cut off prevents the pause of the messages.
+  const bool has_entities = GetParam() == replication_pattern::leader_follower;
+  backup_cluster source{options(1), [has_entities] {
+                          auto application = courier_and_counter_app();
+                          if (!has_entities)
+                            application.services = {us::service{"courier"}, counter_service()};
+                          return application;
+                        }};
   source.network().isolate({"a"});
   source.advance(3s);
   ASSERT_EQ(source.add("b", "x", 7), 7);
@@ -352,20 +370,28 @@ void expect_each_message_handled_once(backup_cluster& cluster) {
   }
 }
 
-/// Takes a backup while messages flow. The replicas on node a, which is the source, lag behind by
-/// different amounts.
-std::string backup_during_messages(std::uint64_t seed) {
-  backup_cluster cluster{{.seed = seed, .partitions = 3}};
+/// Takes a backup while messages flow. When the source pins its snapshots, its replicas of the
+/// partitions that one peer leads are 80 ms older than its other replicas.
+std::string backup_during_messages(
+    std::uint64_t seed, replication_pattern pattern = replication_pattern::leader_follower) {
+  backup_cluster cluster{{.seed = seed,
+                          .partitions = 3,
+                          .replication = pattern,
+                          .acknowledge = us::acknowledgement::quorum}};
   bool is_running = true;
   start_message_load(cluster, is_running, 3ms);
   cluster.advance(300ms);
-  auto& slow = cluster.network().rules_for("b", "a");
-  slow.delay_min = slow.delay_max = 40ms;
-  cluster.advance(200ms);
+  cluster.before_call = [&](const std::string& at, step action) {
+    if (action != step::PIN) return true;
+    cluster.advance(10ms);
+    cluster.network().clog(at == "b" ? "c" : "b", at, 100ms);
+    cluster.advance(80ms);
+    return true;
+  };
   const auto file = cluster.backup();
   EXPECT_EQ(error_text(file), "");
   is_running = false;
-  expect_each_message_handled_once(cluster);
+  if (pattern == replication_pattern::leader_follower) expect_each_message_handled_once(cluster);
   return file ? *file : "";
 }
 
@@ -374,6 +400,19 @@ TEST(BackupOfEntities, IsAConsistentCut) {
     backup_cluster target{{.partitions = 3}};
     ASSERT_EQ(target.restore(backup_during_messages(seed)), "");
     expect_each_message_handled_once(target);
+  }
+}
+
+// Concurrent updates of an entity overwrite each other with several writers. The archive has one
+// leader, so its count is exact, and every message that the archive has handled must be known to
+// the restored sender.
+TEST(BackupOfEntities, WithSeveralWritersLeavesNoGapInAChannel) {
+  for (const auto pattern : {replication_pattern::leader_leader, replication_pattern::leaderless}) {
+    backup_cluster target{{.partitions = 3}};
+    ASSERT_EQ(target.restore(backup_during_messages(1, pattern)), "");
+    target.run_liveness_phase();
+    EXPECT_GT(target.state<archive>("to 0").getCount(), 0u);
+    EXPECT_FALSE(target.has_logged("has lost data"));
   }
 }
 
@@ -401,9 +440,10 @@ TEST(BackupOfEntities, TheRestoredClusterDoesNotInheritThePause) {
 TEST(BackupOfEntities, ThePauseEndsByItselfAndTheBackupNoticesThat) {
   backup_cluster cluster{{.partitions = 2}};
   int pauses = 0;
+  bool has_stalled = false;
   cluster.before_call = [&](auto&, step action) {
     if (action == step::PAUSE) ++pauses;
-    if (action != step::RESUME || pauses > 1) return true;
+    if (action != step::RESUME || std::exchange(has_stalled, true)) return true;
     EXPECT_TRUE(cluster.emit("from", "to").done());
     cluster.advance(5s);
     EXPECT_EQ(cluster.state<sink>("to").getCount(), 0u);

@@ -4,7 +4,7 @@
 
 namespace understudy::backup {
 
-acknowledged_writes locate_acknowledged_writes(const agent_client& agents,
+acknowledged_writes locate_acknowledged_writes(agent_client& agents,
                                                const partition_set& partitions) {
   acknowledged_writes found;
   std::map<partition_name, std::uint32_t> answers;
@@ -42,7 +42,7 @@ acknowledged_writes locate_acknowledged_writes(const agent_client& agents,
   return found;
 }
 
-status synchronize_replicas(const agent_client& agents, const partition_set& partitions) {
+status synchronize_replicas(agent_client& agents, const partition_set& partitions) {
   const auto multi_writer = agents.with_several_writers(partitions);
   const auto writes = locate_acknowledged_writes(agents, multi_writer);
   if (!writes.gap.empty()) return failure{errc::unreachable, writes.gap};

@@ -16,11 +16,11 @@ struct acknowledged_writes {
   std::string gap;
 };
 
-acknowledged_writes locate_acknowledged_writes(const agent_client& agents,
+acknowledged_writes locate_acknowledged_writes(agent_client& agents,
                                                const partition_set& partitions);
 
 /// Waits until each reachable multi-writer replica of `partitions` has applied the entries that the
 /// other reachable replicas have now. Fails if too few replicas answer, or if a replica lags.
-status synchronize_replicas(const agent_client& agents, const partition_set& partitions);
+status synchronize_replicas(agent_client& agents, const partition_set& partitions);
 
 }  // namespace understudy::backup

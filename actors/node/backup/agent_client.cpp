@@ -121,7 +121,7 @@ partition_set agent_client::stored_on(const std::string& node, const partition_s
 }
 
 step_results agent_client::run(const std::string& node, step action, const partition_set& targets,
-                               const position_map& positions, std::uint64_t backup_id) const {
+                               const position_map& positions, std::uint64_t backup_id) {
   step_results results;
   for (auto next = targets.begin(); next != targets.end();) {
     std::vector<step_target> batch;
@@ -138,14 +138,18 @@ step_results agent_client::run(const std::string& node, step action, const parti
     for (unsigned i = 0; i < batch.size(); ++i)
       results.emplace(*batch[i].partition, result_of(reply, i, node, *batch[i].partition));
   }
+  if (const auto outcome = first_error(results);
+      !outcome && outcome.error().code == errc::unreachable)
+    std::stable_partition(reserved_.begin(), reserved_.end(),
+                          [&](const auto& each) { return each != node; });
   return results;
 }
 
 step_results agent_client::run_anywhere(step action, const partition_set& targets,
-                                        std::uint64_t backup_id) const {
+                                        std::uint64_t backup_id) {
   step_results results;
   auto remaining = targets;
-  for (const auto& node : reserved_)
+  for (const auto& node : nodes())
     for (auto& [partition, outcome] : run(node, action, remaining, {}, backup_id)) {
       if (outcome || outcome.error().code != errc::unreachable) remaining.erase(partition);
       results.insert_or_assign(partition, std::move(outcome));

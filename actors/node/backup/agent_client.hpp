@@ -69,8 +69,9 @@ class agent_client {
   /// Renews the reservations, which expire after a minute without a request.
   void keep_alive() const;
 
-  /// Returns the reserved nodes, in the order of preference.
-  const std::vector<std::string>& nodes() const { return reserved_; }
+  /// Returns the reserved nodes, in the order of preference. A node at which run() fails
+  /// temporarily moves to the end, so that a node that is cut off delays only one step.
+  std::vector<std::string> nodes() const { return reserved_; }
   /// Returns a sentence for each node that connect() could not reach.
   const std::vector<std::string>& unreachable() const { return unreachable_; }
   const std::map<std::string, service_layout>& services() const { return services_; }
@@ -86,10 +87,9 @@ class agent_client {
   /// Runs `action` at `node` in all of `targets`. A partition without an element in `positions`
   /// gets the default position.
   step_results run(const std::string& node, step action, const partition_set& targets,
-                   const position_map& positions = {}, std::uint64_t backup_id = 0) const;
+                   const position_map& positions = {}, std::uint64_t backup_id = 0);
   /// Runs `action` at the first node, and repeats it at the next nodes where it fails temporarily.
-  step_results run_anywhere(step action, const partition_set& targets,
-                            std::uint64_t backup_id = 0) const;
+  step_results run_anywhere(step action, const partition_set& targets, std::uint64_t backup_id = 0);
   /// Sends one request to `node`. Returns the serialized reply, or the reply's error.
   result<std::string> call(const std::string& node, step action,
                            const std::function<void(message::BackupRequest::Builder)>& fill) const;

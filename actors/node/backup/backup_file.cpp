@@ -136,9 +136,11 @@ status file_writer::write_manifest(const manifest& content) {
   return write_block(arena);
 }
 
-status file_writer::write_records(message::BackupRecords::Reader records) {
+status file_writer::write_records(const std::string& service, std::uint32_t partition,
+                                  std::string_view encoded) {
+  if (encoded.empty()) return done{};
   bool has_marker = false;
-  const bool is_valid = decode_records(text_of(records.getEncoded()), [&](auto key, auto) {
+  const bool is_valid = decode_records(encoded, [&](auto key, auto) {
     has_marker |= key == restore_marker_key;
     ++written_.records;
   });
@@ -147,9 +149,13 @@ status file_writer::write_records(message::BackupRecords::Reader records) {
     return failure{errc::invalid_input,
                    fmt::format("{} has the reserved key {}: finish the interrupted restore, or "
                                "delete the key if a client has written it",
-                               records.getService().cStr(), quote_key(restore_marker_key))};
-  capnp::MallocMessageBuilder arena{static_cast<unsigned>(records.totalSize().wordCount + 8)};
-  arena.initRoot<BackupBlock>().setRecords(records);
+                               service, quote_key(restore_marker_key))};
+  capnp::MallocMessageBuilder arena{
+      static_cast<unsigned>(encoded.size() / sizeof(capnp::word) + 32)};
+  auto block = arena.initRoot<BackupBlock>().initRecords();
+  block.setService(service);
+  block.setPartition(partition);
+  block.setEncoded(data_of(encoded));
   return write_block(arena);
 }
 

@@ -53,8 +53,10 @@ class file_writer {
   explicit file_writer(byte_sink sink) : sink_(std::move(sink)) {}
 
   status write_manifest(const manifest& content);
-  /// Also fails with invalid_input if the records are malformed or contain a restore marker.
-  status write_records(message::BackupRecords::Reader records);
+  /// Writes records in the encoding of encode_record(). Also fails with invalid_input if the
+  /// records are malformed or contain a restore marker.
+  status write_records(const std::string& service, std::uint32_t partition,
+                       std::string_view encoded);
   status write_summary();
   const totals& written() const { return written_; }
 

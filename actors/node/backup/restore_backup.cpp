@@ -1,7 +1,6 @@
 #include "actors/node/backup/restore_backup.hpp"
 
 #include "actors/node/backup/acknowledged_writes.hpp"
-#include "runtime/entity/hidden_keys.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
@@ -20,13 +19,6 @@ using namespace std::chrono_literals;
 using partition_state = message::ImportRecords::State;
 
 constexpr int write_attempts_max = 10;
-
-/// Returns true for the hidden records that have a meaning only in the backed-up cluster.
-bool is_transient_record(std::string_view key) {
-  const auto hidden = entities::hidden_key::parse(key);
-  return hidden && (hidden->section == entities::section::pause ||
-                    hidden->section == entities::section::barrier);
-}
 
 /// Checks that the program assigns the keys of a block to the block's partition.
 status check_ownership(const service& owner, const partition_id& partition,
@@ -93,7 +85,7 @@ class restore_run {
     return inspect_partitions();
   }
 
-  result<bool> inspect_partitions() const {
+  result<bool> inspect_partitions() {
     std::optional<partition_name> occupied;
     bool has_loaded = false;
     bool needs_loading = false;
@@ -115,7 +107,7 @@ class restore_run {
 
   /// With several writers, a replica that lags could appear empty or lack the marker, and erasing
   /// an earlier attempt at such a replica would spare some records.
-  status synchronize() const {
+  status synchronize() {
     return retry([this] { return synchronize_replicas(agents_, partitions_); });
   }
 
@@ -128,7 +120,7 @@ class restore_run {
     return outcome ? synchronize() : outcome;
   }
 
-  status run_step(step action) const {
+  status run_step(step action) {
     return retry(
         [&] { return first_error(agents_.run_anywhere(action, partitions_, content_.backup_id)); });
   }
@@ -154,7 +146,7 @@ class restore_run {
     auto outcome = target == batch_target_ ? status{done{}} : flush();
     batch_target_ = target;
     (void)decode_records(text_of(records.getEncoded()), [&](auto key, auto value) {
-      if (!outcome || (layout.has_entities && is_transient_record(key))) return;
+      if (!outcome) return;
       if (batch_.size() + key.size() + value.size() > agents_.write_bytes_max()) outcome = flush();
       encode_record(key, value, batch_);
     });
@@ -163,7 +155,7 @@ class restore_run {
 
   /// Sends the batch to a node with a replica, and after an error to the next node.
   status flush() {
-    const auto& nodes = agents_.nodes();
+    const auto nodes = agents_.nodes();
     auto next = static_cast<std::size_t>(
         std::ranges::find_if(
             nodes,

@@ -1,7 +1,9 @@
 #include "actors/node/backup/take_backup.hpp"
 
 #include "actors/node/backup/acknowledged_writes.hpp"
+#include "runtime/entity/hidden_keys.hpp"
 #include "runtime/entity/stored_record.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include <algorithm>
 
@@ -10,6 +12,19 @@ namespace understudy::backup {
 namespace {
 
 constexpr int cut_attempts_max = 3;
+
+/// Removes the hidden records that have a meaning only in this cluster, such as the backup's own
+/// pause. Returns malformed input unchanged.
+std::string without_transient_records(std::string_view encoded) {
+  using entities::section;
+  std::string kept;
+  const bool is_valid = decode_records(encoded, [&](auto key, auto value) {
+    const auto hidden = entities::hidden_key::parse(key);
+    if (!hidden || (hidden->section != section::pause && hidden->section != section::barrier))
+      encode_record(key, value, kept);
+  });
+  return is_valid ? kept : std::string{encoded};
+}
 
 class backup_run {
  public:
@@ -27,8 +42,8 @@ class backup_run {
   }
 
  private:
-  /// Pins all partitions once without a pause. That round finds the replicas that are up to date,
-  /// so that no message has to wait for a lagging replica.
+  /// Pins all partitions once without a pause. That round finds the nodes that lag, so that
+  /// messages rarely wait for such a node.
   status pin_snapshots() {
     const auto all = agents_.partitions([](auto&, auto&) { return true; });
     if (all.empty()) return failure{errc::invalid_config, "the cluster has no replicated service"};
@@ -62,11 +77,7 @@ class backup_run {
   status pin_at_any_node(partition_set& remaining, const position_map& positions) {
     std::map<partition_name, failure> errors;
     for (const auto& node : agents_.nodes()) {
-      // A node that has been the source keeps that part, because it has the earlier snapshot.
-      auto candidates = agents_.stored_on(node, remaining);
-      std::erase_if(candidates, [&](const partition_name& each) {
-        return source_of_.contains(each) && source_of_.at(each) != node;
-      });
+      const auto candidates = agents_.stored_on(node, remaining);
       for (const auto& [partition, outcome] : agents_.run(node, step::PIN, candidates, positions)) {
         if (!outcome) errors.insert_or_assign(partition, outcome.error());
         if (outcome) source_of_[partition] = node;
@@ -126,7 +137,7 @@ class backup_run {
     return done{};
   }
 
-  /// A node may also have pinned a partition for which its reply was lost.
+  /// Skips the snapshots of earlier rounds that another node has replaced.
   status write_if_selected(const std::string& node, message::BackupRecords::Reader records) {
     const std::string service = records.getService();
     const auto layout = agents_.services().find(service);
@@ -135,7 +146,11 @@ class backup_run {
         source_of_.find({service, {records.getPartition(), layout->second.partitions}});
     if (source == source_of_.end() || source->second != node) return done{};
     copied_.insert(source->first);
-    return records.getEncoded().size() == 0 ? status{done{}} : file_.write_records(records);
+    const auto encoded = text_of(records.getEncoded());
+    if (layout->second.has_entities)
+      return file_.write_records(service, records.getPartition(),
+                                 without_transient_records(encoded));
+    return file_.write_records(service, records.getPartition(), encoded);
   }
 
   manifest make_manifest() const {

@@ -4,7 +4,15 @@
 # The script queries dpkg first, so a machine that has all packages needs neither root nor a network.
 # Debian starts redis-server as a service on installation, but the tests start their own servers.
 # A temporary policy-rc.d therefore prevents services from starting while apt runs.
+# On a system without apt, the script only lists the packages, and CMake then reports the first missing library.
 set -eu
+
+if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
+  echo "This system has no apt, so nothing is installed. The build needs the equivalents of these Debian packages:"
+  echo "$*" | fold -s -w 100 | sed 's/^/  /'
+  echo "CAF must have version 0.17. docs/dependencies.md lists the libraries and their versions."
+  exit 0
+fi
 
 missing=
 for package; do

@@ -47,6 +47,7 @@ add_subdirectory(runtime)
 add_subdirectory(actors)
 add_subdirectory(apps)
 include(UnderstudyPackage)  # Installation, and support for find_package(understudy).
+include(UnderstudyDebian)   # The Debian packages.
 if(UNDERSTUDY_TESTS OR UNDERSTUDY_BENCHMARKS)
   enable_testing()
   add_subdirectory(tests)

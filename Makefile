@@ -8,20 +8,20 @@ CLUSTER ?= demo.toml
 PREFIX ?= /usr/local
 PROGRAMS = kv auction counter tags guard balance lab
 
-# Package names of Debian 12 and of contemporary Ubuntu releases. RUN_PACKAGES suffices to build the programs. PACKAGES
+# Package names of Debian 12, Debian 13 and contemporary Ubuntu releases. RUN_PACKAGES suffices to build the programs. PACKAGES
 # adds the dependencies of the tests and the development tools.
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
   libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev redis-tools
-PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev dnsutils redis-server \
-  curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-14-dev clang-tidy clang-format doxygen \
+PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev bind9-dnsutils redis-server \
+  curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-dev clang-tidy clang-format doxygen \
   python3 chromium chromium-driver
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 PACKAGES += $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 
 SOURCES = git ls-files '*.cpp' '*.hpp'
 
-.PHONY: help deps build run install $(PROGRAMS) test docs sanitize mutants bench format tidy clean
+.PHONY: help deps build run install package check-deploy $(PROGRAMS) test docs sanitize mutants bench format tidy clean
 
 help:
 	@echo "make run       build the kv sample and start three nodes on this machine"
@@ -29,6 +29,8 @@ help:
 	@echo "make docs      build the API reference into $(BUILD)/reference"
 	@echo "make NAME      build one program: $(PROGRAMS)"
 	@echo "make install   install libraries, headers, schemas and lab into PREFIX=$(PREFIX)"
+	@echo "make package   build the Debian packages into $(BUILD)/packages"
+	@echo "make check-deploy  check the packages, the systemd unit, the Dockerfile and the Helm chart (needs root)"
 	@echo "make sanitize  run the tests and fuzzers under AddressSanitizer and UBSan, then the tests under ThreadSanitizer"
 	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
 	@echo "make bench     build and run the benchmarks"
@@ -63,6 +65,18 @@ run: kv
 install: lab
 	@cmake --build $(BUILD) -j $(JOBS) --target package_libraries
 	@cmake --install $(BUILD) --prefix $(PREFIX)
+
+package:
+	@cmake/install-packages.sh $(RUN_PACKAGES) dpkg-dev file
+	@[ -e $(BUILD)/build.ninja ] || { $(call configure,OFF); }
+	@cmake --build $(BUILD) -j $(JOBS) --target kv guard balance lab package_libraries
+	@rm -rf $(BUILD)/packages
+	@umask 022 && cpack --config $(BUILD)/CPackConfig.cmake
+	@rm -rf $(BUILD)/packages/_CPack_Packages
+
+check-deploy: package
+	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 openssl python3 systemd-container
+	@tests/deploy/check.py $(BUILD)
 
 test: build
 	@ctest --test-dir $(BUILD) --output-on-failure -j $(JOBS)

@@ -5,6 +5,7 @@
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME development)
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/understudy)
 
 foreach(library messages runtime crdt json live client rocks simulator checkers actors node app testkit compare)

@@ -1,0 +1,32 @@
+# Gives each pod a DNS name. The nodes must find each other before any node is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-nodes
+  labels: {{- include "understudy.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "understudy.selector" . | nindent 4 }}
+  ports:
+    - {name: nodes, port: {{ .Values.ports.nodes }}}
+    - {name: nodes-udp, port: {{ .Values.ports.nodes }}, protocol: UDP}
+    - {name: http, port: {{ .Values.ports.http }}}
+---
+# Sends clients to the nodes that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "understudy.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  selector: {{- include "understudy.selector" . | nindent 4 }}
+  ports:
+    - {name: http, port: {{ .Values.ports.http }}}
+    {{- range .Values.frontends }}
+    - {name: {{ .name }}, port: {{ .port }}}
+    {{- end }}

@@ -1,0 +1,136 @@
+{{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "understudy.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ .Release.Name }}-nodes
+  # A node is not ready without its peers, so OrderedReady would wait for the first pod forever.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+  selector:
+    matchLabels: {{- include "understudy.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "understudy.selector" . | nindent 8 }}
+      annotations:
+        # A node reads the configuration only at startup, so a change must restart the pods.
+        checksum/config: {{ include "understudy.config" . | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 30
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "affinity" }}
+      {{- with get $.Values $key }}
+      {{ $key }}: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- end }}
+      {{- if not .Values.affinity }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "understudy.selector" . | nindent 20 }}
+      {{- end }}
+      containers:
+        - name: node
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [{{ .Values.program | quote }}]
+          args: {{ concat (list "run" "--node" "$(POD_NAME)") .Values.extraArgs | toJson }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: UNDERSTUDY_CONFIG
+              value: /etc/understudy/config/cluster.toml
+            {{- with .Values.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            - {name: nodes, containerPort: {{ .Values.ports.nodes }}}
+            - {name: nodes-udp, containerPort: {{ .Values.ports.nodes }}, protocol: UDP}
+            - {name: http, containerPort: {{ .Values.ports.http }}}
+            {{- range .Values.frontends }}
+            - {name: {{ .name }}, containerPort: {{ .port }}}
+            {{- end }}
+          startupProbe:
+            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: {{ int .Values.startupSeconds }}
+          livenessProbe:
+            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 3
+          lifecycle:
+            # The node serves until the Service has stopped sending new connections.
+            preStop:
+              sleep:
+                seconds: 5
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/understudy}
+            - {name: config, mountPath: /etc/understudy/config, readOnly: true}
+            {{- if .Values.tls.enabled }}
+            - {name: tls, mountPath: /etc/understudy/tls, readOnly: true}
+            {{- end }}
+            {{- if .Values.users.secretName }}
+            - {name: users, mountPath: /etc/understudy/users, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: config
+          configMap:
+            name: {{ .Release.Name }}
+        {{- if .Values.tls.enabled }}
+        # All pods share one template, so each pod mounts the Secrets of all pods. A subPath would hide renewals.
+        - name: tls
+          projected:
+            defaultMode: 0440
+            sources:
+              {{- range until (int .Values.replicas) }}
+              {{- $pod := printf "%s-%d" $.Release.Name . }}
+              - secret:
+                  name: {{ $pod }}-tls
+                  items:
+                    {{- range list "ca.crt" "tls.crt" "tls.key" }}
+                    - {key: {{ . }}, path: {{ $pod }}/{{ . }}}
+                    {{- end }}
+              {{- end }}
+        {{- end }}
+        {{- with .Values.users.secretName }}
+        - name: users
+          secret:
+            secretName: {{ . }}
+            defaultMode: 0440
+        {{- end }}
+  # Kubernetes keeps the claims when the release is uninstalled.
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}

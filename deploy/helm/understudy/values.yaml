@@ -1,0 +1,88 @@
+# The defaults run kv. docs/deploy.md shows the values for another program.
+
+image:
+  repository: understudy
+  tag: "0.1.0"
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The program in the image, and further options of the program's `run` command.
+program: kv
+extraArgs: []
+
+# The number of nodes. The number cannot change after the installation.
+replicas: 3
+
+# Further keys of [cluster]. Set `existing: true` once the cluster holds important data.
+cluster:
+  profile: lan
+# Further keys of every [[node]], such as memory_max.
+node: {}
+# The other tables of the configuration file, as TOML.
+config: |
+  [service.kv]
+
+ports:
+  # The traffic between nodes, over TCP and UDP.
+  nodes: 7101
+  # The HTTP API, the probes and the metrics.
+  http: 8101
+# The program's other client ports. Each name is a key of [[node]].
+frontends:
+  - name: redis
+    port: 6379
+
+tls:
+  # With true, each pod needs a Secret POD-tls with ca.crt, tls.crt and tls.key.
+  # With false, everybody who reaches a pod can read and change all data.
+  enabled: true
+
+users:
+  # A Secret with the key users.toml. With TLS, set either this value or cluster.anonymous.
+  secretName: ""
+
+service:
+  type: ClusterIP
+  annotations: {}
+  # Further names under which clients reach the Service, such as the name of a load balancer.
+  hosts: []
+clusterDomain: cluster.local
+
+storage:
+  size: 10Gi
+  # Empty selects the default storage class.
+  className: ""
+
+# A node derives its memory limit from the container's limit.
+resources:
+  requests:
+    cpu: 500m
+    memory: 1Gi
+  limits:
+    memory: 1Gi
+
+# The time that a node may take to load its records, before Kubernetes restarts the node.
+startupSeconds: 1800
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+# Environment variables, which the configuration can use as ${NAME}.
+env: []
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+# Empty prefers a separate machine for each pod.
+affinity: {}

@@ -1,0 +1,172 @@
+"""Installs the Helm chart into a real control plane, and follows the section "Kubernetes" of docs/deploy.md."""
+
+import collections
+import http.client
+import json
+import random
+import shlex
+import socket
+import ssl
+import threading
+
+from control_plane import ControlPlane
+from kubelet import Kubelet
+from support import SOURCE, attempt, expect, manual, run, step, wait_until
+
+CHART = "deploy/helm/understudy"
+PODS = ("kv-0", "kv-1", "kv-2")
+
+
+class Client:
+    """Sends each command over a new HTTPS connection to a ready endpoint of the Service kv, as kube-proxy would."""
+
+    def __init__(self, kubelet, workstation):
+        self._kubelet = kubelet
+        self._tls = ssl.create_default_context(cafile=workstation / "certs/ca.crt")
+        self._headers = {"Authorization": "Bearer " + (workstation / "ann.secret").read_text().strip()}
+
+    def send(self, *arguments):
+        """Returns the outcome ("ok", "rejected", "unreachable" or "unknown") and the reply or the error."""
+        connection = http.client.HTTPConnection("kv.shop.svc", 8101)
+        try:
+            address = random.choice(self._kubelet.endpoints["kv"])
+            connection.sock = self._tls.wrap_socket(socket.create_connection((address, 8101), 30), server_hostname="kv.shop.svc")
+        except (KeyError, OSError) as error:
+            return "unreachable", repr(error)
+        try:
+            connection.request("POST", "/api/v1/services/kv/Command", json.dumps({"arguments": arguments}), self._headers)
+            response = connection.getresponse()
+            return {200: "ok", 503: "rejected"}.get(response.status, "unknown"), response.read().decode()
+        except (OSError, http.client.HTTPException) as error:
+            return "unknown", repr(error)
+        finally:
+            connection.close()
+
+    def read(self, key):
+        _, reply = wait_until(f"{key} can be read", lambda: (result := self.send("GET", key))[0] == "ok" and result)
+        return json.loads(reply).get("bulk")
+
+
+class Release:
+    """The release kv of the manual. Each method checks one section, and relies on the methods before it."""
+
+    def __init__(self, api, kubelet, workstation):
+        self._api, self._kubelet, self._workstation = api, kubelet, workstation
+
+    def _shell(self, script):
+        return run("sh", "-ec", script, cwd=self._workstation, timeout=300)
+
+    def _expect_error(self, script, text):
+        code, output = attempt("sh", "-ec", script, cwd=self._workstation)
+        expect(code != 0 and text in output, f"{script}: expected an error with '{text}', but got:\n{output}")
+
+    def _wait_for_ready_pods(self, count):
+        wait_until(f"{count} pods are ready", lambda: len(self._kubelet.endpoints.get("kv", [])) == count)
+
+    def check_values(self):
+        step("checking the chart's values")
+        self._shell(f"helm lint --strict {CHART} --set users.secretName=users")
+        self._expect_error(f"helm template kv {CHART}", "users.secretName")
+        self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read --set replica=5", "replica")
+        self._expect_error(f"helm template kv.1 {CHART} --set cluster.anonymous=read", "release name")
+
+    def check_installation(self):
+        step("installing the release kv, with TLS and users")
+        self._shell(manual("install"))
+        self._shell(manual("certificates"))
+        self._wait_for_ready_pods(3)
+        self._client = Client(self._kubelet, self._workstation)
+        run("unshare", "--mount", "sh", "-ec", f"mount --bind '{self._kubelet.hosts}' /etc/hosts\n{manual('client')}",
+            cwd=self._workstation)
+        command, secret = manual("exec").split(" -- ")[1].split(" <")
+        status = self._kubelet.pod("kv-0").execute(shlex.split(command), (self._workstation / secret.strip()).read_text())
+        expect(all(pod in status for pod in PODS) and "leader" in status, f"wrong status:\n{status}")
+
+        step("renewing the certificates")
+        self._shell(manual("certificates"))
+        wait_until("all nodes have loaded the certificates",
+                   lambda: all("has loaded new certificate" in self._kubelet.pod(pod).log.read_text() for pod in PODS))
+
+    def check_rolling_restart(self):
+        step("upgrading the release under load")
+        old_pods = [self._kubelet.pod(pod) for pod in PODS]
+        results, ready_counts, stop = [], set(), threading.Event()
+
+        def write():
+            while not stop.wait(0.02):
+                results.append(self._client.send("INCR", "counter"))
+                ready_counts.add(len(self._kubelet.endpoints.get("kv", [])))
+
+        writers = [threading.Thread(target=write, daemon=True) for _ in range(4)]
+        for writer in writers:
+            writer.start()
+        self._shell(manual("upgrade"))
+        self._wait_for_ready_pods(3)
+        stop.set()
+        for writer in writers:
+            writer.join()
+
+        outcomes = collections.Counter(outcome for outcome, _ in results)
+        print(f"  outcomes: {dict(outcomes)}")
+        errors = {result for result in results if result[0] != "ok"}
+        expect(outcomes["ok"] and not outcomes["unknown"] and not outcomes["unreachable"], f"requests have failed: {errors}")
+        expect(self._client.read("counter") == str(outcomes["ok"]), "the counter differs from the acknowledged writes")
+        expect(min(ready_counts) == 2, f"the number of ready pods fell to {min(ready_counts)}")
+        for pod in old_pods:
+            expect(pod.exit_codes == [0], f"{pod.name} must stop once and cleanly, but has the exit codes {pod.exit_codes}")
+
+    def check_disruptions(self):
+        step("evicting two pods, and replacing a volume")
+
+        def evict(pod):
+            return self._api.request("POST", f"/api/v1/namespaces/shop/pods/{pod}/eviction",
+                                     {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}})[0]
+
+        wait_until("kv-0 may be evicted", lambda: evict("kv-0") == 201)
+        expect(evict("kv-1") == 429, "the disruption budget allows the eviction of a second pod")
+        self._wait_for_ready_pods(2)
+        self._wait_for_ready_pods(3)
+        self._shell("kubectl -n shop delete pvc/data-kv-1 pod/kv-1")
+        self._wait_for_ready_pods(3)
+
+    def check_wrong_upgrades(self):
+        step("upgrading with another number of nodes, and with an invalid configuration")
+        upgrade = f"helm upgrade kv {CHART} -n shop --reuse-values"
+        self._expect_error(f"{upgrade} --set replicas=5", "replicas cannot change")
+        self._shell(f"{upgrade} --set cluster.profile=lam")
+        wait_until("kv-2 rejects the configuration", lambda: 2 in self._kubelet.pod("kv-2").exit_codes)
+        expect(self._client.read("greeting") == "hello" and len(self._kubelet.endpoints["kv"]) == 2, "the cluster has stopped")
+        self._shell(f"{upgrade} --set cluster.profile=lan; kubectl -n shop delete --ignore-not-found pod/kv-2")
+        self._wait_for_ready_pods(3)
+
+    def check_reinstallation(self):
+        step("uninstalling the release, and installing the release again")
+        self._shell("helm uninstall kv -n shop")
+        wait_until("the pods are gone", lambda: not self._api.get("/api/v1/pods")["items"])
+        self._shell(f"helm install kv {CHART} -n shop --set users.secretName=kv-users")
+        self._wait_for_ready_pods(3)
+        expect(self._client.read("greeting") == "hello", "a write is missing after the reinstallation")
+
+    def check_other_program(self):
+        step("installing the starter with the same chart")
+        (self._workstation / "shop.yaml").write_text(manual("shop.yaml"))
+        self._shell(manual("install shop"))
+        address = wait_until("the Service has an endpoint", lambda: self._kubelet.endpoints.get("tickets"))[0]
+        run("curl", "-fsS", "--resolve", f"tickets.shop.svc:8101:{address}", "-d", '{"customer":"ann"}',
+            "http://tickets.shop.svc:8101/api/v1/services/shop/ticket/a1/Hold")
+
+
+def check_chart(images, network, work):
+    step("starting etcd, kube-apiserver and kube-controller-manager")
+    workstation = work / "workstation"
+    workstation.mkdir(parents=True)
+    (workstation / "deploy").symlink_to(SOURCE / "deploy")
+    api = ControlPlane(work)
+    release = Release(api, Kubelet(api, network, images, work), workstation)
+    release.check_values()
+    release.check_installation()
+    release.check_rolling_restart()
+    release.check_disruptions()
+    release.check_wrong_upgrades()
+    release.check_reinstallation()
+    release.check_other_program()

@@ -1,0 +1,84 @@
+"""Installs the Debian packages into minimal systems, and builds the container images. Needs the machine's network."""
+
+import json
+import os
+import shutil
+
+from support import SOURCE, expect, manual, run, step
+
+APT_INSTALL = "apt-get update && apt-get install -y --no-install-recommends"
+
+
+class Packages:
+    def __init__(self, build, work):
+        self.directory = build / "packages"
+        self.work = work
+        self.base = work.parent / "debian"  # Kept for the next run.
+
+    def bootstrap(self):
+        if self.base.exists():
+            return
+        step("creating a minimal Debian 12 system")
+        partial = self.work / "debootstrap"
+        mirror = os.environ.get("DEBIAN_MIRROR", "http://deb.debian.org/debian")
+        run("debootstrap", "--variant=minbase", "bookworm", partial, mirror)
+        run("chroot", partial, "apt-get", "clean")
+        partial.rename(self.base)
+
+    def _new_system(self, name):
+        root = self.work / name
+        run("cp", "-a", "--reflink=auto", self.base, root)
+        shutil.copytree(self.directory, root / "packages")
+        return root
+
+    def _run_in(self, root, script):
+        return run("bwrap", "--bind", root, "/", "--dev", "/dev", "--proc", "/proc", "--unshare-pid",
+                   "--ro-bind", "/etc/resolv.conf", "/etc/resolv.conf", "--chdir", "/", "--cap-add", "ALL",
+                   "env", "-i", "PATH=/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", script)
+
+    def build_starter(self):
+        """Builds apps/starter against the development package, and returns the path of the program."""
+        step("building the starter project against libunderstudy-dev")
+        root = self._new_system("development")
+        shutil.copytree(SOURCE / "apps/starter", root / "starter", ignore=shutil.ignore_patterns("build", "data"))
+        self._run_in(root, f"{APT_INSTALL} /packages/libunderstudy-dev_*.deb cmake g++ libgtest-dev make ninja-build")
+        self._run_in(root, "lab --help; make -C /starter BUILD_TYPE=None shop test")
+        program = self.work / "shop/shop"
+        program.parent.mkdir()
+        shutil.copy(root / "starter/build/shop", program)
+        self._run_in(root, "apt-get purge -y libunderstudy-dev")
+        left = run("find", root / "usr", "-name", "*understudy*", "-o", "-name", "libus_*")
+        expect(not left, f"the purge of libunderstudy-dev has left files:\n{left}")
+        shutil.rmtree(root)
+        return program
+
+    def install_programs(self):
+        """Installs the programs and systemd, and returns the root of the system."""
+        step("installing the package understudy")
+        root = self._new_system("machine")
+        # The programs must run before systemd's dependencies can hide a missing dependency.
+        self._run_in(root, f"{APT_INSTALL} /packages/understudy_*.deb; kv --version; guard --version; balance --version")
+        for program in ("kv", "guard", "balance"):
+            expect(", stripped" in run("file", root / "usr/bin" / program), f"{program} is not stripped")
+        self._run_in(root, f"{APT_INSTALL} systemd dbus; apt-get clean")
+        return root
+
+    def build_images(self, shop):
+        """Builds the images of the manual. Returns the root directory of each image, by name."""
+        step("building deploy/Dockerfile, and an image of the starter")
+        storage = self.work / "images"
+        buildah = ("buildah", "--root", storage, "--runroot", storage / "run", "--storage-driver", "vfs")
+        build = (*buildah, "build", "--isolation", "chroot", "--pull-never")
+        container = run(*buildah, "from", "scratch").split()[-1]
+        run(*buildah, "add", container, self.base, "/")
+        run(*buildah, "commit", "--rm", container, "docker.io/library/debian:12-slim")
+        run(*build, "-f", SOURCE / "deploy/Dockerfile", "-t", "understudy:0.1.0", self.directory)
+        (shop.parent / "Dockerfile").write_text(manual("Dockerfile"))
+        run(*build, "-t", "shop:1.0", shop.parent)
+        images = {}
+        for name in ("understudy:0.1.0", "shop:1.0"):
+            container = run(*buildah, "from", "--pull-never", name).split()[-1]
+            config = json.loads(run(*buildah, "inspect", container))["OCIv1"]["config"]
+            expect(config["User"] == "10001:10001", f"the image {name} runs as '{config['User']}'")
+            images[name] = run(*buildah, "mount", container).split()[-1]
+        return images

@@ -1,0 +1,90 @@
+"""Commands, waiting, the network and the manual's code blocks, for all parts of check.py."""
+
+import ctypes
+import re
+import subprocess
+import time
+from pathlib import Path
+
+SOURCE = Path(__file__).resolve().parents[2]
+CLONE_NEWNET = 0x40000000
+
+
+class Failure(Exception):
+    """A check has failed. The text says what was expected."""
+
+
+def step(text):
+    print(time.strftime("%H:%M:%S"), text, flush=True)
+
+
+def expect(condition, text):
+    if not condition:
+        raise Failure(text)
+
+
+def attempt(*command, timeout=900, **options):
+    """Runs a command, and returns the exit code and the combined stdout and stderr."""
+    if "input" not in options:
+        options["stdin"] = subprocess.DEVNULL
+    try:
+        done = subprocess.run([str(word) for word in command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, timeout=timeout, **options)
+    except subprocess.TimeoutExpired as error:
+        raise Failure(f"{error}\n{(error.output or b'').decode()}") from None
+    return done.returncode, done.stdout
+
+
+def run(*command, **options):
+    """Runs a command and returns the output. Raises Failure unless the exit code is 0."""
+    code, output = attempt(*command, **options)
+    expect(code == 0, f"{' '.join(map(str, command))}: exit code {code}\n{output[-6000:]}")
+    return output
+
+
+def start(log, *command, **options):
+    """Starts a command in the background, and appends the output to the file `log`."""
+    with open(log, "a") as output:
+        return subprocess.Popen([str(word) for word in command], stdin=subprocess.DEVNULL, stdout=output,
+                                stderr=subprocess.STDOUT, **options)
+
+
+def wait_until(what, condition, seconds=180):
+    """Polls until `condition` returns a true value, and returns that value."""
+    deadline = time.monotonic() + seconds
+    while not (value := condition()):
+        expect(time.monotonic() < deadline, f"timed out after {seconds} s while waiting until {what}")
+        time.sleep(0.3)
+    return value
+
+
+def manual(name):
+    """Returns the code block of docs/deploy.md that follows the comment `<!-- check: NAME -->`."""
+    page = (SOURCE / "docs/deploy.md").read_text()
+    block = re.search(rf"<!-- check: {re.escape(name)} -->\n```\w*\n(.*?)```", page, re.DOTALL)
+    expect(block, f"docs/deploy.md has no block '{name}'")
+    return block[1]
+
+
+class Network:
+    """The subnet 10.0.0.0/16 on a bridge. Creating a Network disconnects this process from the machine's network."""
+
+    ADDRESS = "10.0.255.254"
+
+    def __init__(self):
+        expect(ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0, "cannot create a network namespace")
+        run("mount", "-t", "tmpfs", "none", "/run")
+        run("ip", "-batch", "-", input=f"""link set lo up
+            link add bridge0 address 02:00:00:00:00:01 up type bridge
+            address add {self.ADDRESS}/16 dev bridge0\n""")
+
+    def add_host(self, address):
+        """Creates the namespace /run/netns/ADDRESS, whose interface eth0 has the IP address."""
+        run("ip", "netns", "add", address)
+        run("ip", "link", "add", address, "master", "bridge0", "up", "type", "veth", "peer", "eth0", "netns", address)
+        run("ip", "-n", address, "-batch", "-",
+            input=f"link set lo up\nlink set eth0 up\naddress add {address}/16 dev eth0\n")
+
+    def remove_host(self, address):
+        run("ip", "link", "delete", address)
+        run("ip", "netns", "delete", address)

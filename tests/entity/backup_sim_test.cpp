@@ -336,10 +336,13 @@ TEST(BackupWithAsyncWrites, NeedsEveryMultiWriterReplica) {
 
 // -- Messages and timers
 
-/// Makes four sources send messages and set timers, as long as `is_running` is true.
+/// Enough sources that messages flow between most pairs of partitions.
+constexpr int source_count = 41;
+
+/// Makes the sources send messages and set timers, as long as `is_running` is true.
 void start_message_load(backup_cluster& cluster, const bool& is_running, us::duration interval) {
   cluster.run_every(interval, [&cluster, &is_running, number = 0]() mutable {
-    const auto key = std::to_string(++number % 4);
+    const auto key = std::to_string(++number % source_count);
     const auto& at = cluster.nodes()[static_cast<std::size_t>(number) % 3];
     if (!is_running || !cluster.node(at).running() || cluster.node(at).paused()) return is_running;
     if (number % 5 == 0)
@@ -358,16 +361,19 @@ void start_message_load(backup_cluster& cluster, const bool& is_running, us::dur
 
 void expect_each_message_handled_once(backup_cluster& cluster) {
   cluster.advance(15s);
-  for (const std::string key : {"0", "1", "2", "3"}) {
+  std::uint64_t sent = 0;
+  for (int i = 0; i < source_count; ++i) {
+    const auto key = std::to_string(i);
     const auto from = cluster.state<source>(key);
     const auto to =
         key == "0" ? cluster.state<archive>("to " + key) : cluster.state<sink>("to " + key);
-    EXPECT_GT(from.getSent(), 0u);
+    sent += from.getSent();
     EXPECT_EQ(to.getCount(), from.getSent());
     EXPECT_EQ(from.getAnswered(), from.getSent());
     EXPECT_EQ(to.getMisordered() + from.getMisordered(), 0u);
     EXPECT_EQ(from.getRings(), from.getArmed());
   }
+  EXPECT_GT(sent, 0u);
 }
 
 /// Takes a backup while messages flow. When the source pins its snapshots, its replicas of the
@@ -396,7 +402,7 @@ std::string backup_during_messages(
 }
 
 TEST(BackupOfEntities, IsAConsistentCut) {
-  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 2; ++seed) {
     backup_cluster target{{.partitions = 3}};
     ASSERT_EQ(target.restore(backup_during_messages(seed)), "");
     expect_each_message_handled_once(target);

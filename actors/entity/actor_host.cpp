@@ -5,6 +5,7 @@
 
 #include "actors/client/actor_transport.hpp"
 #include "actors/entity/actor_gateway.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -60,6 +61,7 @@ class actor_host final : public node_actor {
                    .actor = object_.get(),
                    .complete = complete};
     try {
+      require_known_fields(handler->request, request.getBody());
       handler->run(run);
       if (run.complete) complete(true, to_bytes(reply));
     } catch (const rejected& e) {

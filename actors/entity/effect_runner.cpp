@@ -3,6 +3,7 @@
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/invocation.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/service/unknown_fields.hpp"
 
 #include <algorithm>
 
@@ -21,6 +22,16 @@ constexpr std::ptrdiff_t effects_per_fetch_max = 32;
 
 std::int64_t monotonic_ms(time_point time) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(time.time_since_epoch()).count();
+}
+
+/// Returns why this version of the program cannot run the effect `pending`, or an empty string.
+std::string reason_to_postpone(const detail::handler_info* handler,
+                               message::StoredMessage::Reader pending) {
+  if (handler == nullptr)
+    return "has no handler for a pending message; finish the upgrade, or restore the handler";
+  const stored_record<capnp::AnyPointer> body{pending.getBody()};
+  const auto unknown = find_unknown_field(handler->request, *body);
+  return unknown.empty() ? "" : "has a pending message with " + unknown + "; finish the upgrade";
 }
 
 }  // namespace
@@ -121,13 +132,10 @@ void effect_runner::run(const effect_id& id, std::string record) {
   const std::string destination{effect_destination(id.second)};
   const auto* info = find_effect(destination);
   const auto started = std::make_shared<attempt>(attempt{std::move(record)});
-  if (info != nullptr)
-    started->handler = info->find(stored_message { started->record } -> getType());
-  if (started->handler == nullptr) {
-    client_.report_blocked(
-        "the effect " + destination +
-            " has no handler for a pending message; finish the upgrade, or restore the handler",
-        effect_lease);
+  const stored_message pending{started->record};
+  if (info != nullptr) started->handler = info->find(pending->getType());
+  if (const auto reason = reason_to_postpone(started->handler, *pending); !reason.empty()) {
+    client_.report_blocked("the effect " + destination + " " + reason, effect_lease);
     return release(id, effect_lease);
   }
   const auto work = effect_work(owner_, id.first, id.second);

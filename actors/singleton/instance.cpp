@@ -2,6 +2,8 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/service/execute.hpp"
+
 #include <kj/exception.h>
 
 #include <algorithm>
@@ -58,7 +60,10 @@ void singleton_instance::handle_request(const pending_request& request) {
     return request.reject(message::Reason::UNKNOWN_TYPE,
                           "singleton " + context_.name + " has no such request");
   try {
+    require_known_fields(handler->request, request.read<capnp::AnyPointer>());
     handler->run(request);
+  } catch (const unknown_field_error& e) {
+    request.reject(message::Reason::UNKNOWN_FIELD, e.what());
   } catch (const rejected& e) {
     request.reject(message::Reason::FAILED, e.what());
   } catch (const kj::Exception& e) {

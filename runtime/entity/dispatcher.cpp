@@ -3,6 +3,7 @@
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/execute.hpp"
+#include "runtime/service/unknown_fields.hpp"
 
 #include <fmt/format.h>
 
@@ -79,6 +80,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
     throw rejected{
         fmt::format("{} has no handler for the request type @0x{:x} in this version of the program",
                     entity->name, request.getType())};
+  require_known_fields(handler->request, request.getBody());
   if (handler->is_read_only) records_.read_only();
   const work_scope scope{host_.crashes(), 0, handler->label};
   detail::invocation run{key, records_.now_ms(), request.getBody(), reply};
@@ -94,12 +96,17 @@ dispatcher::target dispatcher::find_target(message::StoredMessage::Reader pendin
 }
 
 std::string dispatcher::reason_to_wait(work_id work, message::StoredMessage::Reader pending) const {
-  if (find_target(pending).handler == nullptr)
+  const auto* handler = find_target(pending).handler;
+  if (handler == nullptr)
     return fmt::format(
         "{} has no handler for the message type @0x{:x} from {}; finish the upgrade, or restore "
         "the handler",
         describe(pending.getReceiver()), pending.getType(), describe(pending.getSender()));
   const auto sender = pending.getSender();
+  const stored_record<capnp::AnyPointer> body{pending.getBody()};
+  if (const auto unknown = find_unknown_field(handler->request, *body); !unknown.empty())
+    return fmt::format("a message from {} to {} sets {}; finish the upgrade", describe(sender),
+                       describe(pending.getReceiver()), unknown);
   if (pending.getWantsAnswer() && host_.find_service(sender.getService().cStr()) == nullptr)
     return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
                        describe(sender), sender.getService().cStr());
@@ -208,7 +215,13 @@ dispatcher::prepared_message dispatcher::prepare(const detail::receiver_info& se
           prepared.to.service->partition_of_entity(prepared.to.info->name, outgoing.key);
     }
   }
-  if (outgoing.body) prepared.body = to_bytes(*outgoing.body);
+  if (!outgoing.body) return prepared;
+  prepared.body = to_bytes(*outgoing.body);
+  // A struct that was copied from a newer state could otherwise block the channel forever.
+  const stored_record<capnp::AnyPointer> body{prepared.body};
+  if (const auto unknown = find_unknown_field(outgoing.type, *body); !unknown.empty())
+    throw unknown_field_error{sender.name + " sends a message with " + unknown +
+                              "; upgrade all nodes, or copy only the known fields"};
   return prepared;
 }
 

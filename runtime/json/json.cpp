@@ -11,6 +11,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <tuple>
 
 namespace understudy {
 
@@ -90,7 +91,8 @@ class data_handler final : public JsonCodec::Handler<capnp::Data> {
 
 class codec {
  public:
-  codec(capnp::StructSchema schema, unknown_fields unknown) {
+  codec(capnp::StructSchema schema, unknown_fields unknown, capnp::HasMode written) {
+    json_.setHasMode(written);
     json_.addTypeHandler(signed_);
     json_.addTypeHandler(unsigned_);
     json_.addTypeHandler(data_);
@@ -110,9 +112,10 @@ class codec {
 
 /// Returns the calling thread's codec for `schema`. Building a codec takes longer than converting a
 /// small message. All schemas are compiled in, so the cache is bounded.
-const JsonCodec& codec_for(capnp::StructSchema schema, unknown_fields unknown) {
-  thread_local std::map<std::pair<std::uint64_t, unknown_fields>, codec> codecs;
-  return codecs.try_emplace({schema.getProto().getId(), unknown}, schema, unknown)
+const JsonCodec& codec_for(capnp::StructSchema schema, unknown_fields unknown,
+                           capnp::HasMode written = capnp::HasMode::NON_NULL) {
+  thread_local std::map<std::tuple<std::uint64_t, unknown_fields, capnp::HasMode>, codec> codecs;
+  return codecs.try_emplace({schema.getProto().getId(), unknown, written}, schema, unknown, written)
       .first->second.json();
 }
 
@@ -245,8 +248,8 @@ status decode_json(std::string_view text, JsonValue::Builder tree,
 
 }  // namespace
 
-std::string to_json(capnp::DynamicStruct::Reader value) {
-  const auto& json = codec_for(value.getSchema(), unknown_fields::reject);
+std::string to_json(capnp::DynamicStruct::Reader value, capnp::HasMode written) {
+  const auto& json = codec_for(value.getSchema(), unknown_fields::reject, written);
   capnp::MallocMessageBuilder arena{json_segment_words};
   auto root = arena.initRoot<JsonValue>();
   json.encode(capnp::DynamicValue::Reader{value}, value.getSchema(), root);

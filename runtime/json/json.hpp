@@ -17,8 +17,9 @@
 namespace understudy {
 
 /// Encodes a struct as JSON. Throws kj::Exception for a field of type AnyPointer or of an interface
-/// type.
-std::string to_json(capnp::DynamicStruct::Reader value);
+/// type. With HasMode::NON_DEFAULT, omits the numbers, booleans and enums that have their defaults.
+std::string to_json(capnp::DynamicStruct::Reader value,
+                    capnp::HasMode written = capnp::HasMode::NON_NULL);
 /// Encodes `text` as a quoted JSON string.
 std::string to_json(std::string_view text);
 

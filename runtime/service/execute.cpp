@@ -1,6 +1,7 @@
 #include "runtime/service/execute.hpp"
 
 #include "runtime/service/import_records.hpp"
+#include "runtime/service/unknown_fields.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <kj/exception.h>
@@ -84,6 +85,11 @@ const service::request_type* find_request_type(const service& target, std::uint6
 
 }  // namespace
 
+void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
+  if (const auto unknown = find_unknown_field(schema, body); !unknown.empty())
+    throw unknown_field_error{"the request sets " + unknown + "; upgrade all nodes first"};
+}
+
 rejection rejection_from_exception() {
   try {
     throw;
@@ -93,6 +99,8 @@ rejection rejection_from_exception() {
     return {message::Reason::MALFORMED, e.getDescription().cStr()};
   } catch (const overload_error& e) {
     return {message::Reason::OVERLOADED, e.what()};
+  } catch (const unknown_field_error& e) {
+    return {message::Reason::UNKNOWN_FIELD, e.what()};
   } catch (const std::exception& e) {
     return {message::Reason::FAILED, e.what()};
   } catch (...) {
@@ -124,6 +132,7 @@ execution_result execute(const service& target, message::Request::Reader request
                       "service " + target.name() + " has no such request"}};
   try {
     const handler_scope scope{heartbeat, type->label};
+    require_known_fields(type->request, request.getBody());
     small_message_builder reply;
     partition_guard guard{target, records};
     type->run(guard.view(), request.getBody(), reply);

@@ -35,14 +35,23 @@ struct overload_error : rejected {
   using rejected::rejected;
 };
 
+/// Makes execute() reject a request with the reason unknownField.
+struct unknown_field_error : rejected {
+  using rejected::rejected;
+};
+
+/// Throws unknown_field_error if the request `body` sets a field that `schema` lacks
+/// (unknown_fields.hpp).
+void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body);
+
 struct execution_result {
   std::string reply;  ///< The reply as a Cap'n Proto stream message; empty if `error` is set.
   std::optional<rejection> error = {};
 };
 
-/// Runs the handler of `request`. Rejects the request if the type is unknown, the handler throws or
-/// writes outside the partition of `records`, or the reply exceeds `reply_max` bytes. `heartbeat`
-/// keeps the node's heartbeats going while the handler blocks the event loop.
+/// Runs the handler of `request`. Rejects the request if its type or a field is unknown, the
+/// handler throws or writes outside the partition of `records`, or the reply exceeds `reply_max`
+/// bytes. `heartbeat` keeps the node's heartbeats going while the handler blocks the event loop.
 execution_result execute(const service& target, message::Request::Reader request,
                          record_view& records, busy_heartbeat& heartbeat, std::size_t reply_max);
 

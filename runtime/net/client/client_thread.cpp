@@ -35,8 +35,12 @@ result<encoded_call> encode_call(const detail::call_request& request) try {
   encoded_call call{.to = request.to, .options = request.options};
   if (!request.body) return call;
   call.request_name = request.type.getShortDisplayName().cStr();
+  // A node with an older schema accepts the request if the new fields are omitted. A record-level
+  // request keeps its defaults, because a node demands the fields that identify the record.
+  const auto written =
+      request.to.receiver_class != nullptr ? capnp::HasMode::NON_DEFAULT : capnp::HasMode::NON_NULL;
   call.json = quote_large_integers(
-      to_json(request.body->getRoot<capnp::DynamicStruct>(request.type).asReader()));
+      to_json(request.body->getRoot<capnp::DynamicStruct>(request.type).asReader(), written));
   call.random_key = random_idempotency_key();
   if (call.json.size() <= http_body_max) return call;
   return failure{errc::invalid_input, "the request has " + std::to_string(call.json.size()) +

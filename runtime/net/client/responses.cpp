@@ -124,7 +124,8 @@ attempt_result interpret_failure(const http_response& response) {
   // 408: the request arrived too slowly. 421: another node has the address. 429: too many requests.
   if (status == 408 || status == 421 || status == 429 || (status == 503 && is_rejected)) {
     const auto reason = reason_or(Reason::UNREACHABLE);
-    return {{outcome_kind::rejected, reason, std::move(text)}, reason != Reason::UNKNOWN_TYPE};
+    return {{outcome_kind::rejected, reason, std::move(text)},
+            reason != Reason::UNKNOWN_TYPE && reason != Reason::UNKNOWN_FIELD};
   }
   if (status >= 400 && status < 500)
     return final_rejection(reason_or(status == 404 ? Reason::UNKNOWN_TYPE : Reason::MALFORMED),

@@ -1,0 +1,274 @@
+#include "runtime/service/unknown_fields.hpp"
+
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <vector>
+
+namespace understudy {
+
+namespace {
+
+/// The parts of a struct that some fields occupy.
+struct footprint {
+  std::vector<std::uint8_t> data;      ///< One mask per byte of the data section.
+  std::vector<std::uint8_t> pointers;  ///< 1 for each occupied pointer.
+
+  void add_bits(std::size_t first, std::size_t count) {
+    data.resize(std::max(data.size(), (first + count + 7) / 8));
+    for (auto bit = first; bit < first + count; ++bit)
+      data[bit / 8] |= static_cast<std::uint8_t>(1u << (bit % 8));
+  }
+  void add_pointer(std::size_t index) {
+    pointers.resize(std::max(pointers.size(), index + 1));
+    pointers[index] = 1;
+  }
+  void add(const footprint& other) {
+    for (const auto section : {&footprint::data, &footprint::pointers}) {
+      auto& own = this->*section;
+      own.resize(std::max(own.size(), (other.*section).size()));
+      for (std::size_t i = 0; i < (other.*section).size(); ++i) own[i] |= (other.*section)[i];
+    }
+  }
+  void remove(const footprint& other) {
+    for (const auto section : {&footprint::data, &footprint::pointers})
+      for (std::size_t i = 0; i < std::min((this->*section).size(), (other.*section).size()); ++i)
+        (this->*section)[i] &= static_cast<std::uint8_t>(~(other.*section)[i]);
+  }
+};
+
+struct struct_layout;
+
+/// The fields of a struct or of a union member that can hold unknown values.
+struct field_scope {
+  struct enum_field {
+    std::uint32_t offset;  ///< In units of 16 bits.
+    std::uint16_t default_value;
+    capnp::EnumSchema schema;
+    std::size_t enumerants = schema.getEnumerants().size();
+  };
+  struct pointer_field {
+    std::uint32_t index;
+    const struct_layout* target;  ///< The layout of the struct, or of the list's elements.
+    bool is_list;
+  };
+  struct union_field {
+    std::uint32_t offset;              ///< Of the discriminant, in units of 16 bits.
+    std::vector<field_scope> members;  ///< By discriminant.
+  };
+
+  std::vector<enum_field> enums;
+  std::vector<pointer_field> pointers;
+  std::vector<union_field> unions;
+  /// For a group in a union: the space of the other members, which a new field of the group reuses.
+  footprint spare;
+
+  bool is_plain() const { return enums.empty() && pointers.empty() && unions.empty(); }
+};
+
+/// The layout of a struct. An element of any other list counts as a struct with one field, because
+/// a newer schema may replace the element by a struct.
+struct struct_layout {
+  std::string name;
+  footprint known;
+  field_scope fields;
+};
+
+/// Returns the size of a field in the data section, or 0 for Void and for pointers.
+unsigned data_bits_of(capnp::Type type) {
+  using kind = capnp::schema::Type;
+  switch (type.which()) {
+    case kind::BOOL: return 1;
+    case kind::INT8:
+    case kind::UINT8: return 8;
+    case kind::INT16:
+    case kind::UINT16:
+    case kind::ENUM: return 16;
+    case kind::INT32:
+    case kind::UINT32:
+    case kind::FLOAT32: return 32;
+    case kind::INT64:
+    case kind::UINT64:
+    case kind::FLOAT64: return 64;
+    default: return 0;
+  }
+}
+
+/// Compiles and owns layouts. All schemas are compiled into the program, so the size is bounded.
+class layout_cache {
+ public:
+  const struct_layout& layout_of(capnp::StructSchema schema) {
+    // The instantiations of a generic struct share an id.
+    auto& brands = by_id_[schema.getProto().getId()];
+    for (const auto& [brand, found] : brands)
+      if (brand == schema) return *found;
+    auto& layout = layouts_.emplace_back();
+    brands.emplace_back(schema, &layout);  // Before the fields, which may refer to the struct.
+    layout.name = schema.getShortDisplayName().cStr();
+    add_fields(schema, layout.name, layout.fields, layout.known);
+    return layout;
+  }
+
+ private:
+  void add_fields(capnp::StructSchema group, const std::string& owner, field_scope& scope,
+                  footprint& used) {
+    for (const auto field : group.getNonUnionFields()) add_field(field, owner, scope, used);
+    const auto members = group.getUnionFields();
+    if (members.size() == 0) return;
+    field_scope::union_field choice{group.getProto().getStruct().getDiscriminantOffset(),
+                                    std::vector<field_scope>(members.size())};
+    std::vector<footprint> own(members.size());
+    footprint all;
+    for (unsigned i = 0; i < members.size(); ++i) {
+      add_field(members[i], owner, choice.members[i], own[i]);
+      all.add(own[i]);
+    }
+    for (unsigned i = 0; i < members.size(); ++i) {
+      if (!members[i].getProto().isGroup()) continue;
+      choice.members[i].spare = all;
+      choice.members[i].spare.remove(own[i]);
+    }
+    used.add(all);
+    used.add_bits(std::size_t{choice.offset} * 16, 16);
+    scope.unions.push_back(std::move(choice));
+  }
+
+  void add_field(capnp::StructSchema::Field field, const std::string& owner, field_scope& scope,
+                 footprint& used) {
+    const auto type = field.getType();
+    if (field.getProto().isGroup()) return add_fields(type.asStruct(), owner, scope, used);
+    const auto slot = field.getProto().getSlot();
+    add_slot(type, slot.getOffset(), owner, scope, used);
+    if (type.isEnum()) scope.enums.back().default_value = slot.getDefaultValue().getEnum();
+  }
+
+  void add_slot(capnp::Type type, std::uint32_t offset, const std::string& owner,
+                field_scope& scope, footprint& used) {
+    if (type.isVoid()) return;
+    if (type.isEnum()) scope.enums.push_back({offset, 0, type.asEnum()});
+    if (const auto bits = data_bits_of(type); bits > 0)
+      return used.add_bits(std::size_t{offset} * bits, bits);
+    used.add_pointer(offset);
+    if (type.isStruct()) scope.pointers.push_back({offset, &layout_of(type.asStruct()), false});
+    if (type.isList())
+      scope.pointers.push_back({offset, &element_layout(type.asList(), owner), true});
+  }
+
+  const struct_layout& element_layout(capnp::ListSchema list, const std::string& owner) {
+    const auto element = list.getElementType();
+    if (element.isStruct()) return layout_of(element.asStruct());
+    auto& layout = layouts_.emplace_back();
+    layout.name = "a list element in " + owner;
+    add_slot(element, 0, owner, layout.fields, layout.known);
+    return layout;
+  }
+
+  std::deque<struct_layout> layouts_;
+  std::map<std::uint64_t, std::vector<std::pair<capnp::StructSchema, const struct_layout*>>> by_id_;
+};
+
+bool is_default_value(capnp::AnyPointer::Reader pointer) {
+  if (pointer.isStruct()) {
+    auto value = pointer.getAs<capnp::AnyStruct>();
+    for (const auto each : value.getPointerSection())
+      if (!is_default_value(each)) return false;
+    const auto data = value.getDataSection();
+    return std::all_of(data.begin(), data.end(), [](kj::byte each) { return each == 0; });
+  }
+  if (!pointer.isList()) return pointer.isNull();
+  auto list = pointer.getAs<capnp::AnyList>();
+  const bool is_empty_text = list.getElementSize() == capnp::ElementSize::BYTE &&
+                             list.size() == 1 && list.getRawBytes()[0] == 0;
+  return list.size() == 0 || is_empty_text;
+}
+
+/// Checks one request. Each check returns false after storing the description of an unknown part.
+class layout_checker {
+ public:
+  bool check_struct(const struct_layout& layout, capnp::AnyStruct::Reader value) {
+    return check_unused(layout, value, layout.known, /*lists_used=*/true) &&
+           check_scope(layout, layout.fields, value);
+  }
+  std::string take_finding() { return std::move(finding_); }
+
+ private:
+  bool report(const std::string& part) {
+    finding_ = part + " that this version of the program lacks";
+    return false;
+  }
+
+  static std::uint16_t read_u16(capnp::AnyStruct::Reader value, std::size_t offset) {
+    const auto data = value.getDataSection();
+    if (2 * offset + 2 > data.size()) return 0;
+    return static_cast<std::uint16_t>(data[2 * offset] | data[2 * offset + 1] << 8);
+  }
+
+  /// Checks that the unused parts of `value` hold defaults. `parts` lists either the used or the
+  /// unused parts.
+  bool check_unused(const struct_layout& layout, capnp::AnyStruct::Reader value,
+                    const footprint& parts, bool lists_used) {
+    const auto unused = [lists_used](const std::vector<std::uint8_t>& section, std::size_t i) {
+      const unsigned listed = i < section.size() ? section[i] : 0u;
+      return lists_used ? ~listed : listed;
+    };
+    const auto data = value.getDataSection();
+    for (std::size_t i = 0; i < data.size(); ++i)
+      if ((data[i] & unused(parts.data, i)) != 0) return report("a field of " + layout.name);
+    const auto pointers = value.getPointerSection();
+    for (unsigned i = 0; i < pointers.size(); ++i)
+      if ((unused(parts.pointers, i) & 1) != 0 && !is_default_value(pointers[i]))
+        return report("a field of " + layout.name);
+    return true;
+  }
+
+  bool check_scope(const struct_layout& layout, const field_scope& scope,
+                   capnp::AnyStruct::Reader value) {
+    for (const auto& each : scope.enums)
+      if (static_cast<std::size_t>(read_u16(value, each.offset) ^ each.default_value) >=
+          each.enumerants)
+        return report(std::string{"an enumerant of "} + each.schema.getShortDisplayName().cStr());
+    const auto pointers = value.getPointerSection();
+    for (const auto& each : scope.pointers)
+      if (each.index < pointers.size() && !check_pointer(each, pointers[each.index])) return false;
+    for (const auto& each : scope.unions) {
+      const auto member = read_u16(value, each.offset);
+      if (member >= each.members.size()) return report("a union member of " + layout.name);
+      if (!check_unused(layout, value, each.members[member].spare, /*lists_used=*/false) ||
+          !check_scope(layout, each.members[member], value))
+        return false;
+    }
+    return true;
+  }
+
+  /// Skips a pointer of the wrong kind, which the handler reports as malformed.
+  bool check_pointer(const field_scope::pointer_field& field, capnp::AnyPointer::Reader pointer) {
+    if (!field.is_list)
+      return !pointer.isStruct() || check_struct(*field.target, pointer.getAs<capnp::AnyStruct>());
+    if (!pointer.isList()) return true;
+    auto list = pointer.getAs<capnp::AnyList>();
+    const auto size = list.getElementSize();
+    if (size == capnp::ElementSize::BIT || size == capnp::ElementSize::VOID ||
+        (size != capnp::ElementSize::INLINE_COMPOSITE && field.target->fields.is_plain()))
+      return true;
+    for (const auto element : list.as<capnp::List<capnp::AnyStruct>>())
+      if (!check_struct(*field.target, element)) return false;
+    return true;
+  }
+
+  std::string finding_;
+};
+
+}  // namespace
+
+std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
+  if (!body.isStruct() || mutant(bug::unknown_field_executed)) return {};
+  thread_local layout_cache layouts;
+  layout_checker checker;
+  (void)checker.check_struct(layouts.layout_of(schema), body.getAs<capnp::AnyStruct>());
+  return checker.take_finding();
+}
+
+}  // namespace understudy

@@ -6,7 +6,8 @@
 understudy::app auction_app() {
   return {.name = "auction",
           .services = {auction_house::house()},
-          .pages = {{"/auction", {"text/html", std::string{embedded_file("auction.html")}}}}};
+          .pages = {{"/auction", {"text/html", std::string{embedded_file("auction.html")}}}},
+          .version = "1.0.0"};
 }
 
 int main(int argc, char** argv) {

@@ -2,6 +2,7 @@
 
 #include <understudy/dns.hpp>
 #include <understudy/frontend.hpp>
+#include <understudy/version.hpp>
 
 #include "apps/balance/balance_config.hpp"
 
@@ -30,6 +31,7 @@ understudy::app make_app() {
       true};
   understudy::app result{"balance", {}, {std::move(dns)}};
   result.description = "a DNS load balancer that answers with healthy backends only";
+  result.version = understudy::version_string;
   result.config_tables = config_table_names();
   result.read_config = [app](const understudy::toml_reader& file,
                              const understudy::cluster_config& cluster) {

@@ -1,5 +1,6 @@
 // The kv sample application: a replicated key-value store that serves Redis clients on every node.
 #include <understudy/app.hpp>
+#include <understudy/version.hpp>
 
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/frontend/redis_frontend.hpp"
@@ -10,6 +11,7 @@ int main(int argc, char** argv) {
         .name = "kv",
         .services = {kv::make_service()},
         .frontends = {kv::redis_frontend()},
-        .description = "a Redis-compatible store that stays available when a node fails"};
+        .description = "a Redis-compatible store that stays available when a node fails",
+        .version = std::string{understudy::version_string}};
   });
 }

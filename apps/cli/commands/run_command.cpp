@@ -57,8 +57,13 @@ class app_assembly final : public node_assembly {
   }
 
   std::shared_ptr<admin_api> make_api(const node_ptr& node) override {
+    const auto add_status = [version = application_.version, custom = application_.add_status](
+                                const node_context& context, message::NodeStatus::Builder status) {
+      if (!version.empty()) status.setApplicationVersion(version);
+      if (custom) custom(context, status);
+    };
     auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
-                                           config_.services, application_.add_status);
+                                           config_.services, add_status);
     for (const auto& [path, file] : application_.pages)
       api->add_page(path, {200,
                            file.body,

@@ -234,6 +234,18 @@ void print_clock_offsets(cluster_status::Reader cluster) {
     }
 }
 
+/// Prints the version of the program on each node, which shows the progress of an upgrade.
+void print_application_versions(cluster_status::Reader cluster) {
+  std::map<std::string, std::vector<std::string>> nodes_by_version;
+  for (auto node : cluster.getNodes())
+    if (node.getReachable())
+      nodes_by_version[node.getStatus().getApplicationVersion()].push_back(node.getNode());
+  if (nodes_by_version.size() == 1 && nodes_by_version.contains("")) return;
+  for (const auto& [name, nodes] : nodes_by_version)
+    fmt::print("{} on {}\n", name.empty() ? "no version" : "version " + name,
+               fmt::join(nodes, ", "));
+}
+
 void print_certificate_warnings(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     if (const auto warning = node.getStatus().getCertificate().getWarning(); warning.size() > 0)
@@ -271,6 +283,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   for (auto node : cluster.getNodes()) add_rows(rows, config, cluster, node, partitions);
   fmt::print("cluster {}\n", cluster.getCluster().cStr());
   print(rows);
+  print_application_versions(cluster);
   print_leaderless_partitions(config, cluster);
   print_unavailable_reasons(config, cluster);
   print_full_disks(cluster);

@@ -21,6 +21,7 @@ struct HelloRejected {  # Rejects a handshake. The sender closes the connection 
   reason @0 :Text;
   foreignCluster @1 :Bool;
   # True if the two nodes appear to belong to different clusters of the same name.
+  clusterId @2 :UInt64;      # The sender's cluster id, or 0.
 }
 
 struct ClusterIdQuery {  # Sent to all other nodes by a node that does not know its cluster id.

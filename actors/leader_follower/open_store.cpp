@@ -135,6 +135,27 @@ class store_loader {
   std::unique_ptr<replica_store> store_ = std::make_unique<replica_store>();
 };
 
+/// Returns what happened to entries that the previous incarnation may have acknowledged without
+/// syncing: none exist, the entries are still in the page cache (same boot), or a reboot lost them.
+unsynced_tail unsynced_tail_of(disk& storage, const recovery_state& previous) {
+  if (previous.boot_id == 0) return unsynced_tail::none;
+  const auto boot_id = storage.boot_id();
+  return boot_id != 0 && previous.boot_id == boot_id ? unsynced_tail::cached : unsynced_tail::lost;
+}
+
+result<std::unique_ptr<replica_store>> run_store_loader(const ports& node_ports,
+                                                        const std::string& directory,
+                                                        const group_limits& limits,
+                                                        const state_engine& engine) {
+  return retry_if_corrupted([&]() -> result<std::unique_ptr<replica_store>> {
+    try {
+      return store_loader{node_ports, directory, limits, engine}.run();
+    } catch (const state_failure& e) {
+      return e.error();
+    }
+  });
+}
+
 /// Opens the store and determines the replica's recovery state from the files that are present,
 /// missing, copied or corrupted. The recovery state decides whether the replica may vote and count
 /// toward quorums.
@@ -158,7 +179,7 @@ class startup_recovery {
     const auto load_error = recovery ? errc::none : recovery.error().code;
     if (load_error == errc::corrupted) return rebuild(recovery.error().text, false);
     if (load_error != errc::none && load_error != errc::not_found) return recovery.error();
-    if (recovery) limits_.log.tail_state = unsynced_tail_of(*recovery);
+    if (recovery) limits_.log.tail_state = unsynced_tail_of(*ports_.disk, *recovery);
     if (recovery && recovery->diverged) {
       auto old_log = scan_log(*ports_.disk, directory_);
       auto rebuilt =
@@ -187,16 +208,6 @@ class startup_recovery {
   }
 
  private:
-  /// Returns what happened to entries that the previous incarnation may have acknowledged without
-  /// syncing: none exist, the entries are still in the page cache (same boot), or a reboot lost
-  /// them.
-  unsynced_tail unsynced_tail_of(const understudy::recovery_state& previous) const {
-    if (previous.boot_id == 0) return unsynced_tail::none;
-    const auto boot_id = ports_.disk->boot_id();
-    return boot_id != 0 && previous.boot_id == boot_id ? unsynced_tail::cached
-                                                       : unsynced_tail::lost;
-  }
-
   /// Updates an existing recovery state after a possible power loss or rollback. The log on disk is
   /// synced at this point. The current boot id is persisted before the replica can acknowledge any
   /// further unsynced entry.
@@ -236,13 +247,7 @@ class startup_recovery {
   }
 
   result<std::unique_ptr<replica_store>> open() {
-    return retry_if_corrupted([this] { return try_open(); });
-  }
-
-  result<std::unique_ptr<replica_store>> try_open() try {
-    return store_loader{ports_, directory_, limits_, engine_}.run();
-  } catch (const state_failure& e) {
-    return e.error();
+    return run_store_loader(ports_, directory_, limits_, engine_);
   }
 
   result<std::unique_ptr<replica_store>> with_recovery_state(std::unique_ptr<replica_store> store,
@@ -342,6 +347,21 @@ result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
                                                   const group_limits& limits,
                                                   const engine_ptr& engine) {
   return startup_recovery{node_ports, directory, limits, *engine}.run();
+}
+
+result<std::unique_ptr<replica_store>> load_store(const ports& node_ports,
+                                                  const std::string& directory, group_limits limits,
+                                                  const engine_ptr& engine) {
+  auto recovery = load_recovery_state(*node_ports.disk, recovery_state_file(directory));
+  if (!recovery && recovery.error().code != errc::not_found &&
+      recovery.error().code != errc::corrupted)
+    return recovery.error();
+  if (!recovery)
+    recovery = recovery_state{.kind = recovery_kind::recovering, .initial_members = {}};
+  limits.log.tail_state = unsynced_tail_of(*node_ports.disk, *recovery);
+  auto loaded = run_store_loader(node_ports, directory, limits, *engine);
+  if (loaded) (*loaded)->recovery = std::move(*recovery);
+  return loaded;
 }
 
 }  // namespace understudy

@@ -1,5 +1,6 @@
 #include "actors/leaderless/placement.hpp"
 
+#include "actors/leaderless/preference_list.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/manifest.hpp"
 
@@ -21,18 +22,6 @@ result<placement> load_placement(disk& storage, const std::string& directory) {
   return table;
 }
 
-status store_placement(disk& storage, const std::string& directory, const placement& table) {
-  if (auto made = make_log_directory(storage, directory); !made) return made;
-  return write_manifest(storage, manifest_path(directory), [&](message::Manifest::Builder content) {
-    auto to = content.initPlacement();
-    to.setVersion(table.version);
-    to.setPartitions(table.partitions);
-    to.setReplicas(table.replicas);
-    auto nodes = to.initNodes(static_cast<unsigned>(table.nodes.size()));
-    for (unsigned i = 0; i < nodes.size(); ++i) nodes.set(i, table.nodes[i].c_str());
-  });
-}
-
 std::string describe(const placement& table) {
   std::string text = std::to_string(table.replicas) + " of the nodes ";
   for (std::size_t i = 0; i < table.nodes.size(); ++i) text += (i > 0 ? ", " : "") + table.nodes[i];
@@ -40,6 +29,13 @@ std::string describe(const placement& table) {
 }
 
 }  // namespace
+
+bool placement::stores(const std::string& node, std::uint32_t partition) const {
+  std::vector<node_id> ids;
+  for (const auto& each : nodes) ids.push_back(node_id_of(each));
+  const auto owners = replicas_of({partition, partitions}, ids, replicas);
+  return std::ranges::find(owners, node_id_of(node)) != owners.end();
+}
 
 placement make_placement(std::vector<std::string> nodes, std::size_t replicas,
                          std::uint32_t partitions) {
@@ -51,6 +47,18 @@ placement make_placement(std::vector<std::string> nodes, std::size_t replicas,
 std::uint64_t placement_hash(const placement& table) {
   const auto text = std::to_string(table.partitions) + " partitions on " + describe(table);
   return XXH3_64bits_withSeed(text.data(), text.size(), table.version);
+}
+
+status store_placement(disk& storage, const std::string& directory, const placement& table) {
+  if (auto made = make_log_directory(storage, directory); !made) return made;
+  return write_manifest(storage, manifest_path(directory), [&](message::Manifest::Builder content) {
+    auto to = content.initPlacement();
+    to.setVersion(table.version);
+    to.setPartitions(table.partitions);
+    to.setReplicas(table.replicas);
+    auto nodes = to.initNodes(static_cast<unsigned>(table.nodes.size()));
+    for (unsigned i = 0; i < nodes.size(); ++i) nodes.set(i, table.nodes[i].c_str());
+  });
 }
 
 status store_or_verify_placement(disk& storage, const std::string& directory,

@@ -26,6 +26,9 @@ struct placement {
   std::size_t replicas = 0;  ///< The replication factor.
   std::vector<std::string> nodes;
 
+  /// Returns true if `node` is a replica of `partition`.
+  bool stores(const std::string& node, std::uint32_t partition) const;
+
   friend bool operator==(const placement&, const placement&) = default;
 };
 
@@ -36,6 +39,9 @@ placement make_placement(std::vector<std::string> nodes, std::size_t replicas,
 
 /// Returns the hash by which nodes compare their placements.
 std::uint64_t placement_hash(const placement& table);
+
+/// Replaces the placement in `directory`. Blocks.
+status store_placement(disk& storage, const std::string& directory, const placement& table);
 
 /// Stores `configured` in `directory` if the directory has no placement, and otherwise compares the
 /// two placements. Blocks, so call this function in a job or before the node starts.

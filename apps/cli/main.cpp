@@ -17,6 +17,7 @@ struct cli_options {
   status_options status;
   losses_options losses;
   members_options members;
+  recover_options recover;
   certs_options certs;
   users_options users;
   lead_options lead;
@@ -122,6 +123,16 @@ void add_members_command(command_parser& parser, cli_options& cli) {
       "1.");
 }
 
+void add_recover_command(command_parser& parser, recover_options& options) {
+  auto* command =
+      parser.add_command("recover", "Continue on one stopped node after the loss of a majority");
+  command->add_option("-n,--node", options.node, "The surviving node")->required();
+  command->add_flag("--yes", options.yes, "Do not ask for confirmation");
+  command->footer(
+      "Run this command on the machine of the surviving node, and on one node only. Writes that\n"
+      "the node lacks are lost. The other nodes can rejoin only with empty data directories.");
+}
+
 void add_dead_letters_command(command_parser& parser, dead_letters_options& options) {
   auto* command =
       parser.add_command("dead-letters", "List, replay or discard the messages that have failed");
@@ -176,6 +187,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   parser.add_users_command(cli.users);
   add_losses_command(parser, cli);
   add_members_command(parser, cli);
+  add_recover_command(parser, cli.recover);
   add_dead_letters_command(parser, cli.dead_letters);
   add_backup_commands(parser, cli);
 
@@ -234,6 +246,7 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
     return run_nodes(make_app, *config, cli.run);
   }
   if (parser.is_selected("cluster")) return run_cluster(*config, parser.logging(severity::warning));
+  if (parser.is_selected("recover")) return run_recover_command(application, *config, cli.recover);
   // The remaining commands call the nodes.
   if (const auto credentials = client_credentials::from_environment(*config); !credentials)
     return usage_error(credentials.error().text);

@@ -1,5 +1,7 @@
 #include "runtime/node/data_directory_monitor.hpp"
 
+#include "runtime/cluster/recovery_marks.hpp"
+
 #include <caf/actor_system.hpp>
 
 #include <chrono>
@@ -12,17 +14,40 @@ namespace {
 
 constexpr duration check_interval = std::chrono::seconds{1};
 
+/// Tells the monitor that cluster_identity::successor() is set.
+struct successor_found {};
+
+actor_key data_directory_monitor_key() {
+  return actor_key_of("data directory monitor");
+}
+
 class data_directory_monitor final : public node_actor {
  public:
   using node_actor::node_actor;
 
  protected:
   caf::behavior make_behavior() override {
+    register_as(data_directory_monitor_key());
     schedule_check();
-    return serve({});
+    stop_if_superseded();
+    return serve({}, {[this](successor_found) { stop_if_superseded(); }});
   }
 
  private:
+  /// Stops the node even if the mark cannot be stored. The next start then meets the successor
+  /// again.
+  void stop_if_superseded() {
+    const auto successor = node().identity->successor();
+    if (successor.empty()) return;
+    const auto text = former_member_text(node().name, successor);
+    run_job(
+        lane::bulk,
+        [text, disk = node().ports.disk] {
+          return set_recovery_mark(*disk, recovery_mark::former_member, text);
+        },
+        [this, text](const status&) { fail(text); });
+  }
+
   void schedule_check() {
     after(check_interval, [this] {
       run_job(
@@ -49,7 +74,14 @@ caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_pt
   if (!disk.is_in_place())
     if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
       throw std::runtime_error{claimed.error().text};
+  if (auto usable = check_recovery_marks(disk); !usable)
+    throw std::runtime_error{usable.error().text};
   return system.spawn<data_directory_monitor>(node);
+}
+
+void stop_as_former_member(const node_context& node, const std::string& successor) {
+  node.identity->set_successor(successor);
+  post(node.registry->find(data_directory_monitor_key()), successor_found{});
 }
 
 }  // namespace understudy

@@ -5,6 +5,9 @@
 /// The actor checks once per second and terminates with an error if the directory is gone. The
 /// supervisor then gracefully stops the actors that use the disk, so that leaders transfer
 /// leadership, and restarts these actors on the current contents of the directory.
+///
+/// The actor also ends a node whose directory belongs to a former member of a recovered cluster.
+/// The actor cannot start on such a directory, so the supervisor gives up.
 
 #include <understudy/actor.hpp>
 
@@ -14,5 +17,10 @@ namespace understudy {
 /// been deleted or replaced, first locks the directory that is now at the configured path and marks
 /// it as this node's. Throws std::runtime_error if the directory cannot be taken over.
 caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node);
+
+/// Marks the data directory as the directory of a former member (recovery_marks.hpp), and makes the
+/// node exit with an error. Call when the configured node `successor` has rejected this node with a
+/// cluster id that supersedes this node's id.
+void stop_as_former_member(const node_context& node, const std::string& successor);
 
 }  // namespace understudy

@@ -13,22 +13,6 @@ namespace understudy {
 
 namespace {
 
-/// Returns the limits of a whole service.
-group_limits limits_of(const cluster_config& config, const service_config& settings) {
-  const auto& log = config.log;
-  group_limits limits;
-  limits.frame_bytes = config.link.max_frame;
-  limits.entry_bytes = config.link.max_frame / 4;
-  limits.snapshot_bytes = log.snapshot_bytes;
-  limits.snapshot_rate = log.snapshot_rate;
-  limits.snapshot_transfers_max = log.snapshot_transfers_max;
-  limits.retention = {log.retain_bytes, log.retain_for};
-  limits.log.segment_bytes = log.segment_bytes;
-  limits.log.sync_interval = settings.sync_interval;
-  limits.loss_journal_bytes = log.loss_journal_bytes;
-  return limits;
-}
-
 group make_raft_group(const node_context& node, const replica_environment& environment,
                       const service& definition, const service_config& settings,
                       const partition_id& partition) {
@@ -72,6 +56,21 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
 }
 
 }  // namespace
+
+group_limits limits_of(const cluster_config& config, const service_config& settings) {
+  const auto& log = config.log;
+  group_limits limits;
+  limits.frame_bytes = config.link.max_frame;
+  limits.entry_bytes = config.link.max_frame / 4;
+  limits.snapshot_bytes = log.snapshot_bytes;
+  limits.snapshot_rate = log.snapshot_rate;
+  limits.snapshot_transfers_max = log.snapshot_transfers_max;
+  limits.retention = {log.retain_bytes, log.retain_for};
+  limits.log.segment_bytes = log.segment_bytes;
+  limits.log.sync_interval = settings.sync_interval;
+  limits.loss_journal_bytes = log.loss_journal_bytes;
+  return limits;
+}
 
 service_config settings_of(const cluster_config& config, const std::string& name) {
   const auto* found = config.find_service(name);

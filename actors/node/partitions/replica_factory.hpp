@@ -16,6 +16,8 @@
 
 namespace understudy {
 
+struct group_limits;
+
 /// The parts of a program and of its configuration that all replicas of a node need.
 struct replica_environment {
   std::vector<service> services;
@@ -27,6 +29,9 @@ struct replica_environment {
 /// Returns the settings of the service `name`, or the defaults if `config` does not list the
 /// service.
 service_config settings_of(const cluster_config& config, const std::string& name);
+
+/// Returns the limits of a whole service, before their division among the partitions.
+group_limits limits_of(const cluster_config& config, const service_config& settings);
 
 /// Returns the merge rules of the records of `definition`.
 /// @throws std::invalid_argument if the merge annotations of a record type are invalid.

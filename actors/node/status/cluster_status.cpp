@@ -2,9 +2,11 @@
 
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/json/json.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 
 namespace understudy {
@@ -21,6 +23,23 @@ bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Read
                       message::ServiceStatus::Reader group) {
   if (group.getRole() == message::Role::ACTIVE || is_led_by(group, node.getNode())) return true;
   return group.getLeader().size() > 0 && !was_queried(cluster, group.getLeader());
+}
+
+/// Returns the cluster id that `node` has reported, or the null id.
+cluster_id reported_id(cluster_status::Node::Reader node) {
+  return {std::strtoull(node.getStatus().getClusterId().cStr(), nullptr, 16)};
+}
+
+/// Excludes the nodes whose cluster id is superseded, even if these nodes are the majority.
+void exclude_former_members(cluster_status::Builder cluster) {
+  for (auto node : cluster.getNodes())
+    for (const auto other : cluster.asReader().getNodes()) {
+      if (!rules::supersedes(reported_id(other), reported_id(node))) continue;
+      node.setForeign(true);
+      node.setReachable(false);
+      node.setError(former_member_text(node.getNode().cStr(), other.getNode().cStr()));
+      node.disownStatus();
+    }
 }
 
 }  // namespace
@@ -81,6 +100,7 @@ void collect_cluster_status(const cluster_config& config, cluster_status::Builde
 }
 
 void exclude_foreign_nodes(cluster_status::Builder cluster) {
+  exclude_former_members(cluster);
   std::map<std::string, std::vector<std::string>> nodes_by_id;  // Node names, keyed by cluster id.
   for (auto node : cluster.getNodes())
     if (node.getReachable() && node.getStatus().hasClusterId())

@@ -78,6 +78,11 @@ struct members_options {
   std::optional<std::uint32_t> partition = {};  ///< nullopt selects all partitions.
 };
 
+struct recover_options {
+  std::string node;  ///< The stopped node whose data the cluster continues with.
+  bool yes = false;  ///< Skips the confirmation.
+};
+
 struct lead_options {
   std::string node;                             ///< The node that should become the leader.
   std::string service;                          ///< May be empty if only one service is configured.
@@ -107,6 +112,11 @@ int replay_losses(const app& application, const cluster_config& config,
 /// Lists or changes the members of a replicated service. Returns exit_failed if a listed group has
 /// no leader, or if the change is not known to be committed.
 int run_members_command(const cluster_config& config, const members_options& options);
+
+/// Makes a stopped node the only member of the cluster, after printing what is lost and asking for
+/// confirmation.
+int run_recover_command(const app& application, const cluster_config& config,
+                        const recover_options& options);
 
 /// Transfers leadership to `options.node`. Returns exit_failed if that node does not become the
 /// leader.

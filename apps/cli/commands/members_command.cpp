@@ -6,11 +6,13 @@
 #include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdio>
 #include <map>
 #include <optional>
+#include <set>
 #include <string_view>
 
 namespace understudy {
@@ -213,6 +215,59 @@ std::string address_of(const cluster_config& config, const members_options& opti
   return node == nullptr ? "" : to_string(node->address);
 }
 
+/// Describes a selected group that has no leader and too few intact voters to elect a leader.
+/// Returns an empty string if there is no such group.
+std::string describe_lost_majority(message::ClusterStatus::Reader cluster,
+                                   const service_config& service, const members_options& options) {
+  if (service.replication != replication_pattern::leader_follower) return {};
+  for (std::uint32_t i = 0; i < service.partitions; ++i) {
+    const auto group = any_group_status(cluster, service.name, i);
+    if (options.partition.value_or(i) != i || !group) continue;
+    std::set<std::string> intact;
+    bool has_leader = false;
+    for (auto node : cluster.getNodes())
+      for (auto status : groups_of(node)) {
+        if (status.getName() != service.name || status.getPartition() != i) continue;
+        has_leader = has_leader || status.getLeader().size() > 0;
+        if (status.getRole() != message::Role::RECOVERING) intact.insert(node.getNode());
+      }
+    std::size_t voters = 0;
+    std::vector<std::string> missing;
+    for (auto member : group->getMembers()) {
+      if (member.getKind().startsWith("learner")) continue;
+      ++voters;
+      if (!intact.contains(member.getName())) missing.push_back(member.getName());
+    }
+    if (has_leader || 2 * missing.size() < voters) continue;
+    return fmt::format(
+        "{} has no majority, so its members cannot change: {} of {} voters are unreachable or have "
+        "lost their data ({}). Start those nodes. If their data is lost for good, stop a surviving "
+        "node and run `recover --node NAME` on it",
+        group_name(service.name, {i, service.partitions}), missing.size(), voters,
+        fmt::join(missing, ", "));
+  }
+  return {};
+}
+
+/// Sends `request` to one node after the other, until a node responds with a status below 500. This
+/// is safe because a change is idempotent.
+int submit_change(const cluster_config& config, const std::vector<const node_config*>& nodes,
+                  const http_request& request) {
+  result<http_response> response = failure{errc::unreachable, ""};
+  bool maybe_applied = false;
+  for (const auto* node : nodes) {
+    response = call_node(config, *node, request, call_timeout(config));
+    if (response && response->status < 500) break;
+    maybe_applied = maybe_applied || (response ? response->status == 504
+                                               : response.error().code != errc::unreachable);
+  }
+  if (!response)
+    return report_failure(
+        response.error().text +
+        (maybe_applied ? "; the change may or may not have been applied: retry the request" : ""));
+  return print_response(*response);
+}
+
 }  // namespace
 
 int run_members_command(const cluster_config& config, const members_options& options) {
@@ -239,6 +294,9 @@ int run_members_command(const cluster_config& config, const members_options& opt
     if (const auto reason = validate_node_name(config, cluster.asReader(), service, options.node);
         !reason.empty())
       return usage_error(reason);
+  if (const auto lost = describe_lost_majority(cluster.asReader(), *settings, options);
+      !lost.empty())
+    return report_failure(lost);
   exclude_foreign_nodes(nodes, cluster.asReader());
   if (nodes.empty())
     return usage_error(config.file + ": the reachable nodes belong to different clusters");
@@ -248,20 +306,12 @@ int run_members_command(const cluster_config& config, const members_options& opt
   if (options.witness) body += ",\"witness\":true";
   http_request request{"POST", "/api/v1/services/" + service + "/members", body + "}"};
   if (options.partition) request.query.emplace("partition", std::to_string(*options.partition));
-  // The change is idempotent, so try the next node after any 5xx response or connection error.
-  result<http_response> response = failure{errc::unreachable, ""};
-  bool maybe_applied = false;
-  for (const auto* node : nodes) {
-    response = call_node(config, *node, request, call_timeout(config));
-    if (response && response->status < 500) break;
-    maybe_applied = maybe_applied || (response ? response->status == 504
-                                               : response.error().code != errc::unreachable);
-  }
-  if (!response)
-    return report_failure(
-        response.error().text +
-        (maybe_applied ? "; the change may or may not have been applied: retry the request" : ""));
-  return print_response(*response);
+  const auto code = submit_change(config, nodes, request);
+  if (code != exit_failed) return code;
+  // The leader may have stepped down only during the request.
+  collect_cluster_status(config, cluster);
+  const auto lost = describe_lost_majority(cluster.asReader(), *settings, options);
+  return lost.empty() ? code : report_failure(lost);
 }
 
 }  // namespace understudy

@@ -1,5 +1,7 @@
 #include "runtime/net/links/link_hello.hpp"
 
+#include "runtime/cluster/recovery_marks.hpp"
+
 #include "messages/link.capnp.h"
 
 namespace understudy {
@@ -35,6 +37,7 @@ frame make_rejection(const node_context& self, const link_rejection& rejection) 
       {0, {self.id, {}}, {}, {}}, [&](message::HelloRejected::Builder body) {
         body.setReason(rejection.reason);
         body.setForeignCluster(!rejection.foreign_node.is_none());
+        body.setClusterId(self.identity->id().value);
       });
 }
 
@@ -62,7 +65,8 @@ std::optional<link_rejection> read_rejection(const frame& f) {
     opened_frame opened{f};
     auto body = opened.body<message::HelloRejected>();
     return link_rejection{truncated_text(body.getReason(), reason_length_max),
-                          body.getForeignCluster() ? f.head().from.node : node_id{}};
+                          body.getForeignCluster() ? f.head().from.node : node_id{},
+                          {body.getClusterId()}};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
@@ -80,6 +84,9 @@ link_rejection check_hello(const node_context& self, const hello& handshake,
             "'"};
   if (dialed.empty() && handshake.expected_node != self.name)
     return {"this is node '" + self.name + "', not '" + handshake.expected_node + "'"};
+  const bool is_former_member = rules::supersedes(self.identity->id(), handshake.id);
+  if (expected_address == nullptr && is_former_member)
+    return {former_member_text(handshake.node, self.name)};
   if (expected_address == nullptr)
     return {"node '" + handshake.node + "' is not a node of cluster '" + self.cluster + "'"};
   // The address of a dialed node needs no check, because this node connected to the expected
@@ -89,7 +96,7 @@ link_rejection check_hello(const node_context& self, const hello& handshake,
       {handshake.node, handshake.id, dialed.empty() ? handshake.address : std::string{}},
       *expected_address);
   if (reason.empty()) return {};
-  return {std::move(reason), node_id_of(handshake.node)};
+  return {std::move(reason), node_id_of(handshake.node), handshake.id};
 }
 
 }  // namespace understudy

@@ -42,6 +42,7 @@ struct link_rejection {
   std::string reason;
   node_id foreign_node =
       {};  ///< Set if the rejected node appears to belong to another cluster with the same name.
+  cluster_id peer_cluster = {};  ///< The other node's cluster id, if known.
 };
 
 /// Builds this node's Hello. `address` is this node's own address, and `expected_node` is the name

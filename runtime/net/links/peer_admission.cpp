@@ -1,6 +1,7 @@
 #include "runtime/net/links/peer_admission.hpp"
 
 #include "runtime/net/unauthenticated_connections.hpp"
+#include "runtime/node/data_directory_monitor.hpp"
 
 #include <fmt/format.h>
 
@@ -116,8 +117,14 @@ bool peer_admission::revoke_if_foreign(node_id peer) {
 void peer_admission::report_rejection(const std::string& remote, std::string_view dialed,
                                       const link_rejection& reason) {
   count_rejection();
+  const auto own_cluster = node_->identity->id();
+  // Only the node at a configured address can end this node's membership. An inbound connection may
+  // come from a test cluster that was recovered from a copy of a data directory.
+  if (!dialed.empty() && rules::supersedes(reason.peer_cluster, own_cluster))
+    stop_as_former_member(*node_, std::string{dialed});
   const bool foreign = !reason.foreign_node.is_none();
-  if (foreign)
+  // A former member must not make this node doubt its own identity.
+  if (foreign && !rules::supersedes(own_cluster, reason.peer_cluster))
     node_->identity->record_foreign_node(reason.foreign_node, reason.reason,
                                          node_->ports.clock->now());
   if (!should_log(std::string{dialed} + reason.reason)) return;

@@ -1,5 +1,6 @@
 #include "runtime/simulation/faults/foreign_cluster.hpp"
 
+#include "runtime/node/data_directory_monitor.hpp"
 #include "runtime/simulation/world.hpp"
 
 namespace understudy::sim {
@@ -27,6 +28,11 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
       {dialer_context->name, dialer_cluster, to_string(address_of(dialer.name()))},
       address_of(dialer_context->name));
   if (reason.empty()) return true;
+  if (rules::supersedes(dialer_cluster, acceptor_cluster)) return false;
+  if (rules::supersedes(acceptor_cluster, dialer_cluster)) {
+    stop_as_former_member(*dialer_context, acceptor_context->name);
+    return false;
+  }
   acceptor_context->identity->record_foreign_node(dialer_context->id, reason,
                                                   acceptor_context->ports.clock->now());
   dialer_context->identity->record_foreign_node(acceptor_context->id, reason,

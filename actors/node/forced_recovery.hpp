@@ -1,0 +1,65 @@
+#pragma once
+/// Continues a cluster on one stopped node after the loss of a majority (docs/recovery.md).
+///
+/// run() takes four steps. After a crash in any step, the node does not start until the recovery
+/// has been repeated.
+/// 1. Mark the data directory as unfinished (recovery_marks.hpp).
+/// 2. Make the node the only member of each Raft group (sole_member.hpp), and give each leaderless
+///    service the placement of the configuration file. Leader-leader replicas need no change.
+/// 3. Store a successor of the cluster id, which turns all other nodes into former members
+///    (cluster_identity.hpp).
+/// 4. Remove the mark.
+
+#include <understudy/app.hpp>
+
+#include "runtime/node/context.hpp"
+#include "runtime/storage/state/state_engine.hpp"
+
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+struct stopped_replica;
+
+class forced_recovery {
+ public:
+  /// Prepares the recovery of the node named `node`, which `config` must list. Uses only the
+  /// members `disk`, `random` and `log` of `node_ports`. `now_ms` is the wall-clock time.
+  /// `application` and `config` must outlive this object, and no node may run on the disk.
+  forced_recovery(const app& application, const cluster_config& config, std::string node,
+                  ports node_ports, std::int64_t now_ms);
+
+  /// Returns sentences that tell the operator which data remains and which data is lost. Changes no
+  /// more than a start of the node would. Fails if the node cannot be the survivor, because the
+  /// node has no data, has damaged data, is a witness or may not lead.
+  result<std::vector<std::string>> describe() const;
+  /// Returns sentences that tell the operator how to continue after run().
+  std::vector<std::string> next_steps() const;
+
+  /// Performs the recovery, and returns the new cluster id. Requires that describe() has succeeded.
+  result<cluster_id> run() const;
+
+ private:
+  struct description {
+    std::vector<std::string> sentences;
+    bool has_data = false;
+  };
+
+  stopped_replica replica_of(const service_config& settings, std::uint32_t partition) const;
+  status describe_service(const service_config& settings, description& out) const;
+  status describe_raft_group(const service_config& settings, std::uint32_t partition,
+                             description& out) const;
+  status describe_multi_writer(const service_config& settings, description& out) const;
+  result<std::vector<std::uint32_t>> find_missing_partitions(const service_config& settings) const;
+  status recover_service(const service_config& settings) const;
+
+  const app& application_;
+  const cluster_config& config_;
+  std::string node_;
+  ports ports_;
+  std::int64_t now_ms_;
+  std::vector<service_config> services_;  ///< The settings of all services of the application.
+};
+
+}  // namespace understudy

@@ -83,7 +83,7 @@ class LeaderlessProcesses : public testing::Test {
   /// Waits until `node` is ready and accepts a write.
   void wait_for(const std::string& node) {
     ASSERT_TRUE(eventually([&] {
-      return cluster_.http_get(node, "/readyz").find(" 200 ") != std::string::npos &&
+      return cluster_.http_get(node, "/readyz").starts_with("HTTP/1.1 200") &&
              run(node, {"SET", "up", node}) == "OK";
     })) << cluster_.output(node);
   }

@@ -200,7 +200,7 @@ std::string process_cluster::wait_for_leader(std::chrono::milliseconds limit) co
 bool process_cluster::wait_until_ready() const {
   return eventually([this] {
     return std::ranges::all_of(pids_, [this](const auto& each) {
-      return http_get(each.first, "/readyz").find(" 200 ") != std::string::npos;
+      return http_get(each.first, "/readyz").starts_with("HTTP/1.1 200");
     });
   });
 }

@@ -1,0 +1,87 @@
+@0xc7d31a5e94b0f268;
+# Two versions of some schemas, for the tests of upgrades.
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("versions");
+
+# -- The requests of versioned_bank.hpp. Both instantiations of a generic struct have the same type
+# id, so one program can contain both versions.
+
+struct OldOptions {}
+struct NewOptions {
+  onlyTry @0 :Bool;
+}
+
+struct Pay(Options) {
+  name @0 :Text;
+  amount @1 :Int64;
+  options @2 :Options;
+}
+
+struct Order(Options) {      # Makes an account send a Pay to another account, an effect or itself.
+  to @0 :Text;
+  toEffect @1 :Bool;
+  options @2 :Options;
+}
+
+struct Balance {
+  value @0 :Int64;
+  payments @1 :UInt32;       # Also counts the trials.
+}
+
+# -- Every kind of change that Cap'n Proto permits
+
+enum OldMode { slow @0; fast @1; }
+enum NewMode { slow @0; fast @1; reckless @2; }
+
+struct OldItem { id @0 :UInt8; }
+struct NewItem { id @0 :UInt8; urgent @1 :Bool; }
+struct NewLabel { text @0 :Text; hidden @1 :Bool; }
+
+struct Old {
+  flag @0 :Bool;
+  mode @1 :OldMode = fast;
+  item @2 :OldItem;
+  items @3 :List(OldItem);
+  table @4 :List(List(OldItem));
+  modes @5 :List(OldMode);
+  labels @6 :List(Text);
+  next @7 :Old;
+  opaque @8 :AnyPointer;
+  union {
+    none @9 :Void;
+    wide @10 :UInt64;
+    narrow :group { size @11 :UInt8; }
+    boxed @12 :OldItem;
+    text @13 :Text;
+  }
+}
+
+struct New {
+  flag @0 :Bool;
+  mode @1 :NewMode = fast;
+  item @2 :NewItem;
+  items @3 :List(NewItem);
+  table @4 :List(List(NewItem));
+  modes @5 :List(NewMode);
+  labels @6 :List(NewLabel);
+  next @7 :New;
+  opaque @8 :AnyPointer;
+  union {
+    none @9 :Void;
+    wide @10 :UInt64;
+    narrow :group {
+      size @11 :UInt8;
+      limit @14 :UInt8;      # Shares its space with `wide`.
+      remark @15 :Text;      # Shares its pointer with `boxed`.
+    }
+    boxed @12 :NewItem;
+    text @13 :Text;
+    added @16 :Void;
+  }
+  inPadding @17 :Bool;
+  beyond @18 :UInt64 = 7;
+  note @19 :Text;
+  numbers @20 :List(UInt32);
+  extra @21 :NewItem;
+}

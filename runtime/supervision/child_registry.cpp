@@ -14,11 +14,32 @@ std::uint64_t child_registry::start_count(std::string_view name) const {
   return it == children_.end() ? 0 : it->second.start_count;
 }
 
-void child_registry::set(std::string_view name, caf::actor actor) {
+std::vector<child_registry::child_summary> child_registry::summarize() const {
   std::lock_guard lock{mutex_};
-  auto& child = children_[std::string{name}];
+  std::vector<child_summary> all(children_.size());
+  for (const auto& [name, child] : children_)
+    all[child.position] = {name, static_cast<bool>(child.actor),
+                           child.start_count > 0 ? child.start_count - 1 : 0, child.last_failure,
+                           child.actor ? child.children : nullptr};
+  return all;
+}
+
+child_registry::entry& child_registry::find_or_add(std::string_view name) {
+  return children_.try_emplace(std::string{name}, entry{children_.size()}).first->second;
+}
+
+void child_registry::set(std::string_view name, caf::actor actor,
+                         std::shared_ptr<const child_registry> children) {
+  std::lock_guard lock{mutex_};
+  auto& child = find_or_add(name);
   child.actor = std::move(actor);
+  child.children = std::move(children);
   ++child.start_count;
+}
+
+void child_registry::record_failure(std::string_view name, std::string reason) {
+  std::lock_guard lock{mutex_};
+  find_or_add(name).last_failure = std::move(reason);
 }
 
 void child_registry::clear(std::string_view name) {

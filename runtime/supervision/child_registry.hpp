@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -16,21 +17,41 @@ namespace understudy {
 
 class child_registry {
  public:
+  /// The state of one child, for the dashboard.
+  struct child_summary {
+    std::string name;
+    bool is_running = false;
+    std::uint64_t restarts = 0;
+    std::string last_failure = {};  ///< Empty if the child has never failed.
+    /// The child's own children. Null unless the child is a running supervisor.
+    std::shared_ptr<const child_registry> children = {};
+  };
+
   /// Returns the child's current actor, or null if the child is not running or does not exist.
   caf::actor find(std::string_view name) const;
   /// Returns how often the child has been started, including the first start.
   std::uint64_t start_count(std::string_view name) const;
+  /// Returns the children that have started or failed, in the order of their first attempt.
+  std::vector<child_summary> summarize() const;
 
-  void set(std::string_view name, caf::actor actor);
+  /// Records a start. `children` is the child's own registry if the child is a supervisor.
+  void set(std::string_view name, caf::actor actor,
+           std::shared_ptr<const child_registry> children = {});
+  void record_failure(std::string_view name, std::string reason);
   void clear(std::string_view name);
   /// Kills all running children immediately.
   void kill_all();
 
  private:
   struct entry {
-    caf::actor actor;
+    std::size_t position = 0;
+    caf::actor actor = {};
     std::uint64_t start_count = 0;
+    std::string last_failure = {};
+    std::shared_ptr<const child_registry> children = {};
   };
+  entry& find_or_add(std::string_view name);
+
   mutable std::mutex mutex_;
   std::map<std::string, entry, std::less<>> children_;
 };

@@ -19,8 +19,7 @@ bool is_clean_exit(const caf::error& reason) {
 }  // namespace
 
 supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node,
-                                   supervisor_spec spec) {
-  auto children = std::make_shared<child_registry>();
+                                   supervisor_spec spec, std::shared_ptr<child_registry> children) {
   auto root = system.spawn<supervisor>(node, std::move(spec), children);
   return {std::move(root), std::move(children)};
 }
@@ -88,7 +87,8 @@ bool supervisor::start(std::size_t index) {
   }
   ++entry.generation;
   entry.state = phase::running;
-  registry_->set(entry.spec.name, entry.actor);
+  const auto* nested = dynamic_cast<supervisor*>(caf::actor_cast<caf::abstract_actor*>(entry.actor));
+  registry_->set(entry.spec.name, entry.actor, nested != nullptr ? nested->registry_ : nullptr);
   monitor(entry.actor);
   return true;
 }
@@ -136,6 +136,7 @@ void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
 void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   entry.state = phase::waiting;
+  registry_->record_failure(entry.spec.name, system().render(reason));
   if (!window_.record_restart(now())) return escalate(index, reason);
   const auto attempt = entry.streak.record_failure(policy_, entry.started_at, now());
   const auto delay = supervision::backoff(policy_, attempt, node().ports.random->next());

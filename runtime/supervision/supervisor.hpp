@@ -59,9 +59,10 @@ struct supervisor_handle {
 };
 
 /// Spawns a supervisor. The supervisor starts the children asynchronously, so the children may not
-/// exist yet when this function returns.
-supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node,
-                                   supervisor_spec spec);
+/// exist yet when this function returns. The supervisor records the children in `children`.
+supervisor_handle spawn_supervisor(
+    caf::actor_system& system, const node_ptr& node, supervisor_spec spec,
+    std::shared_ptr<child_registry> children = std::make_shared<child_registry>());
 
 class supervisor : public node_actor {
  public:

@@ -101,7 +101,7 @@ struct ReadIndexReply {
 }
 
 struct TransferRequest {
-  # An operator's request to transfer leadership to `node`. Must be sent from the leader's own node.
+  # An operator's request to transfer leadership to `node`. Any node of the cluster may send it.
   node @0 :UInt64;
   nonce @1 :UInt64;         # Echoed in the reply.
 }

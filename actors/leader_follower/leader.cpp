@@ -174,7 +174,9 @@ std::optional<periodic_task_result> run_periodic_task(leader_actor* self,
 
 void handle_transfer_request(leader_actor* self, message::TransferRequest::Reader request,
                              const sender& from) {
-  if (from.node != self->node().id) return;
+  if (from.node != self->node().id && !self->node().has_node(from.node) &&
+      self->configuration().find(from.node) == nullptr)
+    return;
   const node_id target{request.getNode()};
   const bool pins_self = target == self->node().id && self->state.balancer.pin_leader();
   const auto reason = pins_self ? std::string{} : self->state.transfer.start_to(target, true);

@@ -90,7 +90,7 @@ TEST_F(AdminApi, TransfersLeadership) {
   script->transfer_rejection.clear();
   auto done = lead("things", R"({"node":"a"})");
   EXPECT_EQ(done.status, 200);
-  EXPECT_EQ(done.body, R"({"outcome":"done","text":"a leads things in epoch 4, after a"})");
+  EXPECT_EQ(done.body, R"({"outcome":"done","text":"a leads things in epoch 4, after b"})");
   script->successor_leads = false;
   auto late = lead("things", R"({"node":"a"})");
   EXPECT_EQ(late.status, 504);
@@ -110,7 +110,7 @@ TEST_F(AdminApi, TransfersLeadershipToAMemberMissingFromTheConfigFile) {
   script->added_member = "d";
   auto done = lead();
   EXPECT_EQ(done.status, 200);
-  EXPECT_EQ(done.body, R"({"outcome":"done","text":"d leads things in epoch 4, after a"})");
+  EXPECT_EQ(done.body, R"({"outcome":"done","text":"d leads things in epoch 4, after b"})");
   script->successor_leads = false;
   EXPECT_THAT(lead().body, HasSubstr("d did not take over: b leads things"));
 }

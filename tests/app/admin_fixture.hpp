@@ -94,12 +94,13 @@ class fake_replica final : public understudy::node_actor {
             }),
         understudy::on<understudy::message::TransferRequest>(
             [this](auto request, const understudy::sender& from) {
-              send_frame<understudy::message::TransferReply>(
-                  from.reply_address(), {}, [&](auto answer) {
+              // The replica also plays the leader on node b.
+              node().registry->deliver(understudy::make_frame<understudy::message::TransferReply>(
+                  {0, {understudy::node_id_of("b"), key()}, from.actor, {}}, [&](auto answer) {
                     answer.setNonce(request.getNonce());
                     answer.setStarted(script_->transfer_rejection.empty());
                     answer.setReason(script_->transfer_rejection);
-                  });
+                  }));
               if (script_->successor_leads) send_leader_changed(from, {request.getNode()});
             }),
         understudy::on<understudy::message::ConfChangeRequest>(
@@ -195,6 +196,16 @@ inline understudy::service things() {
   return s;
 }
 
+/// Delivers the frames for other nodes to the local actors.
+struct reflecting_network final : understudy::network {
+  explicit reflecting_network(std::shared_ptr<actor_registry> actors)
+      : registry(std::move(actors)) {}
+  errc send(node_id, const frame& f) override {
+    return registry->deliver(f) ? errc::none : errc::unreachable;
+  }
+  std::shared_ptr<actor_registry> registry;
+};
+
 struct AdminApi : testing::Test {
   caf::actor_system_config config;
   caf::actor_system system{config};
@@ -222,6 +233,7 @@ struct AdminApi : testing::Test {
     created->ports.log = std::make_shared<silent_log>();
     created->metrics = std::make_shared<understudy::metrics>();
     created->registry = std::make_shared<understudy::actor_registry>();
+    created->ports.network = std::make_shared<reflecting_network>(created->registry);
     return created;
   }
 

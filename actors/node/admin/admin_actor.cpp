@@ -61,6 +61,7 @@ class admin_actor final : public node_actor {
     leader_transfer_command command;
     bool started = false;
     node_id leader = {};  ///< The leader that the local replica last reported.
+    node_id asked = {};   ///< The node that has received the TransferRequest.
   };
   using transfer_iterator = std::map<std::uint64_t, pending_transfer>::iterator;
 
@@ -115,14 +116,9 @@ class admin_actor final : public node_actor {
     const understudy::address replica{node().id, replica_key(command.service, command.partition)};
     (void)send_frame<message::WatchLeader>(
         replica, {}, [](auto) {}, 4);
-    (void)send_frame<message::TransferRequest>(replica, {},
-                                               [&](message::TransferRequest::Builder request) {
-                                                 request.setNode(command.target.id.value);
-                                                 request.setNonce(id);
-                                               });
     after(replica_reply_timeout, [this, id] {
       const auto it = pending_transfers_.find(id);
-      if (it != pending_transfers_.end() && !it->second.started)
+      if (it != pending_transfers_.end() && it->second.asked.is_none())
         finish_transfer(it, change_outcome::kind::unknown, "the local replica does not respond");
     });
     after(command.timeout, [this, id] {
@@ -136,17 +132,31 @@ class admin_actor final : public node_actor {
     });
   }
 
+  /// Sends the TransferRequest to the leader. Without a known leader, the local replica receives
+  /// the request and explains the rejection.
+  void request_transfer(std::uint64_t id, pending_transfer& transfer) {
+    const auto& command = transfer.command;
+    transfer.asked = transfer.leader.is_none() ? node().id : transfer.leader;
+    (void)send_frame<message::TransferRequest>(
+        {transfer.asked, replica_key(command.service, command.partition)}, {},
+        [&](message::TransferRequest::Builder request) {
+          request.setNode(command.target.id.value);
+          request.setNonce(id);
+        });
+  }
+
   void handle_transfer_reply(message::TransferReply::Reader reply, const understudy::sender& from) {
     const auto it = pending_transfers_.find(reply.getNonce());
-    if (from.node != node().id || it == pending_transfers_.end()) return;
+    if (it == pending_transfers_.end() || from.node != it->second.asked) return;
     if (!reply.getStarted())
       return finish_transfer(it, change_outcome::kind::rejected, reply.getReason());
     auto& s = it->second;
     s.started = true;
-    if (s.leader == s.command.target.id)  // The target was already the leader.
+    if (s.leader == s.command.target.id)
       finish_transfer(it, change_outcome::kind::done,
                       s.command.target.name + " leads " +
-                          group_name(s.command.service, s.command.partition) + " already");
+                          group_name(s.command.service, s.command.partition) +
+                          (s.asked == s.leader ? " already" : ""));
   }
 
   void on_leader_changed(node_id leader, const understudy::sender& from) {
@@ -156,11 +166,12 @@ class admin_actor final : public node_actor {
       auto& s = current->second;
       if (from.actor != replica_key(s.command.service, s.command.partition)) continue;
       s.leader = leader;
+      if (s.asked.is_none()) request_transfer(current->first, s);
       if (s.started && leader == s.command.target.id)
         finish_transfer(current, change_outcome::kind::done,
                         s.command.target.name + " leads " +
                             group_name(s.command.service, s.command.partition) + " in epoch " +
-                            to_string(from.epoch) + ", after " + node().name);
+                            to_string(from.epoch) + ", after " + name_of(s.asked));
     }
   }
 

@@ -6,8 +6,8 @@
 /// - node_view_query: the actor sends StatusRequest to every local replica and collects the
 ///   ServiceStatus replies. Concurrent queries share one result. The result omits replicas that do
 ///   not reply within 500 ms.
-/// - leader_transfer_command: the actor sends WatchLeader and TransferRequest to the local replica
-///   and waits for TransferReply and LeaderChanged.
+/// - leader_transfer_command: the actor sends WatchLeader to the local replica and TransferRequest
+///   to the leader, and waits for TransferReply and LeaderChanged.
 /// - members_change_command: the actor submits the change through a members_client.
 ///
 /// Each message carries a callback, which runs in the actor's context. If the actor exits first,
@@ -59,7 +59,7 @@ struct members_change_command {
   std::function<void(const change_outcome&)> callback;
 };
 
-/// Requests a leadership transfer from the local leader of a group to `target`. The outcome is
+/// Requests a leadership transfer from the leader of a group to `target`. The outcome is
 /// `done` once the local replica reports `target` as the leader, `rejected` if the transfer
 /// definitely did not start, and `unknown` if the transfer may still complete.
 struct leader_transfer_command {

@@ -1,5 +1,6 @@
 #include "actors/node/status/cluster_status.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "actors/node/status/verdict.hpp"
 #include "actors/replica/reporting.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
@@ -277,11 +278,26 @@ std::string leader_column_title(const cluster_config& config) {
   return text.empty() ? "LEADER" : text;
 }
 
+/// Prints the verdict that the dashboard also shows.
+void print_verdict(const cluster_config& config, cluster_status::Reader cluster) {
+  std::vector<node_observation> observations;
+  for (auto node : cluster.getNodes()) {
+    if (config.find_node(node.getNode().cStr())->admin.port == 0) continue;  // Was not asked.
+    observations.push_back({node.getNode()});
+    if (node.getReachable()) observations.back().status = node.getStatus();
+  }
+  const auto layout = layout_of(config);
+  const auto verdict = findings_of(assess_cluster(layout, observations)).front();
+  fmt::print("{}: {}\n", name_of(verdict.level), verdict.reason);
+  if (!verdict.next_step.empty()) fmt::print("next step: {}\n", verdict.next_step);
+}
+
 void print_table(const cluster_config& config, cluster_status::Reader cluster, bool partitions) {
   table rows{{"NODE", "STATE", "SERVICE", "ROLE", "EPOCH", leader_column_title(config), "COMMITTED",
               "APPLIED", "RECORDS", "LAG"}};
   for (auto node : cluster.getNodes()) add_rows(rows, config, cluster, node, partitions);
   fmt::print("cluster {}\n", cluster.getCluster().cStr());
+  print_verdict(config, cluster);
   print(rows);
   print_application_versions(cluster);
   print_leaderless_partitions(config, cluster);

@@ -1,0 +1,114 @@
+#pragma once
+/// Derives the health of every partition from the status reports of the nodes. The dashboard and
+/// the `status` command share these rules. The module performs no I/O.
+///
+/// Only current reports count. A role that an unreachable node once reported, or that another node
+/// still attributes to an unreachable node, is ignored. The reports may be inconsistent or hostile:
+/// unknown services and partitions are skipped, and the number of nodes is bounded.
+
+#include <understudy/config.hpp>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "messages/status.capnp.h"
+
+namespace understudy {
+
+/// The maximum number of nodes that an assessment lists.
+inline constexpr std::size_t assessed_nodes_max = 128;
+
+/// The configured properties of a service that determine when the service is available.
+struct service_layout {
+  enum class kind { leader_follower, leader_leader, leaderless, stateless, singleton, address };
+
+  std::string name;
+  kind type = kind::leader_follower;
+  std::uint32_t partitions = 1;
+  /// Leader-leader and leaderless: the replicas that a request with the default levels needs.
+  std::size_t needed = 1;
+  /// Leaderless: for each partition, the nodes that store the partition.
+  std::vector<std::vector<node_id>> placement = {};
+  /// Singletons and virtual addresses: true if the holder needs a lease from a majority.
+  bool uses_lease = true;
+
+  /// Returns true for a singleton or a group of virtual addresses, which one node holds at a time.
+  bool has_holder() const { return type == kind::singleton || type == kind::address; }
+  /// Returns the number of the `voters` of a partition that must work for lasting service.
+  std::size_t quorum_of(std::size_t voters) const {
+    return type == kind::leader_follower || (has_holder() && uses_lease) ? voters / 2 + 1 : needed;
+  }
+};
+
+/// The nodes and services of a configuration file.
+struct cluster_layout {
+  std::vector<std::string> nodes = {};
+  std::vector<service_layout> services = {};
+};
+
+/// Returns the nodes, services, singletons and groups of virtual addresses of `config`.
+cluster_layout layout_of(const cluster_config& config);
+
+/// The result of asking one node for its status.
+struct node_observation {
+  std::string name;
+  /// The node's current status with `per_partition`, or nullopt if the node did not respond.
+  std::optional<message::NodeStatus::Reader> status = {};
+};
+
+/// The values are in ascending order of severity.
+enum class health_level { healthy, degraded, unavailable };
+/// Returns "healthy", "degraded" or "unavailable".
+const char* name_of(health_level level);
+
+enum class node_presence {
+  up,      ///< The node has reported, or was not asked and sends heartbeats to a reporting node.
+  silent,  ///< The node has not reported, but sends heartbeats to a reporting node.
+  unreachable  ///< No reporting node receives the node's heartbeats.
+};
+
+struct node_health {
+  std::string name;
+  node_presence presence = node_presence::unreachable;
+  std::optional<message::NodeStatus::Reader> status = {};
+  bool is_member = false;  ///< False if no service uses the node, for example after its removal.
+};
+
+struct replica_health {
+  bool is_member = false;
+  message::Role role = message::Role::UNKNOWN;  ///< `UNKNOWN` without a current report.
+  std::uint64_t lag_entries = 0;
+  /// True if the replica's node has reported, and the replica is starting, recovering or lagging.
+  bool is_behind = false;
+};
+
+struct partition_health {
+  health_level level = health_level::healthy;
+  /// The position in cluster_health::nodes of the Raft leader or of the holder, if there is one.
+  std::optional<std::size_t> leader = {};
+  std::size_t voters = 0;   ///< The replicas that count toward a quorum.
+  std::size_t serving = 0;  ///< The voters that are presumed to work.
+  std::size_t needed = 1;   ///< The voters that a request needs.
+  std::string reason = {};  ///< A replica's own explanation of why the partition is unavailable.
+  std::vector<replica_health> replicas = {};  ///< In the order of cluster_health::nodes.
+};
+
+struct service_health {
+  const service_layout* layout = nullptr;
+  std::vector<partition_health> partitions = {};
+};
+
+struct cluster_health {
+  std::vector<node_health> nodes = {};
+  std::vector<service_health> services = {};
+};
+
+/// Assesses every partition of `layout`. The result lists the nodes of `observations` first and in
+/// the same order, followed by the nodes that were not asked. The result refers to `layout` and to
+/// the observed messages.
+cluster_health assess_cluster(const cluster_layout& layout,
+                              const std::vector<node_observation>& observations);
+
+}  // namespace understudy

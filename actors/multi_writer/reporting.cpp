@@ -1,5 +1,7 @@
 #include "actors/multi_writer/reporting.hpp"
 
+#include "runtime/telemetry/telemetry.hpp"
+
 #include <chrono>
 #include <string_view>
 
@@ -124,6 +126,7 @@ void count_conflict(const node_context& node, const group& replica_group,
                      "Conflicts between concurrent writes to the same record",
                      replica_group.labels({{"kind", kind}}))
       .add();
+  if (node.telemetry) node.telemetry->record_conflict(replica_group.service.name());
   node.ports.log->write(severity::debug, "conflict",
                         {{"service", replica_group.name()},
                          {"kind", kind},

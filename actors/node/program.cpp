@@ -8,6 +8,7 @@
 #include "actors/entity/watch_hub.hpp"
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/backup/backup_agent.hpp"
+#include "actors/node/dashboard/dashboard_actor.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/health/heartbeat_monitor.hpp"
 #include "actors/node/partitions/configured_view.hpp"
@@ -41,6 +42,7 @@ struct node_plan {
   std::vector<reported_service> reported;  ///< The services that appear in the node's status.
   engine_ptr rocks;                        ///< Null if no service uses RocksDB.
   std::shared_ptr<node_status_table> node_table = {};
+  std::shared_ptr<child_registry> root_children = {};
 };
 using plan_ptr = std::shared_ptr<node_plan>;
 
@@ -90,6 +92,14 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
           }};
 }
 
+child_spec dashboard_child(const node_ptr& node, const plan_ptr& plan) {
+  auto settings = dashboard_settings_of(*plan->config);
+  settings.application_version = plan->application.version;
+  settings.node_table = plan->node_table;
+  settings.root_supervisor = plan->root_children;
+  return {.name = "dashboard", .start = start_with(spawn_dashboard, node, settings)};
+}
+
 /// Returns the supervisor of the actors that use the node's replicas.
 supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   supervisor_spec spec;
@@ -123,6 +133,8 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
         spec.children.push_back(frontend_child(node, plan, frontend, it->second));
   for (const auto& actor : application.actors)
     spec.children.push_back({.name = actor.name, .start = start_with(actor.start, node)});
+  // A simulated node has no HTTP server that could serve the dashboard.
+  if (node->loop != nullptr) spec.children.push_back(dashboard_child(node, plan));
   // Starts last, because a registered admin actor signals that the node is up.
   spec.children.push_back(
       {.name = "admin", .start = start_with(spawn_admin, node, plan->reported, plan->node_table)});
@@ -287,7 +299,8 @@ node_program make_program(const app& application, const cluster_config& config,
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));
     plan->node_table = std::make_shared<node_status_table>();
-    return spawn_supervisor(system, node, root_spec(node, plan)).root;
+    plan->root_children = std::make_shared<child_registry>();
+    return spawn_supervisor(system, node, root_spec(node, plan), plan->root_children).root;
   };
 }
 

@@ -3,6 +3,7 @@
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
 #include "actors/node/admin/admin_actor.hpp"
+#include "actors/node/dashboard/dashboard_actor.hpp"
 #include "actors/node/health/health_checker.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/node_assembly.hpp"
@@ -103,7 +104,7 @@ class guard_node final : public understudy::node_assembly {
     if (keys_)
       keys_->start(node, settings_.timing.heartbeat_timeout(),
                    [this, node](const std::string& reason) { on_startup_changed(*node, reason); });
-    return understudy::spawn_supervisor(system, node, root_spec(node)).root;
+    return understudy::spawn_supervisor(system, node, root_spec(node), root_children_).root;
   }
 
   std::shared_ptr<understudy::admin_api> make_api(const node_ptr& node) override {
@@ -164,6 +165,16 @@ class guard_node final : public understudy::node_assembly {
     return result;
   }
 
+  understudy::dashboard_settings make_dashboard() const {
+    auto result = understudy::dashboard_settings_of(settings_.cluster);
+    result.layout.services = {{.name = group_name,
+                               .type = understudy::service_layout::kind::address,
+                               .uses_lease = settings_.safety == ap::safety::lease}};
+    result.node_table = node_table_;
+    result.root_supervisor = root_children_;
+    return result;
+  }
+
   /// Describes the supervisor of the actors that run the user's hook commands, check health, change
   /// the failover role, keep the cluster id and serve the admin API.
   understudy::supervisor_spec root_spec(const node_ptr& node) {
@@ -186,6 +197,9 @@ class guard_node final : public understudy::node_assembly {
          }});
     spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
                                return understudy::spawn_cluster_id_actor(system, node);
+                             }});
+    spec.children.push_back({.name = "dashboard", .start = [this, node](caf::actor_system& system) {
+                               return understudy::spawn_dashboard(system, node, make_dashboard());
                              }});
     spec.children.push_back({.name = "admin", .start = [this, node](caf::actor_system& system) {
                                return understudy::spawn_admin(
@@ -212,6 +226,8 @@ class guard_node final : public understudy::node_assembly {
   std::shared_ptr<understudy::prober> prober_ = std::make_shared<understudy::live_prober>();
   std::shared_ptr<understudy::node_status_table> node_table_ =
       std::make_shared<understudy::node_status_table>();
+  std::shared_ptr<understudy::child_registry> root_children_ =
+      std::make_shared<understudy::child_registry>();
   /// The running hook runner. When the hook runner restarts, the actors that use this handle
   /// restart afterwards.
   caf::actor hook_runner_;

@@ -118,6 +118,7 @@ struct telemetry::impl {
   std::deque<std::shared_ptr<const closed_second>> closed;
   std::map<std::string, std::deque<recorded_event>> events_by_kind;
   std::uint64_t event_count = 0;
+  std::map<std::string, std::uint64_t> conflicts;
 };
 
 telemetry::telemetry(std::shared_ptr<const clock> time, std::shared_ptr<metrics> registry)
@@ -204,6 +205,16 @@ void telemetry::record(std::span<const request_sample> samples) {
     target.open.latency.add(each.latency, each.count);
     target.latency.observe(each.latency, each.count);
   }
+}
+
+std::map<std::string, std::uint64_t> telemetry::conflicts() const {
+  const std::lock_guard lock{impl_->mutex};
+  return impl_->conflicts;
+}
+
+void telemetry::record_conflict(const std::string& service) {
+  const std::lock_guard lock{impl_->mutex};
+  ++impl_->conflicts[service];
 }
 
 void telemetry::record_event(std::string_view kind, std::string_view text) {

@@ -98,6 +98,8 @@ class telemetry {
   std::map<std::int64_t, request_table> history(std::int64_t first_second = 0) const;
   /// Returns the retained events whose number is greater than `after`, oldest first.
   std::vector<recorded_event> events(std::uint64_t after = 0) const;
+  /// Returns the conflicts between concurrent writes since the node started, by service.
+  std::map<std::string, std::uint64_t> conflicts() const;
 
   // -- Recording
 
@@ -112,6 +114,8 @@ class telemetry {
 
   /// Counts requests that have got their outcome now. Ignores samples without a series.
   void record(std::span<const request_sample> samples);
+  /// Counts one conflict between concurrent writes to a record of `service`.
+  void record_conflict(const std::string& service);
   /// Appends an event. Truncates `text` to `event_bytes_max`.
   void record_event(std::string_view kind, std::string_view text);
 

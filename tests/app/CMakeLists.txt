@@ -1,7 +1,7 @@
 understudy_schemas(TARGET app_test_schemas FILES json_test.capnp)
 understudy_test(app_test LABEL unit
                 SOURCES json_test.cpp line_splitter_test.cpp admin_api_test.cpp admin_requests_test.cpp cluster_status_test.cpp
-                        commands_test.cpp program.cpp
+                        commands_test.cpp program.cpp verdict_test.cpp dashboard_test.cpp
                 LINK understudy::app app_test_schemas runtime_test_schemas)
 if(TARGET counter)
   understudy_test(app_cluster_test LABEL cluster SOURCES cluster_test.cpp program.cpp

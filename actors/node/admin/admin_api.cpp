@@ -197,8 +197,12 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
                                 : error_response(503, reason + dial_errors_text(*node_, view)));
     });
   if (path == "/metrics") return send_metrics(*node_, reported_, reply);
-  if (path == "/")
-    return reply.send({200, std::string{dashboard_page}, "text/html; charset=utf-8"});
+  if (path == "/api/v1/cluster") {
+    if (const auto error = validate_query(request, {}); !error.empty())
+      return reply.send(error_response(400, error));
+    return cluster_.handle(*node_, http_access{*node_, request}.allows(user_role::operate), reply);
+  }
+  if (auto file = dashboard_file(path)) return reply.send(std::move(*file));
   if (const auto found = pages_.find(path); found != pages_.end()) return reply.send(found->second);
   if (path.starts_with(services_path))
     return reply.send(error_response(405, "send requests with POST and a JSON body"));

@@ -11,6 +11,7 @@
 #include <understudy/service.hpp>
 
 #include "actors/node/admin/call_batcher.hpp"
+#include "actors/node/dashboard/dashboard_api.hpp"
 #include "actors/node/status/node_status.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
@@ -91,10 +92,8 @@ class admin_api {
   std::map<std::string, std::function<bool()>> actions_;  ///< Keyed by path.
   std::map<std::string, http_response> pages_;            ///< Keyed by path.
   mutable call_batcher calls_;                            ///< Accessed only on the socket thread.
+  mutable cluster_api cluster_;
 };
-
-/// The status page: one self-contained HTML document that loads data only from the serving node.
-extern const std::string_view dashboard_page;
 
 /// Returns the version of Understudy.
 std::string_view version();

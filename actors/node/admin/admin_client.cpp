@@ -40,6 +40,10 @@ std::vector<const node_config*> admin_nodes(const cluster_config& config,
   return nodes;
 }
 
+std::string dashboard_url(const cluster_config& config, const node_config& node) {
+  return (config.uses_tls() ? "https://" : "http://") + to_string(admin_endpoint(node)) + "/";
+}
+
 result<http_response> call_node(const cluster_config& config, const node_config& node,
                                 http_request request, std::chrono::milliseconds timeout) {
   const auto address = admin_endpoint(node);

@@ -41,6 +41,10 @@ result<http_response> call_first_reachable(const cluster_config& config,
                                            const http_request& request,
                                            std::chrono::milliseconds timeout);
 
+/// Returns the address of the node's dashboard, such as "https://a.example:8101/". The node must
+/// have an admin address.
+std::string dashboard_url(const cluster_config& config, const node_config& node);
+
 /// Returns the HTTP timeout for a service request: the cluster's request timeout plus 2 s.
 std::chrono::milliseconds call_timeout(const cluster_config& config);
 

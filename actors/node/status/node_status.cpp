@@ -100,11 +100,9 @@ std::string service_unready_reason(const node_view& view, const std::string& ser
 
 }  // namespace
 
-std::string node_status_json(const node_context& node, const node_view& view,
-                             const std::vector<reported_service>& services, bool per_partition,
-                             const status_extension& extension) {
-  capnp::MallocMessageBuilder arena;
-  auto status = arena.initRoot<message::NodeStatus>();
+void fill_node_status(message::NodeStatus::Builder status, const node_context& node,
+                      const node_view& view, const std::vector<reported_service>& services,
+                      bool per_partition) {
   status.setNode(node.name);
   status.setCluster(node.cluster);
   status.setVersion(std::string{version()});
@@ -121,6 +119,14 @@ std::string node_status_json(const node_context& node, const node_view& view,
   fill_services(status, view, services, node.name, per_partition);
   if (node.certificates) fill_certificate(status.initCertificate(), node);
   add_entity_status(node, status);
+}
+
+std::string node_status_json(const node_context& node, const node_view& view,
+                             const std::vector<reported_service>& services, bool per_partition,
+                             const status_extension& extension) {
+  capnp::MallocMessageBuilder arena;
+  auto status = arena.initRoot<message::NodeStatus>();
+  fill_node_status(status, node, view, services, per_partition);
   if (extension) extension(node, status);
   return to_json(status.asReader());
 }

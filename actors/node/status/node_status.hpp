@@ -17,8 +17,13 @@ namespace understudy {
 /// A callback that adds application-specific fields to the node's status.
 using status_extension = std::function<void(const node_context&, message::NodeStatus::Builder)>;
 
-/// Returns the node's message::NodeStatus as JSON. If `per_partition` is true, includes the status
-/// of each partition's replica.
+/// Writes the node's status. If `per_partition` is true, includes the status of each partition's
+/// replica.
+void fill_node_status(message::NodeStatus::Builder status, const node_context& node,
+                      const node_view& view, const std::vector<reported_service>& services,
+                      bool per_partition);
+
+/// Returns the result of fill_node_status() and `extension` as JSON.
 std::string node_status_json(const node_context& node, const node_view& view,
                              const std::vector<reported_service>& services, bool per_partition,
                              const status_extension& extension);

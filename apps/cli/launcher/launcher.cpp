@@ -1,5 +1,6 @@
 #include "apps/cli/launcher/launcher.hpp"
 
+#include "actors/node/admin/admin_client.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "runtime/config/node_endpoints.hpp"
 
@@ -54,6 +55,8 @@ launcher::launcher(const cluster_config& config, const logging_options& log)
     c.arguments = arguments_of(config, node, log);
   }
   print_banner(config);
+  if (const auto nodes = admin_nodes(config, {}); !nodes.empty())
+    dashboard_url_ = dashboard_url(config, *nodes.front());
 }
 
 void launcher::print_line(std::string text) {
@@ -97,6 +100,7 @@ void launcher::on_ready(child& c) {
   if (!stopping_) c.alarm.arm(backoff_reset_after);
   if (ready_announced_ || !std::ranges::all_of(children_, &child::was_ready)) return;
   ready_announced_ = true;
+  if (!dashboard_url_.empty()) print_line("dashboard: " + dashboard_url_);
   print_line("every node is up");
   if (!stopping_) notifier_.report_ready();
 }

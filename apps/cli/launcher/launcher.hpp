@@ -70,6 +70,7 @@ class launcher {
   /// processes.
   timer second_signal_timer_;
   std::deque<child> children_;
+  std::string dashboard_url_;  ///< Empty if no node has an admin address.
   bool stopping_ = false;
   bool ready_announced_ = false;
   int exit_code_ = exit_ok;

@@ -1,0 +1,16 @@
+#pragma once
+/// Renders the response of GET /api/v1/cluster. docs/dashboard.md describes the fields. The module
+/// performs no I/O.
+
+#include <string>
+
+namespace understudy {
+
+struct cluster_snapshot;
+
+/// Returns the JSON form of `snapshot`, with the verdict. A node whose report is malformed counts
+/// as a node without a report. Unless `for_operator` is true, omits the texts that may quote
+/// private messages or the audit log.
+std::string cluster_json(const cluster_snapshot& snapshot, bool for_operator);
+
+}  // namespace understudy

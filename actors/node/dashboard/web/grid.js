@@ -1,0 +1,113 @@
+// Draws the grid of partitions by nodes, with singletons and virtual addresses.
+
+import {byId, count, h, number, show} from "./dom.js";
+import {transferLeadership} from "./tools.js";
+
+/** A service with more partitions gets one small cell per replica, and a table for one chosen partition. */
+const TABLE_PARTITIONS_MAX = 8;
+const KINDS = {
+  "leader-follower": "a leader and its followers",
+  "leader-leader": "every node is a leader",
+  "leaderless": "quorums of replicas, without a leader",
+  "stateless": "stateless, on every node",
+  "singleton": "singleton, on one node at a time",
+  "address": "virtual addresses, on one node at a time",
+};
+const COLORS = {
+  leader: "leads", active: "leads", replica: "leads", follower: "follows", witness: "follows", passive: "follows",
+  unreachable: "down", none: "absent", ineligible: "absent", unknown: "absent",
+};
+const WORDS = {none: "no replica", unknown: "no report", rejecting: "no quorum", passive: "standby"};
+
+const chosen = new Map();  // The chosen partition of each large service.
+let shown;
+
+/** A leader or replica of an unavailable partition serves no requests, and must not look healthy. */
+function colorOf(service, replicas, partition, behind = new Set(replicas.behind)) {
+  const color = COLORS[replicas.roles[partition]] ?? "waits";
+  const works = color === "leads" || color === "follows";
+  return works && (behind.has(partition) || service.levels[partition] === "unavailable") ? "waits" : color;
+}
+
+function replicaCell(service, replicas, partition) {
+  const role = replicas.roles[partition];
+  const lag = replicas.lag_entries[partition];
+  const chip = `chip.${colorOf(service, replicas, partition)}`;
+  const movable = shown.can_operate && role === "follower" && service.leaders[partition] !== "";
+  return h("td", {"data-node": replicas.node, "data-role": role},
+    movable
+      ? h(`button.${chip}`, {"data-service": service.name, "data-partition": partition, "data-target": replicas.node,
+        "title": `Make ${replicas.node} the leader`, "aria-label": `follower; make ${replicas.node} the leader`}, role)
+      : h(`span.${chip}`, WORDS[role] ?? role),
+    service.kind.startsWith("leader") && h("small", lag > 0 ? `lag: ${number(lag)} ${lag === 1 ? "entry" : "entries"}` : "\u00a0"));
+}
+
+function partitionTable(service, partitions) {
+  const numbered = service.levels.length > 1;
+  return h("div.wide", h("table", {style: `--nodes: ${service.replicas.length + (numbered ? 1 : 0)}`},
+    h("thead", h("tr", numbered && h("th.partition", "partition"), service.replicas.map(each => h("th", {scope: "col"}, `node ${each.node}`)))),
+    h("tbody", partitions.map(partition => h("tr",
+      numbered && h("th.partition", {scope: "row"}, partition, service.levels[partition] === "unavailable" && h("small.bad", "unavailable")),
+      service.replicas.map(replicas => replicaCell(service, replicas, partition)))))));
+}
+
+function cellMap(service, replicas, selected) {
+  const tally = new Map();
+  for (const role of replicas.roles) tally.set(role, (tally.get(role) ?? 0) + 1);
+  const summary = [...tally].sort().map(([role, total]) => `${WORDS[role] ?? role}: ${number(total)}`).join(", ");
+  const lag = Math.max(...replicas.lag_entries);
+  const behind = new Set(replicas.behind);
+  const size = replicas.roles.length <= 128 ? 13 : replicas.roles.length <= 512 ? 8 : 5;
+  return [
+    h("p", `node ${replicas.node} `, h("small", summary, lag > 0 && `; lag in entries: up to ${number(lag)}`)),
+    h("div.cells", {"style": `--cell: ${size}px`, "data-service": service.name, "aria-hidden": true},
+      replicas.roles.map((_, i) => h(`i.${colorOf(service, replicas, i, behind)}.${i === selected ? "chosen" : ""}`)))];
+}
+
+function largeService(service) {
+  const selected = chosen.get(service.name) ?? Math.max(0, service.levels.indexOf("unavailable"));
+  const key = [["leads", "executes requests"], ["follows", "follows"], ["waits", "waits or lags"], ["down", "unreachable"]];
+  return [
+    h("p.key", key.map(([color, text]) => h("span", h(`i.${color}`), text))),
+    ...service.replicas.map(replicas => cellMap(service, replicas, selected)),
+    h("label", "Each square is a partition. Show partition ",
+      h("input", {"type": "number", "min": 0, "max": service.levels.length - 1, "value": selected, "data-service": service.name})),
+    partitionTable(service, [selected])];
+}
+
+function serviceSection(service) {
+  const total = service.levels.length;
+  const failed = service.levels.filter(level => level === "unavailable").length;
+  return h("div.service", {"data-name": service.name},
+    h("h3", service.name, " ",
+      h("small", "· ", KINDS[service.kind], total > 1 && `; ${count(total, "partition")}`), " ",
+      failed > 0 && h("span.bad", failed < total ? `· ${number(failed)} unavailable` : "· unavailable")),
+    service.addresses.length > 0 && h("p", service.addresses.join(", ")),
+    total > TABLE_PARTITIONS_MAX ? largeService(service) : partitionTable(service, [...service.levels.keys()]));
+}
+
+export function showGrid(cluster) {
+  shown = cluster;
+  const canMove = cluster.services.some(each => each.kind === "leader-follower" && each.leaders.some(Boolean));
+  show(byId("grid"), cluster.services.map(serviceSection),
+    canMove && h("small", cluster.can_operate ? "Select a follower to make it the leader." : "Moving a leader needs the role operate."));
+}
+
+function choose(service, partition) {
+  const total = shown.services.find(each => each.name === service).levels.length;
+  if (!Number.isInteger(partition) || partition < 0 || partition >= total) return;
+  chosen.set(service, partition);
+  showGrid(shown);
+}
+
+byId("grid").addEventListener("input", ({target}) => choose(target.dataset.service, target.valueAsNumber));
+byId("grid").addEventListener("click", ({target}) => {
+  if (target.matches(".cells i")) {
+    const partition = [...target.parentElement.children].indexOf(target);
+    target.closest(".service").querySelector("input").value = partition;
+    choose(target.parentElement.dataset.service, partition);
+  } else if (target.matches("button")) {
+    const service = shown.services.find(each => each.name === target.dataset.service);
+    transferLeadership(service, Number(target.dataset.partition), target.dataset.target);
+  }
+});

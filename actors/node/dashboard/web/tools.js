@@ -1,0 +1,115 @@
+// The parts of the page that send requests of their own: the operator's actions, the dead letters, and the entity lookup.
+
+import {byId, explanation, h, number, offer, request, show} from "./dom.js";
+
+const LETTERS_SHOWN_MAX = 50;
+const RESULT_SHOWN_MS = 10000;
+let pendingAction;
+let resultTimer;
+
+/** Asks the user, and sends the POST request only after the confirmation. */
+function confirmAndPost(action) {
+  pendingAction = action;
+  byId("question").textContent = action.question;
+  byId("consequence").textContent = action.consequence;
+  byId("confirm").textContent = action.verb;
+  byId("confirmation").showModal();
+}
+
+function showResult(text) {
+  byId("result").textContent = text;
+  clearTimeout(resultTimer);
+  resultTimer = setTimeout(() => { byId("result").textContent = ""; }, RESULT_SHOWN_MS);
+}
+
+byId("cancel").addEventListener("click", () => byId("confirmation").close());
+byId("confirm").addEventListener("click", async () => {
+  const {path, body = {}, success, afterwards} = pendingAction;
+  byId("confirmation").close();
+  showResult("Waiting for the cluster…");
+  try {
+    const response = await request(path, {method: "POST", body: JSON.stringify(body)});
+    const outcome = response.ok ? "Done" : response.status === 504 ? "The outcome is unknown" : "Rejected";
+    showResult(`${outcome}: ${response.ok && success || explanation(response)}`);
+  } catch {
+    showResult("The outcome is unknown: the node did not respond.");
+  }
+  afterwards?.();
+});
+
+export function transferLeadership(service, partition, node) {
+  const subject = service.levels.length > 1 ? `partition ${partition} of ${service.name}` : service.name;
+  confirmAndPost({
+    question: `Make ${node} the leader of ${subject}?`,
+    consequence: `Node ${service.leaders[partition]} hands over the leadership. Requests wait briefly, and no write is lost.`,
+    verb: "Transfer leadership",
+    path: `api/v1/leaders/${encodeURIComponent(service.name)}?partition=${partition}`,
+    body: {node}});
+}
+
+// -- Dead letters
+
+let listedCounts;  // The counts for which the list is up to date or being loaded.
+
+function letterItem(service, letter) {
+  return h("li", h("div", `${letter.type} from ${letter.from} to ${letter.to}`, h("small.bad", letter.failure), h("small", `id ${letter.id}`)),
+    h("button", {"data-service": service, "data-id": letter.id, "data-crashed": letter.crashed ? "" : null}, "Replay"));
+}
+
+async function loadLetters({name}) {
+  const response = await request(`api/v1/dead-letters/${encodeURIComponent(name)}`);
+  if (!response.ok) throw new Error(explanation(response));
+  const {total, dead_letters: letters} = JSON.parse(response.body);
+  const listed = letters.slice(0, LETTERS_SHOWN_MAX);
+  return [h("h3", `Dead letters of ${name} `, h("small", `messages that failed; ${number(listed.length)} of ${number(total)}`)),
+    h("ul", listed.map(letter => letterItem(name, letter)))];
+}
+
+/** Lists the dead letters. The list needs a leader, so the page loads the list only after a change. */
+export async function showDeadLetters(cluster) {
+  const services = cluster.services.filter(each => each.outbox?.dead_letters > 0);
+  const counts = JSON.stringify([cluster.can_operate, cluster.verdict.level, services.map(each => [each.name, each.outbox.dead_letters])]);
+  if (counts === listedCounts) return;
+  listedCounts = counts;
+  const content = !cluster.can_operate ? services.length > 0 && h("small", "Listing and replaying dead letters needs the role operate.")
+    : await Promise.all(services.map(loadLetters)).catch(error => h("p.bad", `The dead letters cannot be listed: ${error.message}`));
+  if (counts === listedCounts) show(byId("letters"), content);
+}
+
+byId("letters").addEventListener("click", ({target}) => {
+  if (!target.matches("button")) return;
+  const {service, id, crashed} = target.dataset;
+  confirmAndPost({
+    question: `Replay the dead letter ${id}?`,
+    consequence: crashed === undefined
+      ? "The receiver handles the message again. If the handler fails again, the message becomes a dead letter again."
+      : "This message has crashed two nodes. Unless you have fixed the handler, the replay will crash nodes again.",
+    verb: "Replay",
+    path: `api/v1/dead-letters/${encodeURIComponent(service)}/${encodeURIComponent(id)}/replay`,
+    success: "the message was queued for delivery",
+    afterwards: () => { listedCounts = undefined; }});
+});
+
+// -- Entity lookup
+
+/** Offers the lookup if the program has entities with a public state. Throws if the node does not respond. */
+export async function prepareLookup() {
+  const {services} = JSON.parse((await request("api/v1/services")).body);
+  const types = services.flatMap(service => service.entities.filter(each => each.public_state).map(each => (
+    [`${encodeURIComponent(service.name)}/${encodeURIComponent(each.name)}`, `${service.name}: ${each.name}`])));
+  offer(byId("entity"), types);
+  byId("lookup-card").hidden = types.length === 0;
+}
+
+let lookups = 0;
+byId("lookup").addEventListener("submit", async event => {
+  event.preventDefault();
+  const lookup = ++lookups;
+  const key = byId("key").value;
+  byId("state").textContent = "Waiting for the cluster…";
+  // The state is shown unparsed, because JavaScript would round 64-bit integers.
+  const text = await request(`api/v1/services/${byId("entity").value}/-?key=${encodeURIComponent(key)}`).then(
+    response => response.ok ? response.body : response.body.includes('"exists":false') ? "The entity does not exist." : explanation(response),
+    () => "The node did not respond.");
+  if (lookup === lookups) byId("state").textContent = `${key}\n${text}`;
+});

@@ -1,65 +1,12 @@
-"""Three real nodes of the auction house, and a headless Chromium that is driven through WebDriver."""
+"""Three real nodes of the auction house. Also exports the browser of tests/support."""
 
-import http.client
-import json
-import os
-import shutil
-import signal
-import socket
+import pathlib
 import subprocess
-import time
+import sys
 import uuid
 
-PATIENCE_S = 120  # Only catches hangs.
-port_claims = []
-
-
-def wait_for(what, condition):
-    """Polls `condition` until it returns a true value, and returns that value."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"timed out while waiting for {what}")
-        time.sleep(0.05)
-    return value
-
-
-def free_port():
-    """Claims a port below the ephemeral range, in the same way as runtime/net/free_ports.cpp."""
-    for i in range(20000):
-        port = 12000 + (os.getpid() * 997 + i) % 20000
-        claim = socket.socket(socket.AF_UNIX)
-        try:
-            claim.bind(f"\0understudy-port-{port}".ljust(108, "\0"))
-            for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
-                with socket.socket(type=kind) as probe:
-                    probe.bind(("127.0.0.1", port))
-        except OSError:
-            claim.close()
-            continue
-        port_claims.append(claim)
-        return port
-    raise RuntimeError("no free port on loopback")
-
-
-def request(port, method, path, body=None, headers=None):
-    """Returns the status and the JSON of the response, or (None, None) if there is no response."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
-    try:
-        connection.request(method, path, None if body is None else json.dumps(body), headers or {})
-        response = connection.getresponse()
-        return response.status, json.load(response)
-    except (OSError, http.client.HTTPException):
-        return None, None
-    finally:
-        connection.close()
-
-
-def find_program(*names):
-    for name in names:
-        if path := shutil.which(name):
-            return path
-    raise RuntimeError(f"{names[0]} is not on PATH; run `make deps`")
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+from browser import Browser, free_port, request, wait_for
 
 
 class Cluster:
@@ -105,54 +52,3 @@ class Cluster:
             return status is not None and status < 500 and (status, reply)
 
         return wait_for(f"the outcome of {path}", attempt)
-
-
-class Browser:
-    """One tab of a headless Chromium. Elements are given as CSS selectors."""
-
-    def __init__(self, directory):
-        self.directory, self.port, self.session = directory, free_port(), "/session"
-        self.driver = subprocess.Popen([find_program("chromedriver"), f"--port={self.port}"], start_new_session=True,
-                                       stdout=subprocess.DEVNULL, env={**os.environ, "TMPDIR": str(directory)})
-
-    def open(self, url):
-        flags = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-                 "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
-                 f"--user-data-dir={self.directory / 'chromium'}"]
-        if os.geteuid() == 0:
-            flags.append("--no-sandbox")  # Chromium's sandbox refuses to run as root.
-        options = {"binary": find_program("chromium", "chromium-browser"), "args": flags}
-        wait_for("chromedriver", lambda: request(self.port, "GET", "/status")[0] == 200)
-        self.session += "/" + self.command("", {"capabilities": {"alwaysMatch": {"goog:chromeOptions": options}}})["sessionId"]
-        self.command("/url", {"url": url})
-
-    def close(self):
-        request(self.port, "DELETE", self.session)
-        os.killpg(self.driver.pid, signal.SIGKILL)
-        self.driver.wait()
-
-    def command(self, path, body=None):
-        status, reply = request(self.port, "GET" if body is None else "POST", self.session + path, body)
-        if status != 200:
-            raise RuntimeError(f"WebDriver command {path} failed: {reply}")
-        return reply["value"]
-
-    def run(self, script, *arguments):
-        return self.command("/execute/sync", {"script": script, "args": arguments})
-
-    def text(self, selector):
-        return self.run("return document.querySelector(arguments[0]).textContent", selector)
-
-    def expect(self, selector, *texts):
-        """Waits until the element shows one of `texts`, and returns that text."""
-        return wait_for(f"{selector} to show {texts}", lambda: (shown := self.text(selector)) in texts and shown)
-
-    def fill(self, selector, value):
-        self.run("""const input = document.querySelector(arguments[0]);
-                    input.value = arguments[1];
-                    input.dispatchEvent(new Event("input"));""", selector, str(value))
-
-    def submit(self, form, value):
-        """Enters `value` and presses the form's button. Also works if a deadline has just hidden the form."""
-        self.fill(f"{form} input", value)
-        self.run("document.querySelector(arguments[0]).click()", f"{form} button")

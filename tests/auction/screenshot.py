@@ -4,7 +4,6 @@
 Usage: screenshot.py AUCTION_PROGRAM OUTPUT.png [WIDTH HEIGHT light|dark]
 """
 
-import base64
 import contextlib
 import pathlib
 import sys
@@ -23,12 +22,9 @@ with tempfile.TemporaryDirectory(prefix="auction-", ignore_cleanup_errors=True) 
     cluster.call("auction/lot-0/Open", {"lastsMs": 120_000})
     wait_for("node a to lead", lambda: cluster.leads_all_partitions("a"))
     page.open(f"http://127.0.0.1:{cluster.ports['a']}/auction")
-    page.command("/goog/cdp/execute", {"cmd": "Emulation.setDeviceMetricsOverride", "params": {
-        "width": int(width), "height": int(height), "deviceScaleFactor": 1, "mobile": True}})
-    page.command("/goog/cdp/execute", {"cmd": "Emulation.setEmulatedMedia", "params": {
-        "features": [{"name": "prefers-color-scheme", "value": scheme}]}})
+    page.emulate(int(width), int(height), scheme)
     page.submit("#bid", 42)
     page.expect("#lot-result", "Your bid of 42 was accepted.")
     page.expect("#leader", "ann")
     page.expect("#connection", "Live")
-    pathlib.Path(output).write_bytes(base64.b64decode(page.command("/screenshot")))
+    pathlib.Path(output).write_bytes(page.screenshot())

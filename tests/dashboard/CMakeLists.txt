@@ -1,0 +1,12 @@
+# The browser tests of the dashboard. The unit tests are in tests/app.
+function(dashboard_test name script)
+  add_test(NAME dashboard_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+  set_tests_properties(dashboard_${name} PROPERTIES LABELS cluster TIMEOUT 600)
+endfunction()
+
+foreach(pattern leader-follower leader-leader leaderless)
+  dashboard_test(${pattern} page_test.py ${pattern} $<TARGET_FILE:kv>)
+endforeach()
+dashboard_test(stateless page_test.py none $<TARGET_FILE:router_echo>)
+dashboard_test(singleton page_test.py singleton $<TARGET_FILE:singleton_desk>)
+dashboard_test(tools tools_test.py $<TARGET_FILE:courier>)

@@ -3,8 +3,8 @@ understudy_test(lab_test LABEL unit
                 LINK Threads::Threads ENVIRONMENT "UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR}")
 target_compile_definitions(lab_test PRIVATE LAB_PROGRAM="$<TARGET_FILE:lab>")
 add_dependencies(lab_test lab)
-add_test(NAME readme_table COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/readme_table.sh $<TARGET_FILE:lab> ${PROJECT_SOURCE_DIR}/README.md)
-set_tests_properties(readme_table PROPERTIES LABELS sim TIMEOUT 300)
+add_test(NAME documented_table COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/documented_table.sh $<TARGET_FILE:lab> ${PROJECT_SOURCE_DIR}/docs/lab.md)
+set_tests_properties(documented_table PROPERTIES LABELS sim TIMEOUT 300)
 
 # The script of the HTML report needs a JavaScript engine, which the project does not require.
 find_program(NODE_PROGRAM NAMES node nodejs)

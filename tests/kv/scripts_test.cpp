@@ -58,6 +58,28 @@ struct Scripts : testing::Test {
   in_process_kv server;
 };
 
+// animir/node-rate-limiter-flexible#97. The text is the script of version 11.7.
+TEST_F(Scripts, CountPointsInAFixedWindow) {
+  const auto consume = [&](const char* key, const char* points, const char* seconds) {
+    return execute(
+        {"EVAL",
+         "redis.call('set', KEYS[1], 0, 'EX', ARGV[2], 'NX') local consumed = "
+         "redis.call('incrby', KEYS[1], ARGV[1]) local ttl = redis.call('pttl', KEYS[1]) "
+         "if ttl == -1 then redis.call('expire', KEYS[1], ARGV[2]) ttl = 1000 * ARGV[2] "
+         "end return {consumed, ttl}",
+         "1", key, points, seconds, "3", "60"});
+  };
+  EXPECT_EQ(consume("u", "1", "60"), "*2\r\n:1\r\n:60000\r\n");
+  EXPECT_EQ(consume("u", "2", "90"), "*2\r\n:3\r\n:60000\r\n");
+  EXPECT_EQ(consume("u", "-1", "60"), "*2\r\n:2\r\n:60000\r\n");
+  execute({"SET", "persistent", "5"});
+  EXPECT_EQ(consume("persistent", "1", "7"), "*2\r\n:6\r\n:7000\r\n");
+  execute({"SET", "text", "x"});
+  EXPECT_THAT(consume("text", "1", "7"), StartsWith("-ERR value is not an integer"));
+  EXPECT_THAT(consume("new", "1", "0"), StartsWith("-ERR invalid expire time"));
+  EXPECT_EQ(remaining_ttl("new"), ":-2\r\n");
+}
+
 TEST_F(Scripts, ReleaseALockOnlyForItsHolder) {
   execute({"SET", "lock", "mine", "NX", "PX", "1000"});
   EXPECT_EQ(execute({"EVAL", release, "1", "lock", "yours"}), ":0\r\n");

@@ -25,7 +25,7 @@ inline constexpr char too_long[] = "ERR string exceeds maximum allowed size (pro
 inline constexpr char reply_too_long[] =
     "ERR the reply would exceed 33554432 bytes: ask for fewer keys, or use SCAN or GETRANGE";
 inline constexpr char no_lua[] =
-    "ERR kv runs no Lua: only the lock scripts of common client libraries are supported. "
+    "ERR kv runs no Lua: only the scripts of common lock and rate limit libraries are supported. "
     "Use WATCH, MULTI and EXEC";
 inline constexpr char no_script[] = "NOSCRIPT No matching script. Please use EVAL.";
 inline constexpr char loading[] =

@@ -69,4 +69,9 @@ void dbsize(command_context& c);
 void randomkey(command_context& c);
 void flush(command_context& c);
 
+/// Adds `amount` to the counter `key` as INCRBY does, and returns the new value. On failure, sets
+/// an error reply and returns nullopt.
+std::optional<std::int64_t> add_to_counter(command_context& c, std::string_view key,
+                                           std::int64_t amount);
+
 }  // namespace kv::run

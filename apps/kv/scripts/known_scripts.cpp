@@ -1,6 +1,7 @@
 #include "apps/kv/scripts/known_scripts.hpp"
 
 #include "apps/kv/commands/command_context.hpp"
+#include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/numbers.hpp"
 #include "apps/kv/scripts/sha1.hpp"
 
@@ -109,6 +110,24 @@ void release_all(const script_call& s) {
   s.context.integer(count);
 }
 
+/// Counts `value(0)` points in a fixed window of `value(1)` seconds, which starts with the first
+/// call. Replies with the points so far and the milliseconds until the window ends.
+void count_in_window(const script_call& s) {
+  auto& c = s.context;
+  const auto points = parse_integer(s.value(0));
+  const auto seconds = parse_integer(s.value(1));
+  if (!points || !seconds) return c.error(text::not_integer);
+  const auto window_end = checked_add_time(c.now_ms, *seconds, 1000);
+  if (*seconds <= 0 || !window_end) return c.error("ERR invalid expire time in 'set' command");
+  const auto consumed = run::add_to_counter(c, s.key(0), *points);
+  if (!consumed) return;
+  auto& record = *c.find(s.key(0));
+  if (expiry_of(record) == no_expiry) record.edit().setExpiresAtMillis(*window_end);
+  auto reply = c.reply.initArray(2);
+  reply[0].setInteger(*consumed);
+  reply[1].setInteger(expiry_of(record) - c.now_ms);
+}
+
 constexpr known_script scripts[] = {
     // The Lock class of redis-py: release, extend (before 3.5), extend (since 3.5), reacquire.
     {"7207705fe594df3ae9284ac1bb02cb839e6bb6d6", 1, 1, release},
@@ -128,6 +147,8 @@ constexpr known_script scripts[] = {
     {"d4e6fca49c680bb234bf373ae1a42e30a8ff8a08", any_keys, 2, lock_all_if_free},
     {"04401a2dcbdc523ea08ed84c75cca97e9929a74a", any_keys, 2, lock_all_if_held},
     {"12c93ff475b2fa8badc1bcee7255b6a36daa3582", any_keys, 1, release_all},
+    // RateLimiterRedis of rate-limiter-flexible for Node.js.
+    {"731e931c4db90e496436746a313d6ef8090c2358", 1, 2, count_in_window},
 };
 
 bool is_word(char c) {

@@ -1,5 +1,6 @@
 #pragma once
-/// Native implementations of the Lua scripts that Redis client libraries use for locks.
+/// Native implementations of the Lua scripts that Redis client libraries use for locks and
+/// rate limits.
 ///
 /// Client libraries release and extend locks with a few scripts that compare a key's value before
 /// deleting or renewing the key. kv has no Lua interpreter, so each of these scripts is a C++

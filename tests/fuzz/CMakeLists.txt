@@ -89,6 +89,7 @@ fuzz_target(crdt
             PRODUCT runtime/crdt/cells.cpp runtime/crdt/entry.cpp runtime/crdt/sibling_store.cpp
                     runtime/crdt/records.cpp runtime/crdt/version_vector.cpp
                     runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
+                    runtime/storage/state/record_heap.cpp
             LIBRARIES -lxxhash)
 fuzz_target(tls
             SOURCES tests/fuzz/tls_fuzz.cpp LINK us_live

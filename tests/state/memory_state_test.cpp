@@ -12,9 +12,10 @@ INSTANTIATE_TEST_SUITE_P(InMemory, State,
 
 // All keys go into one table, so that probe sequences wrap around the end of the table.
 TEST(SlotTable, FindsEveryKeyAfterErasingHalf) {
+  record_heap heap;
   slot_table table;
   auto name = [](int i) { return "key" + std::to_string(i); };
-  for (int i = 0; i < 5000; ++i) EXPECT_TRUE(table.put(name(i), key_hash(name(i)), "v"));
+  for (int i = 0; i < 5000; ++i) EXPECT_TRUE(table.put(heap, name(i), key_hash(name(i)), "v"));
   for (int i = 0; i < 5000; i += 2) EXPECT_TRUE(table.erase(name(i), key_hash(name(i))));
   for (int i = 0; i < 5000; ++i)
     EXPECT_EQ(table.find(name(i), key_hash(name(i))) != nullptr, i % 2 == 1) << i;

@@ -4,12 +4,12 @@
 // Usage: state_memory [keys]
 #include "runtime/storage/state/memory_state.hpp"
 
-#include <malloc.h>
-
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <fstream>
+#include <unistd.h>
 
 namespace {
 
@@ -17,6 +17,12 @@ double cpu_seconds() {
   timespec now{};
   ::clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &now);
   return static_cast<double>(now.tv_sec) + static_cast<double>(now.tv_nsec) * 1e-9;
+}
+
+std::size_t resident_bytes() {
+  std::size_t pages = 0;
+  std::ifstream{"/proc/self/statm"} >> pages >> pages;
+  return pages * static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
 }
 
 std::string key_of(std::uint64_t number) {
@@ -31,7 +37,7 @@ std::string key_of(std::uint64_t number) {
 int main(int argc, char** argv) {
   const auto keys = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1'000'000;
   auto state = understudy::make_memory_state();
-  auto before = ::mallinfo2().uordblks + ::mallinfo2().hblkhd;
+  auto before = resident_bytes();
   auto start = cpu_seconds();
   const std::string value(160, 'v');
   for (std::uint64_t i = 0; i < keys; ++i) {
@@ -40,7 +46,7 @@ int main(int argc, char** argv) {
     state->apply({&put, 1}, {});
   }
   auto took = cpu_seconds() - start;
-  auto used = ::mallinfo2().uordblks + ::mallinfo2().hblkhd - before;
+  auto used = resident_bytes() - before;
   start = cpu_seconds();
   std::uint64_t bytes = 0;
   for (std::uint64_t i = 0; i < keys; ++i) bytes += state->get(key_of(i))->size();

@@ -34,6 +34,7 @@ class slot_tables {
     if (!group) group = std::make_unique<std::array<slot_table, group_slots>>();
     return (*group)[slot % group_slots];
   }
+  record_heap& heap() { return heap_; }
   void prefetch(std::uint32_t slot) const {
     if (const auto* table = find(slot)) understudy::prefetch(table);
   }
@@ -52,6 +53,7 @@ class slot_tables {
 
  private:
   static constexpr std::uint32_t group_slots = 32;
+  record_heap heap_;  ///< Must outlive the tables.
   std::vector<std::unique_ptr<std::array<slot_table, group_slots>>> groups_{state::slot_count /
                                                                             group_slots};
 };
@@ -60,7 +62,7 @@ class memory_state final : public state {
  public:
   record_bytes get(std::string_view key) const override {
     auto hash = key_hash(key);
-    const auto* table = tables_.find(slot_of_hash(hash));
+    const auto* table = tables_->find(slot_of_hash(hash));
     const auto* block = table ? table->find(key, hash) : nullptr;
     if (!block) return std::nullopt;
     return slot_table::read(block).value;
@@ -77,7 +79,7 @@ class memory_state final : public state {
   void prefetch(std::span<const std::uint64_t> hashes) const {
     // Each pass reads the memory that the previous pass prefetched. Separate passes give the
     // prefetches time to complete.
-    for (const auto hash : hashes) tables_.prefetch(slot_of_hash(hash));
+    for (const auto hash : hashes) tables_->prefetch(slot_of_hash(hash));
     for (const auto hash : hashes) prefetch_buckets(hash);
     for (const auto hash : hashes) prefetch_header(hash);
     for (const auto hash : hashes) prefetch_body(hash);
@@ -86,10 +88,10 @@ class memory_state final : public state {
   std::uint64_t size() const override { return size_; }
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) const override {
-    for (auto slot = first_slot; (slot = tables_.next_used_slot(slot)) < slot_count;) {
+    for (auto slot = first_slot; (slot = tables_->next_used_slot(slot)) < slot_count;) {
       if (const auto* table = find_table(slot + 2)) table->prefetch_buckets();
       if (const auto* table = find_table(slot + 1)) table->prefetch_blocks();
-      const auto* table = tables_.find(slot++);
+      const auto* table = tables_->find(slot++);
       table->for_each([&](const slot_table::entry& record) { visit(record.key, record.value); });
       budget.spend(table->scan_cost() + (slot % slots_per_step == 0 ? 1 : 0));
       if (budget.is_exhausted()) return slot % slot_count;
@@ -105,7 +107,7 @@ class memory_state final : public state {
   static constexpr std::uint64_t inline_free_records_max = 1000;
 
   const slot_table* find_table(std::uint32_t slot) const {
-    return slot < slot_count ? tables_.find(slot) : nullptr;
+    return slot < slot_count ? tables_->find(slot) : nullptr;
   }
   /// Calls visit(i) for each hash. A software pipeline prefetches the memory for lookup `i` several
   /// iterations earlier.
@@ -113,7 +115,7 @@ class memory_state final : public state {
   void for_each_prefetched(std::span<const std::uint64_t> hashes, Visitor&& visit) const {
     const auto count = hashes.size();
     for (std::size_t i = 0; i < count + 4 * prefetch_distance; ++i) {
-      if (i < count) tables_.prefetch(slot_of_hash(hashes[i]));
+      if (i < count) tables_->prefetch(slot_of_hash(hashes[i]));
       if (const auto index = i - prefetch_distance; index < count) prefetch_buckets(hashes[index]);
       if (const auto index = i - 2 * prefetch_distance; index < count)
         prefetch_header(hashes[index]);
@@ -122,13 +124,13 @@ class memory_state final : public state {
     }
   }
   void prefetch_buckets(std::uint64_t hash) const {
-    if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_buckets(hash);
+    if (const auto* table = tables_->find(slot_of_hash(hash))) table->prefetch_buckets(hash);
   }
   void prefetch_header(std::uint64_t hash) const {
-    if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_header(hash);
+    if (const auto* table = tables_->find(slot_of_hash(hash))) table->prefetch_header(hash);
   }
   void prefetch_body(std::uint64_t hash) const {
-    if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_body(hash);
+    if (const auto* table = tables_->find(slot_of_hash(hash))) table->prefetch_body(hash);
   }
   void apply_change(const state_change& change, std::uint64_t hash) {
     switch (change.kind) {
@@ -139,20 +141,19 @@ class memory_state final : public state {
   }
   void put(std::string_view key, std::uint64_t hash, std::string_view value) {
     ensure(key.size() <= length_max && value.size() <= length_max, key.size(), value.size());
-    if (tables_.at(slot_of_hash(hash)).put(key, hash, value)) ++size_;
+    if (tables_->at(slot_of_hash(hash)).put(tables_->heap(), key, hash, value)) ++size_;
   }
   void erase(std::string_view key, std::uint64_t hash) {
-    auto* table = tables_.find(slot_of_hash(hash));
+    auto* table = tables_->find(slot_of_hash(hash));
     if (table && table->erase(key, hash)) --size_;
   }
   void clear() {
-    if (size_ > inline_free_records_max)
-      cleared_ = std::make_shared<slot_tables>(std::move(tables_));
-    tables_ = {};
+    if (size_ > inline_free_records_max) cleared_ = std::move(tables_);
+    tables_ = std::make_unique<slot_tables>();
     size_ = 0;
   }
 
-  slot_tables tables_;
+  std::unique_ptr<slot_tables> tables_ = std::make_unique<slot_tables>();
   std::shared_ptr<const slot_tables> cleared_;
   std::uint64_t size_ = 0;
   entry_id applied_;

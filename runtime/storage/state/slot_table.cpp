@@ -1,20 +1,16 @@
 #include "runtime/storage/state/slot_table.hpp"
 
-#include "messages/memory.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <xxhash.h>
 
 #include <cstring>
-#include <new>
 #include <utility>
 
 namespace understudy {
 namespace {
 
 constexpr std::size_t block_header_bytes = 8;
-// Blocks of at least this size come from pool_allocate().
-constexpr std::size_t pooled_block_bytes_min = 4u << 20;
 
 struct block_lengths {
   std::uint32_t key;
@@ -35,20 +31,15 @@ void write_block(std::byte* block, std::string_view key, std::string_view value)
   key.copy(reinterpret_cast<char*>(block + block_header_bytes + value.size()), key.size());
 }
 
-std::byte* new_block(std::string_view key, std::string_view value) {
-  const auto bytes = block_header_bytes + key.size() + value.size();
-  auto* block = static_cast<std::byte*>(bytes < pooled_block_bytes_min ? ::operator new(bytes)
-                                                                       : pool_allocate(bytes));
+std::byte* new_block(record_heap& heap, std::string_view key, std::string_view value) {
+  auto* block = heap.allocate(block_header_bytes + key.size() + value.size());
   write_block(block, key, value);
   return block;
 }
 
 void free_block(std::byte* block) {
   const auto [key, value] = lengths_of(block);
-  if (block_header_bytes + key + value < pooled_block_bytes_min)
-    ::operator delete(block);
-  else
-    pool_free(block);
+  record_heap::deallocate(block, block_header_bytes + key + value);
 }
 
 }  // namespace
@@ -134,20 +125,21 @@ const std::byte* slot_table::find(std::string_view key, std::uint64_t hash) cons
   return bucket == not_found ? nullptr : blocks()[bucket];
 }
 
-bool slot_table::put(std::string_view key, std::uint64_t hash, std::string_view value) {
+bool slot_table::put(record_heap& heap, std::string_view key, std::uint64_t hash,
+                     std::string_view value) {
   auto bucket = locate(key, hash);
   if (bucket != not_found) {
     if (lengths_of(blocks()[bucket]).value == value.size()) {
       value.copy(reinterpret_cast<char*>(blocks()[bucket] + block_header_bytes), value.size());
     } else {
       // Allocate first, because `key` may point into the old block.
-      auto* block = new_block(key, value);
+      auto* block = new_block(heap, key, value);
       free_block(std::exchange(blocks()[bucket], block));
     }
     return false;
   }
   if ((count_ + 1) * 8ull > capacity_ * 7ull) grow();
-  insert_block(new_block(key, value), hash);
+  insert_block(new_block(heap, key, value), hash);
   ++count_;
   return true;
 }

@@ -11,6 +11,8 @@
 /// Cache misses dominate the cost of a lookup, so callers that know several keys in advance should
 /// use the prefetch functions.
 
+#include "runtime/storage/state/record_heap.hpp"
+
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -53,8 +55,9 @@ class slot_table {
   void prefetch_buckets() const { prefetch(buckets_.get()); }
   void prefetch_blocks() const;
 
-  /// Inserts or replaces a record. Returns true if the key is new.
-  bool put(std::string_view key, std::uint64_t hash, std::string_view value);
+  /// Inserts or replaces a record. Returns true if the key is new. `heap` allocates the block,
+  /// and must outlive the table.
+  bool put(record_heap& heap, std::string_view key, std::uint64_t hash, std::string_view value);
   bool erase(std::string_view key, std::uint64_t hash);
 
   /// Returns the cost of for_each() in scan_budget steps, where one step is a visit of one record.

@@ -1,0 +1,152 @@
+#include "runtime/storage/state/record_heap.hpp"
+
+#include "messages/memory.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <bit>
+#include <cstring>
+#include <memory>
+#include <new>
+#include <sys/mman.h>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t small_slab_bytes = 64u << 10;
+constexpr std::size_t large_slab_bytes = 1u << 20;
+constexpr std::size_t small_slab_block_max = 4u << 10;
+#ifdef __SANITIZE_ADDRESS__
+constexpr std::size_t slab_block_max = 0;
+#else
+constexpr std::size_t slab_block_max = 128u << 10;
+#endif
+
+std::atomic<std::size_t> allocated_record_bytes{0};
+
+struct block_class {
+  std::size_t index;
+  std::size_t block_bytes;
+  std::size_t slab_bytes;
+};
+
+/// Rounds up to a multiple of 8 up to 128 bytes, and then to one of eight steps per power of two.
+block_class block_class_of(std::size_t bytes) {
+  const auto shift = std::max<std::size_t>(std::bit_width(bytes - 1), 7) - 4;
+  const auto steps = (bytes - 1) >> shift;
+  return {8 * (shift - 3) + steps, (steps + 1) << shift,
+          bytes <= small_slab_block_max ? small_slab_bytes : large_slab_bytes};
+}
+
+/// Returns the first multiple of `alignment` at or after `position`.
+std::byte* align_upward(std::byte* position, std::size_t alignment) {
+  void* aligned = position;
+  auto space = alignment;
+  return static_cast<std::byte*>(std::align(alignment, 1, aligned, space));
+}
+
+}  // namespace
+
+/// The header in the last bytes of a slab. A slab is aligned to its size, so a block's address
+/// leads to the header. Blocks are carved from the end, so that the unused pages are never touched.
+struct record_heap::slab {
+  record_heap* heap;
+  std::size_t size_class;
+  std::size_t uncarved_bytes;  ///< The bytes at the start of the slab that were never allocated.
+  std::size_t used_blocks = 0;
+  std::byte* free_list = nullptr;  ///< Each freed block starts with the address of the next.
+  slab* previous = nullptr;
+  slab* next = nullptr;
+
+  bool is_full(std::size_t block_bytes) const {
+    return free_list == nullptr && uncarved_bytes < block_bytes;
+  }
+  std::byte* start(std::size_t slab_bytes) {
+    return reinterpret_cast<std::byte*>(this + 1) - slab_bytes;
+  }
+};
+
+std::size_t record_memory_bytes() {
+  return allocated_record_bytes.load(std::memory_order_relaxed);
+}
+
+record_heap::~record_heap() {
+  for (const auto mapping : mappings_) (void)::munmap(mapping.data(), mapping.size());
+}
+
+std::byte* record_heap::allocate(std::size_t bytes) {
+  allocated_record_bytes.fetch_add(bytes, std::memory_order_relaxed);
+  if (bytes > slab_block_max) return static_cast<std::byte*>(pool_allocate(bytes));
+  const auto [index, block_bytes, slab_bytes] = block_class_of(bytes);
+  auto& source = available_[index] != nullptr ? *available_[index] : add_slab(index, slab_bytes);
+  auto* block = source.free_list;
+  if (block != nullptr)
+    std::memcpy(&source.free_list, block, sizeof source.free_list);
+  else
+    block = source.start(slab_bytes) + (source.uncarved_bytes -= block_bytes);
+  ++source.used_blocks;
+  if (source.is_full(block_bytes)) unlink(source);
+  return block;
+}
+
+void record_heap::deallocate(std::byte* block, std::size_t bytes) {
+  allocated_record_bytes.fetch_sub(bytes, std::memory_order_relaxed);
+  if (bytes > slab_block_max) return pool_free(block);
+  const auto size = block_class_of(bytes);
+  auto& owner = *(reinterpret_cast<slab*>(align_upward(block + 1, size.slab_bytes)) - 1);
+  auto& heap = *owner.heap;
+  if (owner.is_full(size.block_bytes)) heap.link(owner);
+  std::memcpy(block, &owner.free_list, sizeof owner.free_list);
+  owner.free_list = block;
+  if (--owner.used_blocks > 0 || (owner.previous == nullptr && owner.next == nullptr)) return;
+  heap.unlink(owner);
+  auto* start = owner.start(size.slab_bytes);
+  heap.unused_[size.slab_bytes == large_slab_bytes].push_back(start);
+  (void)::madvise(start, size.slab_bytes, MADV_DONTNEED);  // On failure, the slab stays resident.
+}
+
+record_heap::slab& record_heap::add_slab(std::size_t size_class, std::size_t slab_bytes) {
+  const auto block_space = slab_bytes - sizeof(slab);
+  auto& added = *new (map_slab(slab_bytes) + block_space) slab{this, size_class, block_space};
+  link(added);
+  return added;
+}
+
+/// Returns the start of an unused slab. Each new mapping is twice as large as the previous mapping,
+/// up to 64 MiB, because the kernel limits the number of mappings.
+std::byte* record_heap::map_slab(std::size_t slab_bytes) {
+  auto& unused = unused_[slab_bytes == large_slab_bytes];
+  if (unused.empty()) {
+    constexpr std::size_t doublings_max = 6;
+    const auto bytes = large_slab_bytes << std::min(mappings_.size(), doublings_max);
+    void* mapped = ::mmap(nullptr, bytes + slab_bytes, PROT_READ | PROT_WRITE,
+                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (mapped == MAP_FAILED) throw std::bad_alloc{};
+    // A transparent huge page would make 2 MiB resident for a single record.
+    (void)::madvise(mapped, bytes + slab_bytes, MADV_NOHUGEPAGE);
+    mappings_.emplace_back(static_cast<std::byte*>(mapped), bytes + slab_bytes);
+    auto* first = align_upward(mappings_.back().data(), slab_bytes);
+    for (std::size_t offset = 0; offset < bytes; offset += slab_bytes)
+      unused.push_back(first + offset);
+  }
+  auto* start = unused.back();
+  unused.pop_back();
+  return start;
+}
+
+void record_heap::link(slab& added) {
+  auto& head = available_[added.size_class];
+  added.previous = nullptr;
+  added.next = head;
+  if (head != nullptr) head->previous = &added;
+  head = &added;
+}
+
+void record_heap::unlink(slab& removed) {
+  (removed.previous != nullptr ? removed.previous->next : available_[removed.size_class]) =
+      removed.next;
+  if (removed.next != nullptr) removed.next->previous = removed.previous;
+}
+
+}  // namespace understudy

@@ -37,6 +37,14 @@ struct Heartbeat {
   sequence @0 :UInt64;
   incarnation @1 :UInt64;
   wallMillis @2 :Int64;      # The sender's wall clock time.
+  memory @3 :Memory;         # Absent if the sender has no memory limit.
+
+  struct Memory {
+    # See memory_report in runtime/node/memory_limit.hpp.
+    limitBytes @0 :UInt64;
+    roomBytes @1 :Int64;
+    recordBytes @2 :UInt64;
+  }
 }
 
 struct BusyHeartbeat {

@@ -56,6 +56,12 @@ class block_pool {
     free_.emplace_back(block, bytes);
     bytes_ += bytes;
   }
+  void trim() noexcept {
+    std::lock_guard lock{mutex_};
+    for (const auto& block : free_) std::free(block.first);
+    free_.clear();
+    bytes_ = 0;
+  }
 
  private:
   std::mutex mutex_;
@@ -94,6 +100,10 @@ void pool_free(void* memory) noexcept {
     global_pool().release(block, block->large_size);
   else
     std::free(block);
+}
+
+void pool_trim() noexcept {
+  global_pool().trim();
 }
 
 void advise_huge_pages(void* begin, std::size_t bytes) {

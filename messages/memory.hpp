@@ -18,6 +18,9 @@ namespace understudy {
 void* pool_allocate(std::size_t bytes);
 /// Frees memory that pool_allocate() has returned.
 void pool_free(void* memory) noexcept;
+/// Frees the blocks that the pool keeps for reuse.
+/// @internal
+void pool_trim() noexcept;
 
 /// A standard allocator over pool_allocate(), for containers that may become large.
 template <class T>

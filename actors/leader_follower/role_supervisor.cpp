@@ -9,7 +9,9 @@
 #include "actors/replica/partition_files.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/memory_limit.hpp"
 #include "runtime/service/partition.hpp"
+#include "runtime/storage/state/memory_state.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -59,7 +61,7 @@ void role_supervisor::on_exit() {
 
 caf::behavior role_supervisor::make_behavior() {
   register_as(group_->replica);
-  start_opening();
+  start_opening(lane::log);
   dispatch_table table{{on<message::WatchLeader>([this](auto, const understudy::sender& from) {
     watchers_.add(from,
                   {.leader = leader_.leader, .epoch = leader_.epoch, .reason = leader_.reason});
@@ -68,10 +70,10 @@ caf::behavior role_supervisor::make_behavior() {
                    {[this](const leader_update& update) { on_leader_update(update); }});
 }
 
-void role_supervisor::start_opening() {
+void role_supervisor::start_opening(lane job_lane) {
   node().registry->add(loading_key(group_->replica), handle());
   run_job(
-      lane::log,
+      job_lane,
       [ports = node().ports, spec = group_]() -> result<std::unique_ptr<replica_store>> {
         try {
           auto checked =
@@ -84,6 +86,26 @@ void role_supervisor::start_opening() {
         }
       },
       [this](auto store) { on_store_opened(std::move(store)); });
+}
+
+/// Frees the superseded store, and only then loads the new store. Both steps stay off the log lane,
+/// where they would delay the writes of the node's other partitions.
+void role_supervisor::reopen(role_ended ended) {
+  for (auto& f : ended.pending) forward(local_message{std::move(f)});
+  const auto records = std::make_shared<std::unique_ptr<understudy::state>>(
+      std::exchange((*ended.store)->state, make_memory_state()));
+  ended.store->reset();
+  run_job(
+      lane::bulk,
+      [records] {
+        records->reset();
+        return understudy::done{};
+      },
+      [this](understudy::done) {
+        if (is_stopping()) return quit();
+        node().memory->release_free_memory();
+        start_opening(lane::bulk);
+      });
 }
 
 void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> store) {
@@ -147,6 +169,7 @@ void role_supervisor::on_role_exited(role_ended ended) {
   if (current_role() == role::leader) on_leader_update({{}, leader_.epoch});
   if (is_stopping()) return close_store(ended.store ? std::move(*ended.store) : nullptr);
   if (!ended.store) return fail("reopening the replica: " + ended.reason);
+  if ((*ended.store)->is_superseded) return reopen(std::move(ended));
   start_role(std::move(ended));
 }
 

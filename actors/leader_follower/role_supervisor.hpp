@@ -39,7 +39,8 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   caf::behavior make_behavior() override;
 
  private:
-  void start_opening();
+  void start_opening(lane job_lane);
+  void reopen(role_ended ended);
   void on_store_opened(result<std::unique_ptr<replica_store>> store);
   caf::actor spawn_role(role_ended previous) override;
   void on_role_exited(role_ended ended) override;

@@ -40,7 +40,8 @@ inline std::string to_string(role r) {
 constexpr bool is_valid_transition(role from, role to) {
   switch (from) {
     case role::bootstrap: return to == role::follower;
-    case role::follower: return to == role::candidate;
+    // A follower follows itself when the replica is reopened from a received snapshot.
+    case role::follower: return to == role::candidate || to == role::follower;
     case role::candidate: return to == role::leader || to == role::follower;
     case role::leader: return to == role::follower;
   }

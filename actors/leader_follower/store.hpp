@@ -93,6 +93,8 @@ struct replica_store {
   bool last_vote_intact = false;
   /// Path of the recovery state file. Empty in unit tests of the rules.
   std::string recovery_path;
+  /// True if a received snapshot on disk replaces this store, which must therefore be reopened.
+  bool is_superseded = false;
 
   understudy::epoch epoch() const { return log->vote().epoch; }
   /// Returns the epoch that this replica will use for its next election.

@@ -17,7 +17,9 @@
 #include "actors/router/router_actor.hpp"
 #include "runtime/cluster/cluster_id_actor.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/net/descriptor_budget.hpp"
 #include "runtime/node/data_directory_monitor.hpp"
+#include "runtime/node/memory_limit.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -40,7 +42,7 @@ struct node_plan {
   std::shared_ptr<const cluster_config> config;
   vip_manager_factory make_vip_manager;
   std::vector<reported_service> reported;  ///< The services that appear in the node's status.
-  engine_ptr rocks;                        ///< Null if no service uses RocksDB.
+  engine_ptr rocks = {};                   ///< Null if no service uses RocksDB.
   std::shared_ptr<node_status_table> node_table = {};
   std::shared_ptr<child_registry> root_children = {};
 };
@@ -211,13 +213,20 @@ void validate_unique_names(const std::vector<service>& services) {
       throw std::invalid_argument{"two services or singletons are named " + each.name()};
 }
 
-/// Returns one RocksDB engine for all services and nodes of the process, which thus share the block
-/// cache. Returns null if no service uses RocksDB.
-engine_ptr rocks_engine_if_used(const cluster_config& config) {
-  const bool any = std::ranges::any_of(config.services, [](const service_config& each) {
-    return each.state == state_kind::rocksdb;
-  });
-  return any ? rocks_engine() : nullptr;
+/// Returns one RocksDB engine for all services of the node, which thus share the block cache. The
+/// memory limit bounds the cache and the sum of the memtables. Returns null if no service uses
+/// RocksDB.
+engine_ptr rocks_engine_if_used(const cluster_config& config, const node_context& node) {
+  constexpr std::size_t memtable_bytes_min = 1u << 20;
+  const auto partitions = rocks_partition_count(config);
+  if (partitions == 0) return nullptr;
+  rocks_limits limits{.open_files = process_descriptor_budget().rocks_files};
+  if (node.memory) {
+    limits.cache_bytes = node.memory->buffer_bytes(limits.cache_bytes);
+    const auto memtables = node.memory->buffer_bytes(partitions * limits.memtable_bytes);
+    limits.memtable_bytes = std::max(memtables / partitions, memtable_bytes_min);
+  }
+  return rocks_engine(limits);
 }
 
 /// Returns true if browsers request `path` unchanged, without escaping or removing anything.
@@ -257,6 +266,13 @@ void validate_services(const app& application) {
   }
 }
 
+std::size_t rocks_partition_count(const cluster_config& config) {
+  std::size_t count = 0;
+  for (const auto& each : config.services)
+    if (each.state == state_kind::rocksdb) count += each.partitions;
+  return count;
+}
+
 std::vector<service> callable_services(const app& application) {
   auto services = application.services;
   for (const auto& singleton : application.singletons) services.push_back(singleton.as_service());
@@ -291,13 +307,14 @@ node_program make_program(const app& application, const cluster_config& config,
           unroutable->request.getShortDisplayName().cStr() + " accesses; call declare_keys()"};
   }
   const node_plan shared{application, std::make_shared<const cluster_config>(config),
-                         make_vip_manager, std::move(names), rocks_engine_if_used(config)};
+                         make_vip_manager, std::move(names)};
   return [shared](caf::actor_system& system, const node_ptr& node) {
     node->views->publish(configured_view(*node->view(), *shared.config));
     auto plan = std::make_shared<node_plan>(shared);
     plan->application = attach_entities(shared.application, *shared.config, *node);
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));
+    plan->rocks = rocks_engine_if_used(*shared.config, *node);
     plan->node_table = std::make_shared<node_status_table>();
     plan->root_children = std::make_shared<child_registry>();
     return spawn_supervisor(system, node, root_spec(node, plan), plan->root_children).root;

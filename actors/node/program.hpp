@@ -55,4 +55,7 @@ status validate_service_data(const service_config& service, disk& data);
 /// @returns an error that names the configuration file if a setting differs or the disk fails.
 status validate_data_directory(const cluster_config& config, disk& data);
 
+/// Returns the number of partitions that store their records in RocksDB.
+std::size_t rocks_partition_count(const cluster_config& config);
+
 }  // namespace understudy

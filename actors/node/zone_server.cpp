@@ -3,6 +3,7 @@
 
 #include "actors/dns/zone_actor.hpp"
 #include "runtime/live/probes/live_prober.hpp"
+#include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/dns/dns_tcp.hpp"
 #include "runtime/net/dns/dns_udp.hpp"
 
@@ -23,7 +24,9 @@ result<caf::actor> zone_server::start(caf::actor_system& system, const node_ptr&
   const dns_udp_options udp_options{options.responses_per_second, node->ports.random->next()};
   auto udp = open_dns_udp(address, udp_options, answers, node->metrics);
   if (!udp) return udp.error();
-  const dns_tcp_options tcp_options{.connections_max = options.tcp_connections_max};
+  const dns_tcp_options tcp_options{
+      .connections_max = std::min<std::size_t>(options.tcp_connections_max,
+                                               process_descriptor_budget().frontend_connections)};
   auto tcp = open_dns_tcp(address, tcp_options, answers, node->metrics);
   if (!tcp) return tcp.error();
   auto listeners = std::make_shared<responders>(responders{std::move(*udp), std::move(*tcp)});

@@ -182,12 +182,14 @@ bool uses_virtual_addresses(const cluster_config& config) {
 
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
                 cluster_config& out) {
-  std::vector<std::string> keys{"priority"};
+  constexpr std::uint64_t memory_max_bytes_min = 128u << 20;
+  std::vector<std::string> keys{"priority", "memory_max"};
   if (uses_virtual_addresses(out)) keys.emplace_back("interface");
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
     auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys, local));
     node.priority = static_cast<unsigned>(from.integer_or("priority", 0, 100, node.priority));
+    node.memory_max = from.size_or("memory_max", memory_max_bytes_min, 0);
     checks.add(from, node);
   }
   if (out.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");

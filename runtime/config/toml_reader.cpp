@@ -3,6 +3,7 @@
 #include "runtime/config/variables.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <numeric>
 
@@ -50,6 +51,29 @@ std::string format_number(double number) {
 
 std::string range_text(const std::string& low, const std::string& high, const std::string& actual) {
   return "must be from " + low + " to " + high + ", is " + actual;
+}
+
+/// Parses a whole number with an optional unit. As in Kubernetes, the final B may be omitted.
+std::optional<std::uint64_t> parse_size(std::string_view text) {
+  constexpr std::pair<std::string_view, std::uint64_t> units[] = {{"", 1},
+                                                                  {"K", 1000},
+                                                                  {"k", 1000},
+                                                                  {"Ki", 1u << 10},
+                                                                  {"M", 1'000'000},
+                                                                  {"G", 1'000'000'000},
+                                                                  {"Mi", 1u << 20},
+                                                                  {"Gi", 1u << 30},
+                                                                  {"T", 1'000'000'000'000},
+                                                                  {"Ti", std::uint64_t{1} << 40}};
+  std::uint64_t count = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+  if (error != std::errc{}) return std::nullopt;
+  text.remove_prefix(static_cast<std::size_t>(end - text.data()));
+  if (text.starts_with(' ')) text.remove_prefix(1);
+  if (text.ends_with('B')) text.remove_suffix(1);
+  for (const auto& [unit, factor] : units)
+    if (unit == text && count <= UINT64_MAX / factor) return count * factor;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -193,6 +217,19 @@ double toml_reader::number_or(std::string_view key, double low, double high,
   if (!std::isfinite(value) || value < low || value > high)
     fail(key, range_text(format_number(low), format_number(high), format_number(value)));
   return value;
+}
+
+std::uint64_t toml_reader::size_or(std::string_view key, std::uint64_t low,
+                                   std::uint64_t fallback) const {
+  const auto* value = find(key);
+  if (value == nullptr) return fallback;
+  const auto text = value->is_string()    ? string(key)
+                    : value->is_integer() ? std::to_string(value->as_integer()->get())
+                                          : "";
+  const auto bytes = parse_size(text);
+  if (!bytes) fail(key, "must be a whole number with a unit, such as \"512MiB\" or \"2GiB\"");
+  if (*bytes < low) fail(key, "must be at least " + std::to_string(low >> 20) + "MiB, is " + text);
+  return *bytes;
 }
 
 bool toml_reader::boolean_or(std::string_view key, bool fallback) const {

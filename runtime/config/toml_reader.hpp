@@ -88,6 +88,10 @@ class toml_reader {
   /// Returns the integer or floating-point number at `key`, or `fallback`.
   /// @throws config_error if the value is not a finite number from `low` to `high`, inclusive.
   double number_or(std::string_view key, double low, double high, double fallback) const;
+  /// Returns the size at `key` in bytes, or `fallback`. A size is an integer of bytes, or a string
+  /// of a whole number and a unit, such as "512MiB", "2Gi" or "1 GB".
+  /// @throws config_error if the value is not a size of at least `low` bytes.
+  std::uint64_t size_or(std::string_view key, std::uint64_t low, std::uint64_t fallback) const;
   /// Returns the boolean at `key`, or `fallback`.
   /// @throws config_error if the value is not a boolean.
   bool boolean_or(std::string_view key, bool fallback) const;

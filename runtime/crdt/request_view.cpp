@@ -166,6 +166,16 @@ std::size_t request_view::bytes() const {
   return total;
 }
 
+bool request_view::adds_data() const {
+  return write_set_.adds_data([this](std::string_view key) -> std::optional<std::size_t> {
+    try {
+      if (const auto stored = resolve(key).value) return stored->size();
+    } catch (...) {  // The merge has failed, so the size is unknown. Count the record as new.
+    }
+    return std::nullopt;
+  });
+}
+
 std::vector<change> request_view::changes(const dot& entry_id, std::vector<change> reusable) const {
   auto result = std::move(reusable);
   result.clear();

@@ -60,6 +60,7 @@ class request_view : public request_view_base {
   bool has_changes() const { return !write_set_.empty(); }
   bool only_erases() const { return write_set_.has_only_deletes(); }
   std::size_t bytes() const;  ///< Returns the size of the buffered changes in bytes.
+  bool adds_data() const;     ///< See request_changes::adds_data().
 
  private:
   static const merge_plans& no_plans();

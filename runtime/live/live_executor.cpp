@@ -1,6 +1,7 @@
 #include "runtime/live/live_executor.hpp"
 
 #include "runtime/caf/post.hpp"
+#include "runtime/live/memory/allocator.hpp"
 
 #include <pthread.h>
 #include <sched.h>
@@ -124,6 +125,7 @@ void run_worker(const std::shared_ptr<job_queue>& queue, lane job_lane) {
     if (!queue->pop(next)) return;
     job_lane == lane::idle ? run_at_idle_priority(next.job) : next.job();
     post_completion(std::move(next));
+    trim_allocator_if_due();
   }
 }
 
@@ -151,8 +153,8 @@ class live_executor::worker {
   std::jthread thread_;
 };
 
-/// Holds the completions of running jobs, so that a job's thread owns no actor handle. Such a thread
-/// may therefore outlive the actor system.
+/// Holds the completions of running jobs, so that a job's thread owns no actor handle. Such a
+/// thread may therefore outlive the actor system.
 class live_executor::blocking_jobs {
  public:
   std::uint64_t add(queued_job completion) {

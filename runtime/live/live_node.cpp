@@ -157,6 +157,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();
+  context->memory = options.memory;
   context->certificates = certificates;
   const auto users = user_directory::open(cluster, context->ports.log, context->metrics);
   if (!users) return users.error();

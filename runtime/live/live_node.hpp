@@ -35,6 +35,8 @@ struct live_node_options {
   /// The log sink. If null, the node logs to stderr and stdout as configured by `style`.
   std::shared_ptr<log_sink> log;
   log_style style;
+  /// The node's memory limit. If null, the node has no limit.
+  std::shared_ptr<memory_limit> memory;
 };
 
 class live_node {

@@ -1,8 +1,8 @@
 #include "runtime/live/process_metrics.hpp"
 
-#include <filesystem>
+#include "runtime/net/descriptor_budget.hpp"
+
 #include <fstream>
-#include <optional>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -14,15 +14,6 @@ const auto process_started_at = std::chrono::system_clock::now();
 
 double timeval_seconds(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
-}
-
-std::optional<double> read_open_descriptors(double limit) {
-  std::error_code error;
-  std::filesystem::directory_iterator entry{"/proc/self/fd", error};
-  if (error == std::errc::too_many_files_open) return limit;
-  double count = -1;  // The listing includes its own descriptor.
-  for (; !error && entry != std::filesystem::directory_iterator{}; entry.increment(error)) ++count;
-  return error ? std::nullopt : std::optional{count};
 }
 
 }  // namespace
@@ -38,12 +29,10 @@ void add_process_metrics(metrics& registry) {
   if (std::ifstream{"/proc/self/statm"} >> virtual_pages >> resident_pages)
     registry.make_gauge("process_resident_memory_bytes", "Resident memory of the process")
         .set(resident_pages * static_cast<double>(::sysconf(_SC_PAGESIZE)));
-  rlimit descriptors{};
-  if (::getrlimit(RLIMIT_NOFILE, &descriptors) != 0) return;
-  const auto limit = static_cast<double>(descriptors.rlim_cur);
-  registry.make_gauge("process_max_fds", "Limit on open file descriptors").set(limit);
-  if (const auto open = read_open_descriptors(limit))
-    registry.make_gauge("process_open_fds", "Open file descriptors").set(*open);
+  registry.make_gauge("process_max_fds", "Limit on open file descriptors")
+      .set(static_cast<double>(descriptor_limit()));
+  registry.make_gauge("process_open_fds", "Open file descriptors")
+      .set(static_cast<double>(open_descriptor_count()));
 }
 
 }  // namespace understudy

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <future>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -43,11 +44,24 @@ void set_port(resolved_address& address, std::uint16_t port) {
     reinterpret_cast<sockaddr_in&>(address.storage).sin_port = htons(port);
 }
 
+/// Enables TCP keepalive for the connections that `listener` accepts, which inherit the options.
+/// The kernel then closes a connection four minutes after the client's machine has vanished.
+void enable_keepalive(const owned_socket& listener) {
+  const auto set = [&](int level, int option, int value) {
+    (void)::setsockopt(listener.get(), level, option, &value, sizeof value);
+  };
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+  set(IPPROTO_TCP, TCP_KEEPIDLE, 120);  // Seconds until the first probe.
+  set(IPPROTO_TCP, TCP_KEEPINTVL, 30);  // Seconds between two probes.
+  set(IPPROTO_TCP, TCP_KEEPCNT, 4);
+}
+
 /// Opens `socket` and binds the socket to `address`. Returns 0 or an errno value.
 int bind_one(owned_socket& socket, const resolved_address& address, bool stream) {
   const int type = stream ? SOCK_STREAM | SOCK_NONBLOCK : SOCK_DGRAM;
   socket = owned_socket{::socket(address.storage.ss_family, type | SOCK_CLOEXEC, 0)};
   if (!socket) return errno;
+  if (stream) enable_keepalive(socket);
   const int descriptor = socket.get(), on = 1, off = 0;
   if (address.storage.ss_family == AF_INET6)
     (void)::setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);

@@ -24,11 +24,14 @@ class unauthenticated_connections {
  public:
   static constexpr std::size_t count_max = 256;
 
+  /// Creates a table for `capacity` connections, which must be positive.
+  explicit unauthenticated_connections(std::size_t capacity = count_max) : capacity_(capacity) {}
+
   /// Adds the connection `id` from `host`.
   /// @returns the id of an evicted connection, which the caller must close, or nullopt.
   std::optional<std::int64_t> add(std::int64_t id, const std::string& host) {
     std::optional<std::int64_t> evicted;
-    if (entries_.size() >= count_max) {
+    if (entries_.size() >= capacity_) {
       evicted = std::ranges::max_element(entries_, {}, host_count)->id;
       remove(*evicted);
     }
@@ -71,6 +74,7 @@ class unauthenticated_connections {
 
   host_counts hosts_;
   std::vector<entry> entries_;  ///< The oldest connection comes first.
+  std::size_t capacity_;
 };
 
 }  // namespace understudy

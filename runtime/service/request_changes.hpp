@@ -94,6 +94,21 @@ class request_changes {
     for (const auto& each : changes_) sum += each.key.size() + each.value.size();
     return sum;
   }
+  /// Returns true if the changes make the keys and values of the records larger in total.
+  /// `stored_size(key)` returns the size of the value before the changes, or nullopt if the record
+  /// did not exist. After clear(), every put counts as growth.
+  template <class StoredSize>
+  bool adds_data(StoredSize stored_size) const {
+    std::size_t before = 0;
+    std::size_t after = 0;
+    for (const auto& each : changes_) {
+      if (!is_latest(each)) continue;
+      if (each.kind == change_kind::put) after += each.key.size() + each.value.size();
+      if (const std::optional<std::size_t> size = cleared_ ? std::nullopt : stored_size(each.key))
+        before += each.key.size() + *size;
+    }
+    return after > before;
+  }
 
  private:
   struct text_hash {

@@ -6,6 +6,7 @@
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/process_ports.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
+#include "runtime/simulation/ports/sim_memory.hpp"
 #include "runtime/simulation/world.hpp"
 #include "runtime/telemetry/telemetry.hpp"
 
@@ -76,6 +77,8 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
   context->registry = std::make_shared<understudy::actor_registry>();
   context->inspector = std::make_shared<understudy::replica_inspector>();
+  context->memory = std::make_shared<memory_limit>(
+      context->name, std::make_shared<sim_memory_probe>(memory_capacity_, context->inspector));
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   process->context = std::move(context);
   return process;
@@ -269,6 +272,10 @@ void node::terminate(exit_kind kind) {
   if (process->live_actors != 0)
     world_.fail(std::to_string(process->live_actors) + " actors of " + name_ +
                 " are still alive after the node terminated");
+}
+
+void limit_memory(node& target, std::optional<std::uint64_t> record_bytes) {
+  *target.memory_capacity_ = record_bytes;
 }
 
 }  // namespace understudy::sim

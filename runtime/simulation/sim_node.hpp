@@ -144,6 +144,8 @@ class node {
   void defer(event e);
 
  private:
+  friend void limit_memory(node& target, std::optional<std::uint64_t> record_bytes);
+
   enum class exit_kind { power_loss, process_crash, graceful };
 
   std::shared_ptr<incarnation> make_incarnation();
@@ -164,6 +166,8 @@ class node {
   random_stream executor_random_;
   clock_state clock_;
   std::unique_ptr<disk_image> disk_;
+  std::shared_ptr<std::optional<std::uint64_t>> memory_capacity_ =
+      std::make_shared<std::optional<std::uint64_t>>();
   std::shared_ptr<incarnation> incarnation_;
   std::uint64_t start_count_ = 0;
   bool paused_ = false;
@@ -175,5 +179,10 @@ class node {
   std::vector<event> deferred_events_;
   std::string exit_message_;
 };
+
+/// Makes `target` reach its memory limit once the node's records take `record_bytes`. 0 makes the
+/// node reject all writes that add data, and nullopt removes the limit. Messages and timers may
+/// add 4 KiB more. The limit takes effect with the next heartbeat, and survives restarts.
+void limit_memory(node& target, std::optional<std::uint64_t> record_bytes);
 
 }  // namespace understudy::sim

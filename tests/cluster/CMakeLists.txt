@@ -10,7 +10,7 @@ if(TARGET kv)
                   SOURCES faults_test.cpp foreign_cluster_test.cpp durability_test.cpp tls_test.cpp LINK understudy::process_cluster ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_faults_test kv)
   understudy_test(cluster_state_test LABEL cluster
-                  SOURCES state_test.cpp backup_test.cpp LINK understudy::process_cluster ${HIREDIS_LIBRARY} Threads::Threads)
+                  SOURCES state_test.cpp backup_test.cpp limits_test.cpp LINK understudy::process_cluster ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_state_test kv)
   understudy_test(cluster_conf_change_test LABEL cluster
                   SOURCES conf_change_test.cpp LINK understudy::process_cluster ${HIREDIS_LIBRARY} Threads::Threads)

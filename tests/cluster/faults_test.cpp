@@ -146,7 +146,7 @@ TEST(IdleConnections, UseLittleMemoryAndDoNotBlockOtherClients) {
   files.rlim_cur = files.rlim_max;
   ::setrlimit(RLIMIT_NOFILE, &files);
   const std::size_t connection_count = 9'900;
-  if (files.rlim_cur < connection_count + 100)
+  if (files.rlim_cur < 16384)  // The Redis port gets only a share of the descriptors.
     GTEST_SKIP() << "only " << files.rlim_cur << " files may be open";
   process_cluster cluster;
   cluster.start_all();

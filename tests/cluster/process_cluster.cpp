@@ -15,6 +15,7 @@
 #include <sstream>
 #include <stdexcept>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -144,6 +145,8 @@ void process_cluster::start(const std::string& node) {
     ::dup2(out, 1);
     ::dup2(out, 2);
     for (const auto& [name, value] : environments_[node]) ::setenv(name.c_str(), value.c_str(), 1);
+    const rlimit files{open_files_max_, open_files_max_};
+    if (open_files_max_ != 0) ::setrlimit(RLIMIT_NOFILE, &files);
     ::execl(program.c_str(), program.c_str(), "run", "--config", config.c_str(), "--node",
             node.c_str(), nullptr);
     ::_exit(127);

@@ -47,6 +47,8 @@ class process_cluster {
   void set_environment(const std::string& node, std::map<std::string, std::string> variables) {
     environments_[node] = std::move(variables);
   }
+  /// Sets the hard limit on open files for the nodes that start from now on.
+  void limit_open_files(std::uint64_t count) { open_files_max_ = count; }
   void start(const std::string& node);
   void start_all();
   /// Sends a signal to the process of `node`. For SIGSTOP, waits until the process has stopped.
@@ -99,6 +101,7 @@ class process_cluster {
   std::string service_;
   std::string profile_;
   bool tls_ = false;
+  std::uint64_t open_files_max_ = 0;  ///< 0 keeps the limit of the test process.
   /// Per-node configuration files, where they differ from config_file_.
   std::map<std::string, std::string> own_files_;
   std::map<std::string, std::map<std::string, std::string>> environments_;

@@ -95,7 +95,7 @@ TEST(AddressConfig, ReportsEachErrorInOneLine) {
   EXPECT_EQ(
       error_of(config_with("", 3, "interface = \"eth0\"\n")),
       "kv.toml:8: node.interface: unknown key; known are name, address, listen, admin, data, tls, "
-      "certificate_name or priority");
+      "certificate_name, priority or memory_max");
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
   EXPECT_EQ(
       after_node("zone = \"x\"\n"),
       "demo.toml:8: node.zone: unknown key; known are name, address, listen, admin, data, tls, "
-      "certificate_name, priority or redis");
+      "certificate_name, priority, memory_max or redis");
 }
 
 TEST(ConfigError, RejectsInvalidWitnesses) {
@@ -91,6 +91,17 @@ TEST(ConfigError, RejectsInvalidPriorities) {
   EXPECT_EQ(error_with("0", "0", "0"), no_leader_error);
   EXPECT_EQ(error_with("0", "0", "5", "witnesses = [\"c\"]\n"), no_leader_error);
   EXPECT_EQ(error_with("0", "3", "5", "witnesses = [\"c\"]\n"), "accepted");
+}
+
+TEST(ConfigError, RejectsInvalidMemoryLimits) {
+  for (const std::string size : {"\"2GiB\"", "\"512Mi\"", "\"1 GB\"", "268435456"})
+    EXPECT_EQ(after_node("memory_max = " + size + "\n"), "accepted") << size;
+  for (const std::string size : {"\"1.5GiB\"", "\"2gb\"", "\"\"", "-1", "true", "\"99999999TiB\""})
+    EXPECT_EQ(after_node("memory_max = " + size + "\n"),
+              "demo.toml:8: node.memory_max: must be a whole number with a unit, such as "
+              "\"512MiB\" or \"2GiB\"");
+  EXPECT_EQ(after_node("memory_max = \"128MB\"\n"),
+            "demo.toml:8: node.memory_max: must be at least 128MiB, is 128MB");
 }
 
 TEST(ConfigError, RejectsInvalidPartitionCounts) {

@@ -32,7 +32,7 @@ TEST(RedisFrontendLoad, TenThousandIdleClientsUseLittleMemory) {
   constexpr std::uint32_t count = 10'000;
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
-  if (files.rlim_max < count + 600)
+  if (files.rlim_max < 16384)  // The frontend gets only a share of the descriptors.
     GTEST_SKIP() << "the limit of open files is " << files.rlim_max << ": raise it (ulimit -Hn)";
   idle_clients idle;
   frontend_node node{{.clients_max = count + 1}};

@@ -145,7 +145,9 @@ TEST(Roles, AllowOnlyValidTransitions) {
   for (auto from : all)
     for (auto to : all)
       if (is_valid_transition(from, to)) table += to_string(from) + "->" + to_string(to) + " ";
-  EXPECT_EQ(table, "follower->candidate candidate->follower candidate->leader leader->follower ");
+  EXPECT_EQ(table,
+            "follower->follower follower->candidate candidate->follower candidate->leader "
+            "leader->follower ");
 }
 
 TEST(Progress, ProbesUntilAcceptedThenPipelinesWithinWindow) {

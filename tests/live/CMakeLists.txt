@@ -1,6 +1,6 @@
 understudy_test(live_ports_test LABEL unit
                 SOURCES disk_test.cpp data_directory_test.cpp executor_test.cpp log_sink_test.cpp
-                        stall_detector_test.cpp frame_stager_test.cpp tls_test.cpp
+                        stall_detector_test.cpp frame_stager_test.cpp tls_test.cpp limits_test.cpp
                 LINK understudy::live)
 understudy_test(live_loop_test LABEL unit SOURCES loop_test.cpp live_cluster.cpp
                 LINK understudy::live)

@@ -206,7 +206,8 @@ batch_limits commit_pipeline::current_limits() const {
           .disk_full = log.is_full(),
           .reserve_bytes = log.has_room(batch_bytes + 2 * reserve) ? reserve : 0,
           .has_spare_reserve = log.has_room(batch_bytes + limits.log.segment_bytes / 2),
-          .stopping = self_->state.transfer.is_active() && !mutant(bug::serves_during_transfer)};
+          .stopping = self_->state.transfer.is_active() && !mutant(bug::serves_during_transfer),
+          .members = &self_->configuration()};
 }
 
 bool commit_pipeline::is_idle() const {

@@ -1,6 +1,7 @@
 #include "actors/leader_follower/requests/request_batch.hpp"
 
 #include "actors/replica/client_messages.hpp"
+#include "actors/replica/memory_admission.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
@@ -26,6 +27,13 @@ request_sequence fingerprint_sequence(message::Request::Reader request) try {
   return {XXH3_64bits_withSeed(bytes.begin(), bytes.size(), request.getType()) | 2};
 } catch (const kj::Exception&) {
   return {2};  // The body is malformed in a part that the handler did not read.
+}
+
+/// Returns a predicate that is true for the members that store records.
+auto stores_records(const batch_limits& limits) {
+  return [members = limits.members](node_id node) {
+    return members != nullptr && members->find(node) != nullptr && !members->is_witness(node);
+  };
 }
 
 }  // namespace
@@ -209,6 +217,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
         session, sequence,
         {message::Reason::DISK_FULL,
          "no space left on the leader's disk, free some space: reads and deletes still work"});
+  if (auto refused = check_memory(node_, view, request.getType(), stores_records(limits)))
+    return reject(session, sequence, std::move(*refused));
   if (!view.has_changes()) coverage_mark(coverage_point::no_op_outcome_logged);
   const auto changes = add_changes(view.take_changes(), next_index);
   if (body) {
@@ -263,6 +273,7 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
   if (view.bytes() > limits.request_bytes)
     return {false, rejection{message::Reason::FAILED,
                              too_large_message(view.bytes(), limits.request_bytes)}};
+  if (check_memory(node_, view, 0, stores_records(limits))) return {};  // Skip this run.
   add_changes(view.take_changes(), next_index);
   return outcome;
 }

@@ -41,6 +41,8 @@ struct batch_limits {
   bool stopping = false;
   bool read_only = false;     ///< If true, requests that may change records are rejected.
   bool is_restoring = false;  ///< If true, only the steps of a restore are executed.
+  /// The members whose memory limits apply in addition to the leader's limit. May be null.
+  const group_configuration* members = nullptr;
 
   bool is_overloaded() const { return available_bytes == 0; }
 };

@@ -198,6 +198,13 @@ record_bytes request_view::get(std::string_view key) {
   return std::move(found.bytes);
 }
 
+bool request_view::adds_data() const {
+  return changes_.adds_data([this](std::string_view key) {
+    const auto found = base_.lookup(key);
+    return found.bytes ? std::optional{found.bytes->size()} : std::nullopt;
+  });
+}
+
 std::uint64_t request_view::revision(std::string_view key) {
   if (changes_.is_cleared() || changes_.find(key) != nullptr) return 0;
   const auto found = base_.lookup(key);

@@ -150,6 +150,7 @@ class request_view final : public request_view_base {
   bool has_changes() const { return !changes_.empty(); }
   bool only_erases() const { return changes_.has_only_deletes(); }
   std::size_t bytes() const { return changes_.bytes(); }  ///< Returns the size of the changes.
+  bool adds_data() const;                                 ///< See request_changes::adds_data().
   /// Digests of the records that a request changes, before and after the changes.
   struct digests {
     std::uint64_t before, after;

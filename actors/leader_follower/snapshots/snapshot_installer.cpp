@@ -46,7 +46,8 @@ std::optional<status> snapshot_installer::start_loading(const log_files& files,
   auto created = destination_.engine->create(destination_.records, destination_.number);
   if (!created) return created.error();
   snapshot.state = std::move(*created);
-  const auto put = [&snapshot](std::span<const state_change> records) {
+  const auto put = [this, &snapshot](std::span<const state_change> records) {
+    if (destination_.skips_records) return;
     (void)snapshot.state->prepare_apply({UINT64_MAX});  // No snapshot references these records yet.
     snapshot.state->apply(records, {});
   };

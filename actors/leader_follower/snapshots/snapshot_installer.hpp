@@ -4,7 +4,7 @@
 /// executor.
 ///
 /// The installer verifies the whole file, builds a new state next to the live state and then gives
-/// the snapshot its final file name.
+/// the snapshot its final file name. If memory is scarce, the caller loads the records later.
 ///
 /// Errors: corrupted (the received file is then deleted), and disk errors.
 
@@ -25,6 +25,8 @@ struct state_destination {
   /// The number that identifies the record directory of the state in use, or 0 if that state is in
   /// memory.
   std::uint64_t current_number = 0;
+  /// If true, the new state stays empty: the installer only verifies the records of the snapshot.
+  bool skips_records = false;
 };
 
 class snapshot_installer {

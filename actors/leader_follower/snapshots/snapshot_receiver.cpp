@@ -7,6 +7,7 @@
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/memory_limit.hpp"
 
 namespace understudy::rules {
 
@@ -88,11 +89,34 @@ void install(follower_actor* self, loaded_snapshot& snapshot) {
   end_download(self, /*corrupted=*/false);
 }
 
+/// Ends the follower, so that the role supervisor frees the records and opens the replica from the
+/// verified snapshot. The disk is in the same state as after a crash just before install().
+void reopen_from(follower_actor* self, const loaded_snapshot& snapshot) {
+  if (const auto first = first_diverged_index(self->store(), snapshot.epochs))
+    return truncation_journal::handle_divergence(self, *first);
+  self->node().ports.log->write(
+      severity::event, self->node().name + " reopens " + self->group().name +
+                           " from a snapshot of " + std::to_string(snapshot.info.records) +
+                           " records, because its memory cannot hold two copies of the records");
+  self->store().is_superseded = true;
+  self->transition_to(role::follower, "a snapshot replaces the records");
+}
+
+/// Returns true if the follower can build the new state next to the state in use.
+bool fits_second_state(follower_actor* self, std::uint64_t snapshot_bytes) {
+  auto& records = *self->store().state;
+  const auto& memory = self->node().memory;
+  return !memory || records.persistence() != nullptr || records.empty() ||
+         memory->fits_second_copy(snapshot_bytes);
+}
+
 /// Loads the complete file in the background, and then installs the snapshot.
 void load(follower_actor* self) {
   auto& download = self->state.incoming_snapshot->download;
   self->state.incoming_snapshot->installing = true;
-  const auto installer = std::make_shared<snapshot_installer>(download.id(), destination_of(self));
+  auto destination = destination_of(self);
+  const bool reopens = destination.skips_records = !fits_second_state(self, download.total_bytes());
+  const auto installer = std::make_shared<snapshot_installer>(download.id(), destination);
   const auto snapshot = std::make_shared<std::optional<loaded_snapshot>>(std::in_place);
   download.run_steps(
       [installer, snapshot](const log_files& files) -> std::optional<status> {
@@ -101,8 +125,9 @@ void load(follower_actor* self) {
         snapshot->reset();
         return understudy::done{};
       },
-      [self, snapshot] {
-        *snapshot ? install(self, **snapshot) : end_download(self, /*corrupted=*/true);
+      [self, snapshot, reopens] {
+        if (!*snapshot) return end_download(self, /*corrupted=*/true);
+        reopens ? reopen_from(self, **snapshot) : install(self, **snapshot);
       });
 }
 

@@ -1,6 +1,7 @@
 #include "actors/multi_writer/requests/request_executor.hpp"
 
 #include "actors/multi_writer/requests/tracking_view.hpp"
+#include "actors/replica/memory_admission.hpp"
 #include "actors/replica/transfer_time.hpp"
 #include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
@@ -73,6 +74,13 @@ void prefetch_records(const service& target, const store& local_store,
     }
   }
   local_store.records().prefetch(hashes);
+}
+
+/// Returns a predicate that is true for the nodes that store the partition.
+auto stores_partition(const group& replica_group) {
+  return [&replicas = replica_group.replicas](node_id node) {
+    return std::ranges::find(replicas, node) != replicas.end();
+  };
 }
 
 }  // namespace
@@ -252,6 +260,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   if (ran.error) return reject(reply, *ran.error);
   const auto bytes = view.bytes() + ran.reply.size();
   if (auto refused = check_changes(batch, bytes)) return reject(reply, std::move(*refused));
+  if (auto refused = check_memory(node_, view, request.getType(), stores_partition(group_)))
+    return reject(reply, std::move(*refused));
   // A write under an idempotency key gets an entry even if it changed nothing. Otherwise a retry of
   // a DEL that found no record could run at another replica, after a later SET.
   const bool needs_entry = request.getIdempotencyKey() != 0 && !is_repeatable(view, request) &&
@@ -317,6 +327,7 @@ bool request_executor::run_periodic_task(const service::periodic_task& task) {
                            {{"service", group_.name()}, {"reason", ran.error->text}});
     return false;
   }
+  if (check_memory(node_, view, 0, stores_partition(group_))) return false;  // Skip this run.
   if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
   return ran.has_more;
 }

@@ -11,6 +11,7 @@
 #include "actors/node/status/group_requests.hpp"
 #include "actors/node/status/node_metrics.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "actors/node/status/resource_status.hpp"
 #include "actors/singleton/keys.hpp"
 #include "runtime/json/json.hpp"
 
@@ -109,15 +110,6 @@ void adapt_to_leaderless(submit_options& options, const read_policy& configured)
   options.reads.staleness = configured.staleness;
 }
 
-/// Returns the body of a successful /readyz response. A full disk is only a warning, because the
-/// node still serves reads. Failing the check would make load balancers remove every node with a
-/// full disk.
-std::string ready_body(const std::string& full_services) {
-  const auto warning =
-      full_services.empty() ? "" : ",\"warning\":" + to_json("disk full: " + full_services);
-  return "{\"status\":\"ready\"" + warning + "}";
-}
-
 /// Returns true for a call, read or watch below /api/v1/services/SERVICE/. These requests are
 /// authorized by their keys.
 bool is_service_request(const http_request& request) {
@@ -193,7 +185,7 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
   if (path == "/readyz")
     return with_node_view(reply, [this, reply](const node_view& view) {
       const auto reason = node_unready_reason(view, reported_);
-      reply.send(reason.empty() ? http_response{200, ready_body(services_with_full_disk(view))}
+      reply.send(reason.empty() ? http_response{200, ready_body(*node_, services_with_full_disk(view))}
                                 : error_response(503, reason + dial_errors_text(*node_, view)));
     });
   if (path == "/metrics") return send_metrics(*node_, reported_, reply);

@@ -21,6 +21,7 @@ int http_status_of(message::Reason reason) {
     case message::Reason::MALFORMED:
     case message::Reason::NOT_READ_ONLY: return 400;
     case message::Reason::PRECONDITION_FAILED: return 412;
+    case message::Reason::OUT_OF_MEMORY: return 507;
     default: return 503;
   }
 }

@@ -5,6 +5,7 @@
 #include "actors/node/health/clock_skew_monitor.hpp"
 #include "actors/node/health/phi_accrual.hpp"
 #include "runtime/cluster/node_discovered.hpp"
+#include "runtime/node/memory_limit.hpp"
 
 #include <algorithm>
 
@@ -57,6 +58,8 @@ class heartbeat_monitor final : public node_actor {
   void tick();
   void check_clocks(time_point time);
   void send_heartbeats();
+  void poll_memory();
+  void record_memory(const monitored_node& target, message::Heartbeat::Reader heartbeat);
   void discount_local_pause(time_point now);
   void check_liveness(monitored_node& target, time_point now);
   void on_heartbeat(monitored_node& target, std::uint64_t incarnation);
@@ -129,6 +132,7 @@ caf::behavior heartbeat_monitor::make_behavior() {
             if (other == nullptr) return;
             on_heartbeat(*other, heartbeat.getIncarnation());
             node().clocks->record(from.node, heartbeat.getWallMillis(), now());
+            record_memory(*other, heartbeat);
           }),
       on<message::Leave>([this](message::Leave::Reader leave, const understudy::sender& from) {
         on_leave(from.node, leave.getIncarnation());
@@ -149,6 +153,7 @@ void heartbeat_monitor::tick() {
   loop_delays_.observe(delay);
   if (delay > node().timing.heartbeat_timeout / 4) discount_local_pause(time);
   if (delay > node().timing.heartbeat / 2) on_schedule_since_ = time;
+  poll_memory();
   send_heartbeats();
   if (time >= grace_until_)
     for (auto& target : nodes_) check_liveness(target, time);
@@ -169,8 +174,29 @@ void heartbeat_monitor::send_heartbeats() {
         builder.setSequence(++sequence_);
         builder.setIncarnation(node().incarnation);
         builder.setWallMillis(node().ports.clock->wall_ms());
+        if (!node().memory) return;
+        const auto report = node().memory->report();
+        auto memory = builder.initMemory();
+        memory.setLimitBytes(report.limit);
+        memory.setRoomBytes(report.room);
+        memory.setRecordBytes(report.records);
       });
   for (const auto& target : nodes_) (void)node().send(target.identity.id, heartbeat);
+}
+
+void heartbeat_monitor::poll_memory() {
+  if (!node().memory) return;
+  if (const auto change = node().memory->poll(); !change.empty())
+    node().ports.log->write(severity::event, change);
+}
+
+void heartbeat_monitor::record_memory(const monitored_node& target,
+                                      message::Heartbeat::Reader heartbeat) {
+  if (!node().memory || !heartbeat.hasMemory() || target.state != node_state::alive) return;
+  const auto memory = heartbeat.getMemory();
+  node().memory->on_peer_report(
+      target.identity.id, target.identity.name,
+      {memory.getLimitBytes(), memory.getRoomBytes(), memory.getRecordBytes()});
 }
 
 // Starts a grace period after the local process was paused or starved of CPU. Heartbeats missed
@@ -255,6 +281,7 @@ void heartbeat_monitor::set_state(monitored_node& target, node_state state, std:
   target.suspected_early = false;
   target.reason = std::move(reason);
   target.version = ++last_version_;
+  if (node().memory && state != node_state::alive) node().memory->on_peer_down(target.identity.id);
   target.alive_gauge.set(state == node_state::alive ? 1 : 0);
   publish(target);
   node().ports.log->write(

@@ -6,12 +6,18 @@
 #include "actors/replica/partition_files.hpp"
 #include "actors/stateless/worker.hpp"
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/node/memory_limit.hpp"
 
 #include <stdexcept>
 
 namespace understudy {
 
 namespace {
+
+/// Shrinks the bound of a buffer to fit the node's memory limit.
+void fit_to_memory(const node_context& node, std::size_t& buffer_bytes) {
+  if (node.memory) buffer_bytes = node.memory->buffer_bytes(buffer_bytes);
+}
 
 group make_raft_group(const node_context& node, const replica_environment& environment,
                       const service& definition, const service_config& settings,
@@ -27,6 +33,7 @@ group make_raft_group(const node_context& node, const replica_environment& envir
              .is_only_service = environment.services.size() <= 1,
              .on_commit = environment.on_commit};
   for (const auto& each : settings.witnesses) made.witnesses.push_back(node_id_of(each));
+  fit_to_memory(node, made.limits.uncommitted_bytes);
   return made;
 }
 
@@ -88,7 +95,10 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
                            const partition_id& partition) {
   const auto settings = settings_of(*environment.config, definition.name());
   const auto multi_writer_group = [&] {
-    return make_multi_writer_group(*node->view(), environment, definition, settings, partition);
+    auto made =
+        make_multi_writer_group(*node->view(), environment, definition, settings, partition);
+    fit_to_memory(*node, made.limits.pending_request_bytes);
+    return made;
   };
   switch (settings.replication) {
     case replication_pattern::none:

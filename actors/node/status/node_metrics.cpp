@@ -4,6 +4,7 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/node/status/node_status.hpp"
+#include "actors/node/status/resource_status.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/receiver_info.hpp"
 #include "runtime/live/process_metrics.hpp"
@@ -92,6 +93,7 @@ void describe_program(const node_context& node, const std::string& name,
 
 void send_metrics(const node_context& node, const std::vector<reported_service>& services,
                   const http_reply& reply) {
+  update_resource_metrics(node);
   metrics process;
   add_process_metrics(process);
   const auto respond = [text = node.metrics->text() + process.text(), name = node.name,

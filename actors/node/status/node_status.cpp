@@ -3,6 +3,7 @@
 #include "actors/node/admin/admin_api.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "actors/node/status/resource_status.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 
@@ -119,6 +120,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   fill_services(status, view, services, node.name, per_partition);
   if (node.certificates) fill_certificate(status.initCertificate(), node);
   add_entity_status(node, status);
+  add_resource_status(node, status);
 }
 
 std::string node_status_json(const node_context& node, const node_view& view,

@@ -8,9 +8,12 @@
 #include "apps/cli/commands/shutdown_coordinator.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/live/live_node.hpp"
+#include "runtime/live/memory/live_memory_probe.hpp"
 #include "runtime/live/output/line_output.hpp"
+#include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/net/socket.hpp"
+#include "runtime/node/memory_limit.hpp"
 
 #include <deque>
 #include <map>
@@ -24,13 +27,15 @@ namespace {
 /// The parts of a node that runs an `app`.
 class app_assembly final : public node_assembly {
  public:
-  app_assembly(app application, const cluster_config& config, const node_config& local)
-      : application_(std::move(application)), config_(config), local_(local) {}
+  app_assembly(app application, const cluster_config& config, const node_config& local,
+               const run_options& options)
+      : application_(std::move(application)), config_(config), local_(local), options_(options) {}
 
   // Checks that the frontend ports are available before any actor starts. A frontend actor binds
   // its own port, so the supervisor would otherwise keep retrying an error that only the operator
   // can fix.
-  status open_sockets(live_node_options&) override {
+  status open_sockets(live_node_options& options) override {
+    if (auto limited = apply_limits(options); !limited) return limited;
     for (const auto& [key, address] : local_.frontends)
       if (auto available = listen_on_all(address, key); !available) return available.error();
     return done{};
@@ -73,9 +78,36 @@ class app_assembly final : public node_assembly {
   }
 
  private:
+  /// Plans the process's file descriptors, and gives the node its memory limit.
+  status apply_limits(live_node_options& options) const {
+    const auto process_nodes = options_.node.empty() ? config_.nodes.size() : 1;
+    descriptor_demand demand{.process_nodes = process_nodes,
+                             .cluster_nodes = config_.nodes.size(),
+                             .rocks_partitions = rocks_partition_count(config_),
+                             .frontends = 0,
+                             .uses_tls = config_.uses_tls()};
+    for (const auto& each : config_.nodes)
+      demand.frontends = std::max(demand.frontends, each.frontends.size());
+    for (const auto& each : application_.services) {
+      const auto* settings = config_.find_service(each.name());
+      demand.partitions += settings != nullptr ? settings->partitions : 1;
+    }
+    const auto budget = plan_descriptors(descriptor_limit(), demand);
+    if (!budget) return budget.error();
+    set_process_descriptor_budget(*budget);
+
+    // The command `cluster`, which passes `ready_fd`, starts all nodes in its own cgroup.
+    const auto sharing_nodes = options_.ready_fd >= 0 ? config_.nodes.size() : process_nodes;
+    const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes);
+    options.memory =
+        std::make_shared<memory_limit>(local_.name, make_live_memory_probe(limit, process_nodes));
+    return done{};
+  }
+
   const app application_;
   const cluster_config& config_;
   const node_config& local_;
+  const run_options& options_;
   std::map<std::string, std::shared_ptr<vip_manager>> vip_managers_;  ///< Keyed by service name.
 };
 
@@ -197,7 +229,7 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
 int run_nodes(const app_factory& make_app, const cluster_config& config,
               const run_options& options) {
   const auto assemble = [&](const node_config& node) {
-    return std::make_unique<app_assembly>(make_app(), config, node);
+    return std::make_unique<app_assembly>(make_app(), config, node, options);
   };
   return run_assembled_nodes(assemble, config, options);
 }

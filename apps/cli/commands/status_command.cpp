@@ -5,6 +5,7 @@
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/node/memory_limit.hpp"
 #include "runtime/node/wall_clocks.hpp"
 
 #include <capnp/message.h>
@@ -150,6 +151,20 @@ void print_full_disks(cluster_status::Reader cluster) {
       if (status.getDiskFull())
         fmt::print("{}: the disk of {} is full: free some space, or delete records\n",
                    status.getName().cStr(), node.getNode().cStr());
+}
+
+/// Prints the memory use of all nodes in one line, and a line for each node at its limit.
+void print_memory(cluster_status::Reader cluster) {
+  std::vector<std::string> uses;
+  for (auto node : cluster.getNodes())
+    if (const auto memory = node.getStatus().getMemory(); memory.getLimit() > 0)
+      uses.push_back(fmt::format("{} {} of {}", node.getNode().cStr(), memory.getUsed() >> 20,
+                                 mebibytes_text(memory.getLimit())));
+  if (!uses.empty()) fmt::print("memory: {}\n", fmt::join(uses, ", "));
+  for (auto node : cluster.getNodes())
+    if (node.getStatus().getMemory().getExhausted())
+      fmt::print("{} has reached its memory limit: delete records, or raise memory_max\n",
+                 node.getNode().cStr());
 }
 
 void print_backends(cluster_status::Reader cluster) {
@@ -302,6 +317,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   print_application_versions(cluster);
   print_leaderless_partitions(config, cluster);
   print_unavailable_reasons(config, cluster);
+  print_memory(cluster);
   print_full_disks(cluster);
   print_dial_errors(cluster);
   print_foreign_nodes(cluster);

@@ -56,6 +56,7 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
   server_.leaderless = options_.leaderless;
   server_.started_at = node->ports.clock->now();
   server_.now = [this] { return local_node()->ports.clock->now(); };
+  if (node->memory) server_.memory = [memory = node->memory] { return memory->status().sample; };
   server_.for_each_session = [this](const std::function<void(const session&)>& visit) {
     clients_.for_each_attached(
         [&](redis_client& client) { visit(client.protocol.client_session()); });

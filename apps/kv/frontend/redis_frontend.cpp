@@ -6,7 +6,6 @@
 #include <caf/io/middleman.hpp>
 
 #include <algorithm>
-#include <sys/resource.h>
 #include <sys/socket.h>
 
 namespace kv {
@@ -16,15 +15,14 @@ namespace {
 /// Many clients connect at once after a failover.
 constexpr int listen_backlog = 4096;
 
-/// Reduces the limits on connections to fit the process's limit of open files.
+/// Reduces the limits on connections to fit the frontend's share of the file descriptors. TLS
+/// handshakes get what the clients leave, but at least a quarter.
 void limit_to_open_files(redis_options& options, bool uses_tls) {
-  constexpr std::size_t reserved_files = 256;
-  rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return;
-  const auto files = static_cast<std::size_t>(limit.rlim_cur);
-  options.handshakes_max = uses_tls ? std::min(options.handshakes_max, files / 4) : 0;
-  const auto available = files > 2 * reserved_files ? files - reserved_files : files / 2;
-  options.clients_max = std::min(options.clients_max, available - options.handshakes_max);
+  const auto share = understudy::process_descriptor_budget().frontend_connections;
+  const auto unused = share - std::min(share, options.clients_max);
+  options.handshakes_max =
+      uses_tls ? std::min(options.handshakes_max, std::max(unused, share / 4)) : 0;
+  options.clients_max = std::min(options.clients_max, share - options.handshakes_max);
 }
 
 understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_system& system,
@@ -42,6 +40,7 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
     node->ports.log->write(
         understudy::severity::warning, "redis_clients_limited",
         {{"clients_max", options.clients_max}, {"reason", "the limit of open files (ulimit -n)"}});
+  if (node->memory) options.input_bytes_max = node->memory->buffer_bytes(options.input_bytes_max);
   auto bound = address;
   bound.port = understudy::bound_port(listeners->front());
   node->ports.log->write(understudy::severity::info, "redis_listening",

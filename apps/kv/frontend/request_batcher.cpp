@@ -51,6 +51,8 @@ std::string error_reply_for(const understudy::outcome& outcome, bool read_only) 
     case Reason::DISK_FULL:
       return "MISCONF no space left on disk: writes are rejected until space is freed (" +
              outcome.text + ")";
+    case Reason::OUT_OF_MEMORY:  // Client libraries recognize the text of Redis.
+      return "OOM command not allowed when used memory > 'maxmemory' (" + outcome.text + ")";
     case Reason::FAILED:
     case Reason::MALFORMED:
     case Reason::UNKNOWN_TYPE: return "ERR " + outcome.text;

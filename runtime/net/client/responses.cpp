@@ -127,7 +127,7 @@ attempt_result interpret_failure(const http_response& response) {
     return {{outcome_kind::rejected, reason, std::move(text)},
             reason != Reason::UNKNOWN_TYPE && reason != Reason::UNKNOWN_FIELD};
   }
-  if (status >= 400 && status < 500)
+  if ((status >= 400 && status < 500) || (status == 507 && is_rejected))
     return final_rejection(reason_or(status == 404 ? Reason::UNKNOWN_TYPE : Reason::MALFORMED),
                            std::move(text));
   return {{outcome_kind::unknown, reason_or(Reason::UNREACHABLE), std::move(text)}, true};

@@ -1,5 +1,6 @@
 #include "runtime/net/http/http_server.hpp"
 
+#include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_exchange.hpp"
 #include "runtime/net/http/kj_support.hpp"
 #include "runtime/net/http/origin_check.hpp"
@@ -16,7 +17,6 @@
 #include <algorithm>
 #include <array>
 #include <list>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -181,13 +181,6 @@ class http_connection_table {
   };
   using handle = std::list<entry>::iterator;
 
-  http_connection_table() {
-    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-      connections_max_ = std::min<std::size_t>(connections_max_, files.rlim_cur / 4);
-      streams_max_ = std::min<std::size_t>(streams_max_, files.rlim_cur / 4);
-    }
-  }
-
   handle add(kj::Own<kj::PromiseFulfiller<void>> closer, phase state) {
     const auto added = entries_[reading].insert(entries_[reading].end(), {kj::mv(closer)});
     update(added, state, 0);
@@ -254,8 +247,8 @@ class http_connection_table {
     connection->closer->fulfill();
   }
 
-  std::size_t connections_max_ = 1024;
-  std::size_t streams_max_ = 10'000;
+  const std::size_t connections_max_ = process_descriptor_budget().http_connections;
+  const std::size_t streams_max_ = process_descriptor_budget().http_streams;
   std::array<std::list<entry>, 6> entries_;  ///< By phase, the least recently active first.
   std::array<std::size_t, 6> bytes_{};       ///< By phase.
 };

@@ -6,12 +6,12 @@
 /// runs long jobs. A request that waits for the cluster occupies no thread.
 ///
 /// Limits, in addition to http_timeouts and the size limits in request_filter.hpp:
-/// - The server keeps at most 1,024 connections, or a quarter of the process's limit on open files,
+/// - The server keeps at most 1,024 connections, or its share of descriptor_budget.hpp,
 ///   and at most 128 MiB of bodies. Beyond a limit, the server closes the least recently active
 ///   connection. Connections that are sending a response are closed last, and connections that wait
 ///   for a handler are never closed.
-/// - Streamed responses do not count as connections. The server keeps at most 10,000 of them, or a
-///   quarter of the limit on open files. Further streams get status 503.
+/// - Streamed responses do not count as connections. The server keeps at most 10,000 of them, or
+///   their share of the descriptors. Further streams get status 503.
 /// - While half of either limit is used by requests that wait for a handler, further POST requests
 ///   get status 503.
 ///

@@ -24,6 +24,7 @@
 #include "runtime/cluster/cluster_id_actor.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
+#include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_network.hpp"
 #include "runtime/net/links/link_peer.hpp"
@@ -138,7 +139,7 @@ class link_broker final : public caf::io::broker {
   /// The open TCP connections, by the id of their CAF connection handle.
   std::unordered_map<std::int64_t, link_connection_ptr> connections_;
   /// The inbound connections that have not yet sent a valid handshake (Hello).
-  unauthenticated_connections unauthenticated_;
+  unauthenticated_connections unauthenticated_{process_descriptor_budget().unauthenticated_links};
   handshake_budget budget_;
   bool waits_for_budget_ = false;
   std::string plaintext_;  ///< The buffer of decrypt(), which keeps its capacity.

@@ -70,9 +70,11 @@ enum class fault_kind : std::uint8_t {
   change_address,
   /// A second cluster with the same name is configured with the address of `nodes[0]`.
   foreign_cluster,
+  // -- Memory faults, applied to each of `nodes`.
+  full_memory,  ///< The node reaches its memory limit once its records take `amount` bytes.
 };
 /// The number of enumerators of `fault_kind`.
-constexpr std::size_t fault_kind_count = static_cast<std::size_t>(fault_kind::foreign_cluster) + 1;
+constexpr std::size_t fault_kind_count = static_cast<std::size_t>(fault_kind::full_memory) + 1;
 
 /// The name, the valid parameters and the default weights of one fault kind.
 struct fault_traits {

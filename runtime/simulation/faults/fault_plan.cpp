@@ -118,6 +118,7 @@ double random_amount(sim::random_stream& random, fault_kind kind,
     // This threshold holds back about half of the frames of a group with small records.
     case fault_kind::hold_large: return 150 + std::floor(fraction * 250);
     case fault_kind::full_disk: return std::floor(fraction * 1e6);
+    case fault_kind::full_memory: return std::floor(fraction * 1e4);
     case fault_kind::slow_disk: return 1 + fraction * profile.slowdown_max;
     case fault_kind::clock_jump: return sign * fraction * profile.jump_ms_max;
     case fault_kind::clock_drift: return sign * fraction * profile.drift_ppm_max;

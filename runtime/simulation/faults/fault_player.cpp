@@ -120,6 +120,9 @@ undo_action inject_node_fault(world& sim, node& target, const fault& f) {
     case fault_kind::clock_drift:
       target.clock().set_drift(static_cast<std::int64_t>(f.amount));
       return [&target] { target.clock().set_drift(0); };
+    case fault_kind::full_memory:
+      limit_memory(target, static_cast<std::uint64_t>(f.amount));
+      return [&target] { limit_memory(target, std::nullopt); };
     default: return inject_disk_fault(target.disk(), f);
   }
 }

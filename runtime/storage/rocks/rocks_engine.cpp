@@ -86,7 +86,7 @@ class rocks_state_engine final : public state_engine {
     db_options.max_background_jobs = 2;
     db_options.allow_concurrent_memtable_write = false;  // There is only one writer.
     db_options.enable_write_thread_adaptive_yield = false;
-    db_options.max_open_files = 512;
+    db_options.max_open_files = static_cast<int>(limits_.open_files);
     db_options.level_compaction_dynamic_level_bytes = true;
     // Sync incrementally, because one large sync would delay the syncs of the change log.
     db_options.bytes_per_sync = 1u << 20;

@@ -22,6 +22,7 @@ struct rocks_limits {
   /// Size of RocksDB's block cache, including Bloom filters. All databases that one engine opens
   /// share the cache.
   std::size_t cache_bytes = 64u << 20;
+  std::size_t open_files = 512;  ///< The descriptors that one database may hold, at least 20.
 };
 
 /// Returns a RocksDB state engine, whose states share one block cache. The engine needs a real file

@@ -35,6 +35,8 @@ struct server_info {
   bool loading = false;     ///< The node is still loading its data and rejects commands on keys.
   std::shared_ptr<script_cache> scripts = std::make_shared<script_cache>();
   std::function<understudy::time_point()> now = [] { return understudy::time_point{}; };
+  /// Returns the node's memory use and limit. All fields are 0 if the node has no limit.
+  std::function<understudy::memory_sample()> memory = [] { return understudy::memory_sample{}; };
   /// Calls its argument with the session of every connection.
   std::function<void(const std::function<void(const session&)>&)> for_each_session;
   /// The current users, or null if every client has all rights.

@@ -20,6 +20,7 @@ struct info_section {
 
 std::vector<info_section> info_sections(const server_info& server) {
   const auto uptime = (server.now() - server.started_at) / std::chrono::seconds{1};
+  const auto memory = server.memory();
   return {
       {"Server",
        {{"redis_version", "7.0.15"},
@@ -32,6 +33,12 @@ std::vector<info_section> info_sections(const server_info& server) {
       {"Clients",
        {{"connected_clients", std::to_string(server.clients)},
         {"maxclients", std::to_string(server.clients_max)}}},
+      {"Memory",
+       {{"used_memory", std::to_string(memory.used)},
+        {"used_memory_rss", std::to_string(memory.resident)},
+        {"used_memory_dataset", std::to_string(memory.records)},
+        {"maxmemory", std::to_string(memory.limit)},
+        {"maxmemory_policy", "noeviction"}}},
       {"Persistence", {{"loading", server.loading ? "1" : "0"}}},
       {"Stats",
        {{"total_connections_received", std::to_string(server.connections_total)},
@@ -58,7 +65,7 @@ key_value_list config_values(const server_info& server) {
       {"appendonly", "yes"},
       {"databases", "1"},
       {"maxclients", std::to_string(server.clients_max)},
-      {"maxmemory", "0"},
+      {"maxmemory", std::to_string(server.memory().limit)},
       {"maxmemory-policy", "noeviction"},
       {"port", std::to_string(server.port)},
       {"proto-max-bulk-len", std::to_string(limits::value_bytes)},

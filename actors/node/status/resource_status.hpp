@@ -1,0 +1,24 @@
+#pragma once
+/// Reports a node's use of memory, file descriptors and disk space: in the status, in the metrics
+/// and in the response of /readyz. A simulated node has neither descriptors nor a file system, and
+/// reports only its memory.
+
+#include "runtime/node/context.hpp"
+
+#include <string>
+
+#include "messages/status.capnp.h"
+
+namespace understudy {
+
+/// Sets the fields `memory`, `descriptors` and `disk`. The field `services` must be complete.
+void add_resource_status(const node_context& node, message::NodeStatus::Builder status);
+
+/// Sets the gauges for memory and disk space to the current values. Call before a scrape.
+void update_resource_metrics(const node_context& node);
+
+/// Returns the JSON body of a ready node. The body has a warning while the node rejects writes for
+/// lack of memory, or because the disks of `full_services` (a comma-separated list) are full.
+std::string ready_body(const node_context& node, const std::string& full_services);
+
+}  // namespace understudy

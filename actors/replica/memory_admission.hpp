@@ -1,0 +1,35 @@
+#pragma once
+/// The memory limit's rule for a handler's changes, for all replication patterns: at the limit,
+/// changes are rejected if they make the records larger. Deletes and overwrites go on.
+///
+/// The check runs after the handler and before the changes are kept, so a rejected request
+/// certainly has no effect.
+
+#include "runtime/mutants.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/node/memory_limit.hpp"
+#include "runtime/service/execute.hpp"
+
+#include <optional>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy {
+
+/// Returns the rejection for the changes in `view` if a replica lacks the memory, or nullopt.
+/// `request_type` is the type id of the request, or 0 for a periodic task. `is_replica(node_id)`
+/// returns true for the peers that store the partition's records.
+template <class View, class IsReplica>
+std::optional<rejection> check_memory(const node_context& node, const View& view,
+                                      std::uint64_t request_type, IsReplica is_replica) {
+  if (!node.memory || !view.has_changes() || mutant(bug::memory_limit_ignored)) return std::nullopt;
+  const bool checks_growth = !mutant(bug::delete_rejected_at_memory_limit);
+  if (view.only_erases() && checks_growth) return std::nullopt;
+  const bool is_background =
+      request_type == 0 || request_type == capnp::typeId<message::OutboxRequest>();
+  auto shortage = node.memory->find_shortage({view.bytes(), is_background, is_replica});
+  if (!shortage || (checks_growth && !view.adds_data())) return std::nullopt;
+  return rejection{message::Reason::OUT_OF_MEMORY, std::move(*shortage)};
+}
+
+}  // namespace understudy

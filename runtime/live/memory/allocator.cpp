@@ -1,0 +1,72 @@
+#include "runtime/live/memory/allocator.hpp"
+
+#include "messages/memory.hpp"
+
+#include <malloc.h>
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+
+#if __has_include(<mimalloc.h>)
+#include <mimalloc.h>
+// The symbols are weak because the application, not this library, chooses the allocator.
+#pragma weak mi_collect
+#pragma weak mi_option_set
+#pragma weak mi_reserve_os_memory
+#endif
+
+namespace understudy {
+
+namespace {
+
+std::atomic<bool> retains_freed_memory{true};
+
+}  // namespace
+
+void retain_freed_memory(bool retains) {
+  retains_freed_memory = retains;
+#ifdef MI_MALLOC_VERSION
+#if MI_MALLOC_VERSION <= 210
+  constexpr mi_option_t options[] = {mi_option_decommit_delay, mi_option_segment_decommit_delay};
+#else
+  constexpr mi_option_t options[] = {mi_option_purge_delay};
+#endif
+  if (mi_option_set == nullptr) return;
+  for (const auto option : options) mi_option_set(option, retains ? 5000 : 25);
+#endif
+}
+
+void reserve_retained_memory([[maybe_unused]] std::uint64_t limit) {
+#if defined(MI_MALLOC_VERSION) && MI_MALLOC_VERSION <= 210
+  constexpr std::uint64_t reserved_min = 64u << 20;  // mimalloc reserves whole segments of 32 MiB.
+  constexpr std::uint64_t reserved_max = 1u << 30;
+  static std::atomic<bool> reserved{false};
+  const auto bytes = std::min(reserved_max, limit / 16);
+  if (mi_reserve_os_memory == nullptr || bytes < reserved_min || reserved.exchange(true)) return;
+  (void)mi_reserve_os_memory(bytes, true, false);  // A failed reservation only affects performance.
+#endif
+}
+
+void trim_allocator() {
+  pool_trim();
+#ifdef MI_MALLOC_VERSION
+  if (mi_collect != nullptr) return mi_collect(true);
+#endif
+#ifdef __GLIBC__
+  (void)::malloc_trim(0);
+#endif
+}
+
+void trim_allocator_if_due() {
+  using std::chrono::steady_clock;
+  constexpr std::chrono::milliseconds interval_min{20};
+  thread_local steady_clock::time_point due;
+  if (retains_freed_memory) return;
+  const auto start = steady_clock::now();
+  if (start < due) return;
+  trim_allocator();
+  due = start + std::max<steady_clock::duration>(interval_min, 50 * (steady_clock::now() - start));
+}
+
+}  // namespace understudy

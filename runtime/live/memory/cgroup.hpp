@@ -1,0 +1,16 @@
+#pragma once
+/// Reads the memory limit of the process's control group (cgroup), with which container engines and
+/// systemd limit a process. Supports cgroup v1 and v2, with and without a cgroup namespace.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace understudy {
+
+/// Returns the smallest limit in bytes of the process's cgroup and its ancestors, or nullopt if no
+/// readable cgroup has a limit. With cgroup v2, `memory.high` counts as a limit too, because the
+/// kernel throttles a process above that value. `root` precedes all paths, for tests.
+std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root = "");
+
+}  // namespace understudy

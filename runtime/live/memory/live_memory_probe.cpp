@@ -1,0 +1,80 @@
+#include "runtime/live/memory/live_memory_probe.hpp"
+
+#include "runtime/live/memory/allocator.hpp"
+#include "runtime/live/memory/cgroup.hpp"
+#include "runtime/net/socket.hpp"
+#include "runtime/storage/state/record_heap.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <cstring>
+#include <fcntl.h>
+#include <unistd.h>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+std::uint64_t pages_to_bytes(std::uint64_t pages) {
+  return pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+class live_memory_probe final : public memory_probe {
+ public:
+  live_memory_probe(std::uint64_t limit, std::size_t process_nodes)
+      : limit_(limit), nodes_(process_nodes) {}
+
+  memory_sample sample() override {
+    const auto records = record_memory_bytes();
+    const auto resident = std::max(resident_bytes(), records);
+    // Memory that the process has returned to the operating system cannot be reused.
+    const auto held = resident - std::min(resident, resident_at_start_);
+    records_peak_ = std::max(records, std::min(records_peak_, held));
+    const auto used = resident - (records_peak_ - records);
+    return {limit_, resident / nodes_, used / nodes_, records / nodes_};
+  }
+
+  void set_scarce(bool is_scarce) override {
+    if (std::exchange(is_scarce_, is_scarce) != is_scarce) retain_freed_memory(!is_scarce);
+    trim_allocator_if_due();
+  }
+
+  void release_free_memory() override { trim_allocator(); }
+
+ private:
+  /// Reads the second number of /proc/self/statm. Returns 0 if /proc is not mounted.
+  std::uint64_t resident_bytes() const {
+    char text[128] = {};
+    if (::pread(statm_.get(), text, sizeof text - 1, 0) <= 0) return 0;
+    const auto* second = std::strchr(text, ' ');
+    return second == nullptr ? 0 : pages_to_bytes(std::strtoull(second, nullptr, 10));
+  }
+
+  const std::uint64_t limit_;
+  const std::size_t nodes_;
+  const owned_socket statm_{::open("/proc/self/statm", O_RDONLY | O_CLOEXEC)};
+  const std::uint64_t resident_at_start_ = resident_bytes();
+  std::uint64_t records_peak_ = 0;
+  bool is_scarce_ = false;
+};
+
+}  // namespace
+
+std::uint64_t available_memory() {
+  const auto machine = pages_to_bytes(static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)));
+  return std::min(machine, cgroup_memory_limit().value_or(machine));
+}
+
+std::uint64_t node_memory_limit(std::uint64_t configured, std::uint64_t available,
+                                std::size_t sharing_nodes) {
+  return configured != 0 ? std::min(configured, available) : available / sharing_nodes;
+}
+
+std::shared_ptr<memory_probe> make_live_memory_probe(std::uint64_t limit,
+                                                     std::size_t process_nodes) {
+  reserve_retained_memory(limit * process_nodes);
+  return std::make_shared<live_memory_probe>(limit, process_nodes);
+}
+
+}  // namespace understudy

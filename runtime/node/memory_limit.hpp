@@ -1,0 +1,120 @@
+#pragma once
+/// Admission control for memory: decides whether a node may execute a write that adds data.
+///
+/// The limit applies to the resident memory of the process. Buffers for replication, snapshots and
+/// clients need memory at any time, so writes stop at the limit minus a headroom.
+///
+/// A replica must apply every replicated write, because the replica could otherwise not reach the
+/// later deletes. Only the executing node can therefore protect a peer. Each heartbeat carries a
+/// memory_report, and the executing node rejects a write for which any replica lacks memory.
+///
+/// status() and buffer_bytes() are thread-safe. Call all other functions on the event loop.
+
+#include "messages/ids.hpp"
+#include "runtime/ports/memory_probe.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+namespace rules {
+
+/// Returns the bytes below `limit` that records may not use.
+std::uint64_t memory_headroom(std::uint64_t limit);
+
+/// Returns the bytes that writes may still add. The result is 0 or negative at the limit.
+///
+/// `used` may grow up to the headroom. `resident` may take half of the headroom as well, because
+/// new records do not always fit into the gaps that deleted records have left.
+std::int64_t memory_room(const memory_sample& sample);
+
+}  // namespace rules
+
+/// The state of a node's memory, as the node tells its peers. All fields are in bytes.
+struct memory_report {
+  std::uint64_t limit = 0;  ///< See memory_sample::limit.
+  std::int64_t room = 0;      ///< See rules::memory_room().
+  std::uint64_t records = 0;  ///< See memory_sample::records.
+};
+
+/// A write for which the caller asks for memory.
+struct memory_request {
+  std::size_t bytes = 0;  ///< The size of the keys and values.
+  /// True for work that the cluster has accepted earlier, such as the delivery of a message. Such
+  /// work often frees memory, and may use a quarter of the headroom.
+  bool is_background = false;
+  /// Returns true if the given peer stores the records that the write changes.
+  std::function<bool(node_id)> is_replica;
+};
+
+/// The state of a node's memory, as the node tells its operator.
+struct memory_status {
+  memory_sample sample;  ///< The latest measurement.
+  bool exhausted = false;  ///< True if this node has no memory for writes that add data.
+  /// The names of the running peers that have no memory for such writes, separated by commas.
+  std::string exhausted_peers = {};
+};
+
+/// Formats a size in whole mebibytes, such as "256 MiB".
+std::string mebibytes_text(std::uint64_t bytes);
+
+/// The memory limit of one node, and the latest reports of the node's peers.
+class memory_limit {
+ public:
+  /// `node` is the name of the local node, for messages.
+  memory_limit(std::string node, std::shared_ptr<memory_probe> probe);
+
+  /// Returns the reason why a replica has no memory for `write`, or nullopt if all replicas have.
+  std::optional<std::string> find_shortage(const memory_request& write);
+
+  /// Measures the memory and updates status(). Call with each heartbeat. Returns a message for the
+  /// operator if the node has reached the limit or has recovered, and otherwise an empty string.
+  std::string poll();
+  /// Returns the latest measurement for the peers.
+  memory_report report() const;
+  /// Records the report of a heartbeat from the peer `id`.
+  void on_peer_report(node_id id, const std::string& name, const memory_report& reported);
+  /// Records that the peer `id` is down. Its lack of memory then no longer stops writes, because a
+  /// node that has crashed for lack of memory must not stop the cluster. A smaller limit of the
+  /// peer still applies, so that the records fit when the peer returns.
+  void on_peer_down(node_id id);
+
+  /// Returns true if a second copy of a replica with a snapshot of `snapshot_bytes` fits easily.
+  bool fits_second_copy(std::uint64_t snapshot_bytes);
+  /// See memory_probe::release_free_memory().
+  void release_free_memory();
+
+  /// Returns the result of the latest poll().
+  memory_status status() const;
+  /// Returns the bound for a buffer: `usual` bytes, but at most a sixteenth of the limit.
+  std::size_t buffer_bytes(std::size_t usual) const;
+
+ private:
+  struct peer_memory {
+    node_id id;
+    std::string name;
+    memory_report reported;
+    bool is_up = true;
+  };
+
+  void measure();
+  std::int64_t room_of(const peer_memory& other) const;
+
+  const std::string node_;
+  const std::shared_ptr<memory_probe> probe_;
+  memory_sample sample_;
+  std::uint64_t unmeasured_bytes_ = 0;  ///< The bytes of the writes since the latest measurement.
+  std::vector<peer_memory> peers_;
+  bool reported_exhausted_ = false;  ///< True if the operator's last message announced the limit.
+  mutable std::mutex status_mutex_;
+  memory_status status_;
+};
+
+}  // namespace understudy

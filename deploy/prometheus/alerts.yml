@@ -113,6 +113,32 @@ groups:
           summary: "Actors of {{ $labels.instance }} crash repeatedly."
           description: "The log records `child_restarts` give the reason."
 
+      - alert: UnderstudyMemoryExhausted
+        expr: understudy_memory_exhausted == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has reached its memory limit, and writes are rejected."
+          description: "Delete data or raise `memory_max`. See docs/limits.md."
+
+      - alert: UnderstudyMemoryLow
+        expr: |
+          # Writes stop at the limit minus the headroom of docs/limits.md.
+          understudy_memory_used_bytes / (understudy_memory_limit_bytes * 7 / 8 - 48 * 2^20 > 0) > 0.85
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 85% of the memory at which writes stop."
+          description: "Delete data or raise `memory_max`. See docs/limits.md."
+
+      - alert: UnderstudyDiskLow
+        expr: understudy_disk_used_bytes / (understudy_disk_limit_bytes > 0) > 0.85
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is more than 85% full."
+          description: "Free disk space. A node with a full disk rejects writes."
+
       - alert: UnderstudyDescriptorsLow
         expr: process_open_fds{job=~"understudy.*"} / process_max_fds > 0.8
         for: 5m

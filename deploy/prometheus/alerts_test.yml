@@ -212,6 +212,56 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'understudy_memory_exhausted{job="understudy",instance="a:8101"}'
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyMemoryExhausted}
+      - eval_time: 7m
+        alertname: UnderstudyMemoryExhausted
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "a:8101 has reached its memory limit, and writes are rejected."
+              description: "Delete data or raise `memory_max`. See docs/limits.md."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_memory_used_bytes{job="understudy",instance="a:8101"}'
+        values: 140000000x4 160000000x20
+      - series: 'understudy_memory_limit_bytes{job="understudy",instance="a:8101"}'
+        values: 268435456x25
+      - series: 'understudy_memory_used_bytes{job="understudy",instance="b:8101"}'
+        values: 70x25
+      - series: 'understudy_memory_limit_bytes{job="understudy",instance="b:8101"}'
+        values: 0x25
+    alert_rule_test:
+      - {eval_time: 14m, alertname: UnderstudyMemoryLow}
+      - eval_time: 16m
+        alertname: UnderstudyMemoryLow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "a:8101 uses more than 85% of the memory at which writes stop."
+              description: "Delete data or raise `memory_max`. See docs/limits.md."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_disk_used_bytes{job="understudy",instance="a:8101"}'
+        values: 70x4 90x20
+      - series: 'understudy_disk_limit_bytes{job="understudy",instance="a:8101"}'
+        values: 100x25
+    alert_rule_test:
+      - {eval_time: 14m, alertname: UnderstudyDiskLow}
+      - eval_time: 16m
+        alertname: UnderstudyDiskLow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "The disk of a:8101 is more than 85% full."
+              description: "Free disk space. A node with a full disk rejects writes."
+
+  - interval: 1m
+    input_series:
       - series: 'process_open_fds{job="understudy",instance="a:8101"}'
         values: 100x4 900x20
       - series: 'process_max_fds{job="understudy",instance="a:8101"}'

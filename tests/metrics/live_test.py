@@ -20,8 +20,8 @@ import tempfile
 
 sys.dont_write_bytecode = True
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests" / "auction"))
-from harness import PATIENCE_S, find_program, free_port, wait_for
+sys.path.insert(0, str(ROOT / "tests" / "support"))
+from browser import PATIENCE_S, find_program, free_port, wait_for
 
 KV, AUCTION, GUARD, ECHO, DESK = (str(pathlib.Path(each).resolve()) for each in sys.argv[1:])
 PROMTOOL = find_program("promtool")

@@ -19,6 +19,7 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 
 option(UNDERSTUDY_TESTS "Build the tests" ON)
+option(UNDERSTUDY_WERROR "Treat compiler warnings as errors" OFF)
 option(UNDERSTUDY_BENCHMARKS "Build the benchmarks" OFF)
 option(UNDERSTUDY_FUZZERS "Build the libFuzzer targets (needs clang)" OFF)
 option(UNDERSTUDY_MUTANTS "Compile the deliberate bugs of runtime/mutants.hpp for mutation testing" OFF)

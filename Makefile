@@ -6,6 +6,8 @@ BUILD ?= build
 JOBS ?= $(shell nproc)
 CLUSTER ?= demo.toml
 PREFIX ?= /usr/local
+# With ON, `make build` and `make test` treat warnings as errors.
+WERROR ?= ON
 PROGRAMS = kv auction counter tags guard balance lab
 
 # Package names of Debian 12, Debian 13 and contemporary Ubuntu releases. RUN_PACKAGES suffices to build the programs. PACKAGES
@@ -43,19 +45,22 @@ help:
 deps:
 	@cmake/install-packages.sh $(PACKAGES)
 
-# Configures the build. The argument (ON or OFF) enables the tests. With OFF, the test dependencies may be missing.
+# Configures the build. The first argument (ON or OFF) enables the tests. With OFF, the test dependencies may be missing.
+# The second argument (ON or OFF) makes warnings errors.
 configure = mkdir -p $(BUILD) && { cmake -S . -B $(BUILD) -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
-  -DUNDERSTUDY_TESTS=$(1) -DUNDERSTUDY_BENCHMARKS=OFF >$(BUILD)/configure.log 2>&1 || { cat $(BUILD)/configure.log; exit 1; }; }
+  -DUNDERSTUDY_TESTS=$(1) -DUNDERSTUDY_WERROR=$(2) -DUNDERSTUDY_BENCHMARKS=OFF \
+  >$(BUILD)/configure.log 2>&1 || { cat $(BUILD)/configure.log; exit 1; }; }
 
 build: deps
-	@grep -qs UNDERSTUDY_TESTS:BOOL=ON $(BUILD)/CMakeCache.txt || { $(call configure,ON); }
+	@grep -qs UNDERSTUDY_TESTS:BOOL=ON $(BUILD)/CMakeCache.txt && \
+	  grep -qs UNDERSTUDY_WERROR:BOOL=$(WERROR) $(BUILD)/CMakeCache.txt || { $(call configure,ON,$(WERROR)); }
 	@[ -e $(BUILD)/bin/lab ] || echo "building everything: about 15 minutes on two cores the first time"
 	@cmake --build $(BUILD) -j $(JOBS)
 
 # Builds one program and its libraries. Does not require the test dependencies.
 $(PROGRAMS):
 	@cmake/install-packages.sh $(RUN_PACKAGES)
-	@[ -e $(BUILD)/build.ninja ] || { $(call configure,OFF); }
+	@[ -e $(BUILD)/build.ninja ] || { $(call configure,OFF,OFF); }
 	@[ -e $(BUILD)/bin/$@ ] || echo "building $@: about 6 minutes on two cores if it is the first program"
 	@cmake --build $(BUILD) -j $(JOBS) --target $@
 
@@ -68,7 +73,7 @@ install: lab
 
 package:
 	@cmake/install-packages.sh $(RUN_PACKAGES) dpkg-dev file
-	@[ -e $(BUILD)/build.ninja ] || { $(call configure,OFF); }
+	@[ -e $(BUILD)/build.ninja ] || { $(call configure,OFF,OFF); }
 	@cmake --build $(BUILD) -j $(JOBS) --target kv guard balance lab package_libraries
 	@rm -rf $(BUILD)/packages
 	@umask 022 && cpack --config $(BUILD)/CPackConfig.cmake

@@ -16,14 +16,23 @@ if(UNDERSTUDY_SANITIZE)
   add_link_options(-fsanitize=${UNDERSTUDY_SANITIZE})
 endif()
 
-function(understudy_compile_options target)
-  target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Werror $<$<CXX_COMPILER_ID:GNU>:-Wshadow=local>
+# Sanitizers cause false warnings, so warnings are never errors in a sanitizer build.
+function(understudy_warnings target)
+  target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wconversion $<$<CXX_COMPILER_ID:GNU>:-Wshadow=local>
                          $<$<CXX_COMPILER_ID:GNU>:-Wno-error=maybe-uninitialized -Wno-subobject-linkage>)
+  if(UNDERSTUDY_WERROR AND NOT UNDERSTUDY_SANITIZE)
+    set_property(TARGET ${target} PROPERTY CXX_COMPILER_LAUNCHER
+                 ${PROJECT_SOURCE_DIR}/cmake/fail-on-warnings.sh ${CMAKE_CXX_COMPILER_LAUNCHER})
+  endif()
+endfunction()
+
+function(understudy_compile_options target)
+  understudy_warnings(${target})
   # GCC spends a tenth of its time on garbage collection unless its heap may grow to 768 MB first.
   target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=786432>)
   if(UNDERSTUDY_SANITIZE)
     target_compile_options(${target} PRIVATE -fsanitize=${UNDERSTUDY_SANITIZE}
-                           -fno-omit-frame-pointer -fno-sanitize-recover=all -Wno-error)
+                           -fno-omit-frame-pointer -fno-sanitize-recover=all)
   endif()
 endfunction()
 
@@ -46,6 +55,8 @@ function(understudy_precompile name)
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cpp)
   understudy_compile_options(${name})
   target_precompile_headers(${name} PRIVATE ${ARGN})
+  # UNDERSTUDY_WERROR must not cause a new precompiled header, which would invalidate every object in ccache.
+  set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
 endfunction()
 understudy_precompile(us_precompiled ${common_headers})
 

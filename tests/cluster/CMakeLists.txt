@@ -48,7 +48,7 @@ if(TARGET kv)
   # This library is never built with sanitizers, because the library is called before the sanitizer
   # runtime is initialized.
   add_library(failing_files MODULE failing_files.cpp)
-  target_compile_options(failing_files PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Werror)
+  understudy_warnings(failing_files)
   target_link_libraries(failing_files PRIVATE ${CMAKE_DL_LIBS})
   set_target_properties(failing_files PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   understudy_test(cluster_disks_test LABEL cluster

@@ -1,7 +1,7 @@
 # This library is never instrumented, because it is called before the sanitizer runtime is
 # initialized.
 add_library(wrong_clock MODULE preloaded_clock.cpp)
-target_compile_options(wrong_clock PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Werror)
+understudy_warnings(wrong_clock)
 set_target_properties(wrong_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 # Small services with record-level handlers, which many tests run.

@@ -222,6 +222,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
 }
 
 local_nodes local_nodes_of(const command_parser& parser, const cli_options& cli) {
+  if (parser.is_selected("recover")) return local_nodes{cli.recover.node};
   const bool runs_all =
       parser.is_selected("cluster") || (parser.is_selected("run") && cli.run.node.empty());
   return runs_all ? local_nodes{} : local_nodes{cli.run.node};

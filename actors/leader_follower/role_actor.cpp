@@ -5,6 +5,7 @@
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/service/import_records.hpp"
 #include "runtime/storage/state/slot_table.hpp"
 
 #include <algorithm>
@@ -348,6 +349,8 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
   if (!status.getCaughtUp() && !status.hasReason() && !leader_.is_none())
     status.setReason(catching_up_text(node().name, name_of(leader_), store_->applied.value,
                                       store_->catch_up.target().value_or(log_index{}).value));
+  if (is_restore_marker(store_->state->get(restore_marker_key)))
+    status.setReason(unfinished_restore_reason);
   status.setCommitIndex(store_->commit.value);
   status.setAppliedIndex(store_->applied.value);
   status.setRecords(store_->state->size());

@@ -2,6 +2,7 @@
 
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/replica/replica_position.hpp"
+#include "runtime/service/import_records.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
@@ -394,6 +395,9 @@ void replica_core::fill_status(message::ServiceStatus::Builder status) const {
   status.setCaughtUp(is_serving() && catch_up_.is_caught_up());
   if (!status.getCaughtUp() && phase_ != replica_phase::stopping)
     status.setReason(catch_up_reason());
+  if (is_serving() && !is_merging() &&
+      is_restore_marker(open_->data->records().get(restore_marker_key).value))
+    status.setReason(unfinished_restore_reason);
 }
 
 /// If the store is still opening, on_opened() terminates the actor.

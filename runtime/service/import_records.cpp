@@ -94,9 +94,7 @@ bool is_restore_marker(const record_bytes& value) {
 
 std::optional<rejection> reject_during_restore(message::Request::Reader request) {
   if (request.getType() == capnp::typeId<ImportRecords>()) return std::nullopt;
-  return rejection{message::Reason::OVERLOADED,
-                   "a restore has not finished: wait for `restore`, or run it again if it was "
-                   "interrupted"};
+  return rejection{message::Reason::OVERLOADED, unfinished_restore_reason};
 }
 
 const service::request_type& import_request_type() {

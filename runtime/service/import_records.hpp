@@ -22,6 +22,11 @@ namespace understudy {
 /// The stored key of the marker. The key is the same in all partitions.
 inline constexpr std::string_view restore_marker_key{"\0.restore\0", 10};
 
+/// The text of the rejections by a partition with a marker, and the partition's reason in the
+/// status.
+inline constexpr const char* unfinished_restore_reason =
+    "a restore has not finished: wait for `restore`, or run it again if it was interrupted";
+
 /// Returns true if `value`, the record at restore_marker_key, exists and is a marker. A handler
 /// cannot forge a marker, because a marker is not a Cap'n Proto message.
 bool is_restore_marker(const record_bytes& value);

@@ -38,9 +38,11 @@ struct request_stats {
   std::uint64_t total() const;
   /// Returns the number of answered requests. The availability is answered() / total().
   std::uint64_t answered() const;
+  /// Adds the counts and latencies of `other`.
   request_stats& operator+=(const request_stats& other);
 };
 
+/// Identifies one kind of request.
 struct request_label {
   std::string service;  ///< The name of a service or a singleton.
   /// The name of the request type, such as "Deposit", "account.Deposit" for an entity, or "get" for
@@ -55,10 +57,10 @@ using request_table = std::map<request_label, request_stats>;
 
 /// `count` requests with the same series, result and latency.
 struct request_sample {
-  request_series series;
-  request_result result = request_result::done;
-  duration latency{0};
-  std::uint64_t count = 1;
+  request_series series;                         ///< The service and the type of the requests.
+  request_result result = request_result::done;  ///< How the requests ended.
+  duration latency{0};                           ///< The time from the arrival to the outcome.
+  std::uint64_t count = 1;                       ///< The number of requests.
 };
 
 /// A change in the cluster that this node has logged.
@@ -73,14 +75,18 @@ struct recorded_event {
   std::string text;  ///< A sentence. May contain text from users, such as an exception's message.
 };
 
+/// Records the requests and events of one node.
 class telemetry {
  public:
+  /// The length of the per-second history.
   static constexpr std::int64_t history_seconds = 600;
   /// The number of series beyond which new request types count as `other_type`.
   static constexpr std::size_t series_max = 256;
+  /// The type name of the requests beyond `series_max`.
   static constexpr std::string_view other_type = "other";
   /// The limit applies per kind, so that a flood of one kind does not displace the other kinds.
   static constexpr std::size_t events_per_kind_max = 100;
+  /// The length at which the text of an event is cut.
   static constexpr std::size_t event_bytes_max = 512;
 
   /// Creates a recorder that also exports the requests to `registry`.

@@ -72,6 +72,33 @@ TEST_F(BackupCommands, MoveTheDataToOtherNodesAndPatterns) {
   EXPECT_EQ(client.run({"EXISTS", "brief"}).text, "0") << "an expired key does not return";
 }
 
+TEST(BackupAtTheMemoryLimit, AnUnfinishedRestoreIsVisibleAndCanBeRepeated) {
+  process_cluster source{{"a"}, "", "", "lan"};
+  ASSERT_NO_FATAL_FAILURE(start_and_wait(source));
+  redis_client client{source.redis_port("a"), 30'000};
+  for (int i = 0; i < 20; ++i)
+    ASSERT_EQ(client.run({"SET", std::to_string(i), large_backup_value()}).text, "OK");
+  const auto file = source.directory() + "/kv.backup";
+  ASSERT_EQ(source.command("a", "backup --to " + file).code, 0);
+
+  process_cluster target{{"x"}, "", "", "lan"};
+  std::ofstream{target.config_file(), std::ios::app} << "memory_max = \"128MiB\"\n";
+  ASSERT_NO_FATAL_FAILURE(start_and_wait(target));
+  EXPECT_THAT(target.command("x", "restore --from " + file).output,
+              HasSubstr("a higher memory_max"));
+  EXPECT_TRUE(eventually([&] {
+    return target.http_get("x", "/readyz").find("a restore has not finished") != std::string::npos;
+  }));
+  EXPECT_THAT(target.command("x", "status").output,
+              HasSubstr("unavailable: kv rejects all requests"));
+
+  target.kill_hard("x");
+  target.configure("x", "");
+  target.start("x");
+  EXPECT_TRUE(eventually([&] { return target.command("x", "restore --from " + file).code == 0; }));
+  EXPECT_TRUE(target.wait_until_ready());
+}
+
 TEST_F(BackupCommands, ProtectTheFileAndTheCluster) {
   namespace fs = std::filesystem;
   EXPECT_EQ(fs::status(file_).permissions(), fs::perms::owner_read | fs::perms::owner_write);

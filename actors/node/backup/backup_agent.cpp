@@ -102,11 +102,15 @@ std::string error_reply(const std::string& text) {
 
 failure failure_of(const call_outcome& outcome) {
   using message::Reason;
+  // Temporary, because a node frees the buffers of the previous writes after a moment.
+  if (outcome.reason == Reason::OUT_OF_MEMORY)
+    return {errc::unreachable,
+            "a node has reached its memory limit; restart the nodes with a higher memory_max"};
   const bool is_permanent =
       outcome.kind == outcome_kind::rejected &&
       (outcome.reason == Reason::FAILED || outcome.reason == Reason::MALFORMED ||
        outcome.reason == Reason::UNKNOWN_TYPE || outcome.reason == Reason::UNKNOWN_FIELD ||
-       outcome.reason == Reason::DISK_FULL || outcome.reason == Reason::OUT_OF_MEMORY);
+       outcome.reason == Reason::DISK_FULL);
   return {is_permanent ? errc::invalid_input : errc::unreachable, outcome.text};
 }
 
@@ -183,7 +187,9 @@ class backup_agent final : public node_actor {
   std::string open(std::uint64_t attempt_id) {
     if (!touch_reservation(attempt_id)) {
       if (reserved_ && now() < reserved_->last_used + reservation_takeover)
-        return error_reply("another backup or restore is running; try again when it has ended");
+        return error_reply(
+            "another backup or restore is running, or was killed less than 5 s ago; try again "
+            "later");
       reserved_ = reservation{attempt_id, now()};
       expire_reservation(attempt_id);
     }

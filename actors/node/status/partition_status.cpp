@@ -1,6 +1,7 @@
 #include "actors/node/status/partition_status.hpp"
 
 #include "actors/replica/reporting.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <algorithm>
 #include <map>
@@ -118,6 +119,7 @@ void fill_defaults(service_status::Builder out) {
 
 std::string replica_unready_reason(const std::string& name, service_status::Reader status) {
   const std::string reason = status.getReason();
+  if (reason == unfinished_restore_reason) return name + ": " + reason;
   const bool has_leader = status.getLeader().size() > 0;
   switch (status.getRole()) {
     case message::Role::ACTIVE:

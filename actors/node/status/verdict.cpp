@@ -1,6 +1,7 @@
 #include "actors/node/status/verdict.hpp"
 
 #include "runtime/node/wall_clocks.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <fmt/format.h>
 
@@ -82,6 +83,19 @@ void add_outages(const cluster_health& health, std::vector<finding>& found) {
                              : fmt::format("{} of {} partitions of {} {}", count, all.size(),
                                            service.layout->name, count == 1 ? "has" : "have");
     found.push_back(explain_outage(health, *service.layout, *worst, subject));
+  }
+}
+
+void add_unfinished_restore(const cluster_health& health, std::vector<finding>& found) {
+  for (const auto& node : health.nodes) {
+    if (!node.status) continue;
+    for (auto service : node.status->getServices())
+      if (service.getReason() == unfinished_restore_reason)
+        return found.push_back(
+            {health_level::unavailable,
+             fmt::format("{} rejects all requests, because a restore has not finished",
+                         service.getName().cStr()),
+             "wait for the command restore, or run it again if it was interrupted"});
   }
 }
 
@@ -211,6 +225,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
              "start the nodes, or check their admin addresses and the network"}};
   std::vector<finding> found;
   add_outages(health, found);
+  add_unfinished_restore(health, found);
   add_unreachable_nodes(health, found);
   add_split_brains(health, found);
   for (const auto& node : health.nodes)

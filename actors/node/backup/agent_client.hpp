@@ -66,6 +66,7 @@ class agent_client {
   /// refuses the client or is reserved, or the nodes disagree about a service.
   status connect();
 
+  void wait(std::chrono::milliseconds delay) const { transport_.wait(delay); }
   /// Renews the reservations, which expire after a minute without a request.
   void keep_alive() const;
 

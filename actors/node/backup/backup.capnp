@@ -47,6 +47,7 @@ struct BackupReply {
   results @3 :List(Result);  # One element for each element of BackupRequest.partitions.
   records @4 :List(BackupRecords);  # read: each snapshot yields at least one element.
   isComplete @5 :Bool;       # read: true if all pinned snapshots have been read.
+  restMillis @6 :UInt16;     # read: how long the command should wait before the next read.
 
   struct Service {
     name @0 :Text;

@@ -34,6 +34,7 @@ constexpr duration reservation_takeover = 5s;
 constexpr duration catch_up_poll_interval = 10ms;
 /// The size at which the reply to `read` is full.
 constexpr std::size_t read_reply_bytes = 2u << 20;
+constexpr duration read_rest_max = 100ms;
 
 struct partition_ref {
   const entities::hosted_service* owner = nullptr;
@@ -92,6 +93,7 @@ struct reservation {
 struct pending_read {
   std::uint64_t attempt_id = 0;
   responder respond;
+  time_point started{};
   std::vector<std::pair<partition_ref, std::string>> chunks = {};
   std::size_t bytes = 0;
 };
@@ -374,7 +376,8 @@ class backup_agent final : public node_actor {
     if (request.getOffset() != reserved_->read_count)
       return respond(error_reply("a part of the snapshot was lost; run the command again"));
     ++reserved_->read_count;
-    continue_read(std::make_shared<pending_read>(pending_read{request.getAttemptId(), respond}));
+    continue_read(
+        std::make_shared<pending_read>(pending_read{request.getAttemptId(), respond, now()}));
   }
 
   /// Reads the snapshot that uses the most memory, and so bounds the memory of all snapshots.
@@ -400,10 +403,19 @@ class backup_agent final : public node_actor {
         });
   }
 
-  static void finish_read(const pending_read& read, bool is_complete) {
+  /// Returns the pause that leaves most of the node's time to the clients. A read takes longer on a
+  /// busy node. There is no pause while old values pile up, because only reads free that memory.
+  duration rest_after(const pending_read& read) const {
+    const auto& budget = *reserved_->budget;
+    if (budget.bytes > budget.bytes_max / 4) return 0ms;
+    return std::min<duration>(3 * (now() - read.started), read_rest_max);
+  }
+
+  void finish_read(const pending_read& read, bool is_complete) const {
     capnp::MallocMessageBuilder arena{static_cast<unsigned>(read.bytes / sizeof(capnp::word) + 16)};
     auto reply = arena.initRoot<BackupReply>();
     reply.setIsComplete(is_complete);
+    reply.setRestMillis(static_cast<std::uint16_t>(rest_after(read) / 1ms));
     auto listed = reply.initRecords(static_cast<unsigned>(read.chunks.size()));
     for (unsigned i = 0; i < listed.size(); ++i) {
       const auto& [partition, encoded] = read.chunks[i];

@@ -39,11 +39,7 @@ class restore_run {
  public:
   restore_run(const transport& nodes, const byte_source& file, const restore_options& options,
               const manifest& content)
-      : transport_(nodes),
-        file_(file),
-        options_(options),
-        content_(content),
-        agents_(nodes, options.attempt_id) {}
+      : file_(file), options_(options), content_(content), agents_(nodes, options.attempt_id) {}
 
   status run() {
     const auto is_loaded = check_cluster();
@@ -174,11 +170,10 @@ class restore_run {
       auto outcome = action();
       if (outcome || outcome.error().code != errc::unreachable || attempt == write_attempts_max)
         return outcome;
-      transport_.wait(attempt * 50ms);
+      agents_.wait(attempt * 50ms);
     }
   }
 
-  const transport& transport_;
   const byte_source& file_;
   const restore_options& options_;
   const manifest& content_;

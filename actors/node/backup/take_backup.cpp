@@ -129,6 +129,7 @@ class backup_run {
           if (auto written = write_if_selected(node, records); !written) return written;
         if (reply->getIsComplete()) sources.erase(node);
         options_.on_progress(file_.written());
+        agents_.wait(std::chrono::milliseconds{reply->getRestMillis()});
       }
     for (const auto& [partition, node] : source_of_)
       if (!copied_.contains(partition))

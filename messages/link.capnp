@@ -38,6 +38,7 @@ struct Heartbeat {
   incarnation @1 :UInt64;
   wallMillis @2 :Int64;      # The sender's wall clock time.
   memory @3 :Memory;         # Absent if the sender has no memory limit.
+  viewVersion @4 :UInt64;    # The version of the sender's committed cluster view, or 0.
 
   struct Memory {
     # See memory_report in runtime/node/memory_limit.hpp.

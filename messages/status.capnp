@@ -25,6 +25,8 @@ struct NodeStatus {
   memory @12 :Usage;           # In bytes. Absent if the node has no memory limit.
   descriptors @13 :Usage;      # The open file descriptors of the process.
   disk @14 :Usage;             # In bytes: the file system of the data directory.
+  viewVersion @15 :UInt64 $Json.name("view_version");  # The version of the node's cluster view.
+  controller @16 :Text;        # The leader of the metadata group. Absent if no leader is known.
 
   struct Usage {
     # The use of a limited resource.
@@ -94,13 +96,16 @@ enum Role {
   damaged @10;     # Multi-writer: the log is corrupted, and no peer with data is reachable yet.
   catchingUp @11 $Json.name("catching up");
   replica @12;     # Leaderless: the replica serves requests.
-  proxy @13;       # Leaderless: the node stores no replica, and forwards requests.
+  proxy @13;       # The node stores no replica of the partition, and forwards requests.
   rejecting @14;   # Leaderless: too few replicas are available for the service's quorums.
 
   active @15;      # Active-passive and stateless services.
   passive @16;
   ineligible @17;  # Active-passive: the node must not become active.
   draining @18;    # Stateless services: the worker is shutting down.
+
+  joining @19;     # Multi-writer: a move copies the partition to this node.
+  retiring @20;    # Multi-writer: the replica hands over its entries before it is deleted.
 }
 
 struct ServiceStatus {
@@ -148,6 +153,8 @@ struct ServiceStatus {
   caughtUp @29 :Bool $Json.name("caught_up");
   # True once the replica has caught up with its peers after its start. In a summary, true if all
   # replicas of the node have caught up.
+  storedPartitions @30 :UInt32 $Json.name("stored_partitions");
+  # In a summary, the number of partitions of which this node has a replica.
 
   struct Member {
     name @0 :Text;

@@ -176,6 +176,37 @@ enum class bug : unsigned char {
   backup_without_pause,
   backup_misses_acknowledged_write,
   restore_with_running_relay,
+  // Shared journal.
+  journal_not_synced,
+  journal_not_replayed,
+  journal_replayed_into_other_segment,
+  journal_freed_before_checkpoint,
+  log_cut_without_checkpoint,
+  // Cluster view and routing.
+  view_used_before_stored,
+  stale_move_report_counted,
+  view_written_without_compare,
+  copy_deleted_by_older_view,
+  former_copy_reused,
+  provisional_view_bootstraps,
+  redirect_gets_new_request_id,
+  // Moves of leader-follower replicas.
+  older_assignment_followed,
+  move_reported_before_commit,
+  replica_removed_before_promotion,
+  moved_group_bootstrapped,
+  // Moves of multi-writer replicas.
+  other_assignment_counted,
+  joining_replica_not_merged,
+  merged_with_one_source,
+  any_directory_merges,
+  retiring_replica_stops_at_switch,
+  retired_without_hand_over,
+  removed_without_merge,
+  // Moves of leases.
+  other_granters_counted,
+  new_granter_skips_promises,
+  new_granter_skips_wait,
   count,
 };
 

@@ -71,8 +71,7 @@ struct group {
   /// Returns true if `view` assigns the partition to the same nodes as this group, under the same
   /// placement hash.
   bool matches(const cluster_view& view) const {
-    return view.replicas_of(service.name(), partition.index) == replicas &&
-           view.placement_hash(service.name()) == placement_hash;
+    return view.replicas_of(service.name(), partition.index) == replicas;
   }
   std::string name() const { return group_name(service.name(), partition); }
   /// Returns the labels of the partition's metrics, plus `extra`.

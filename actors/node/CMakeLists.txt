@@ -2,7 +2,7 @@
 # understudy::actors.
 understudy_schemas(TARGET us_node_schemas FILES cluster_status.capnp backup/backup.capnp dashboard/node_report.capnp)
 target_link_libraries(us_node_schemas PUBLIC us_schemas)
-file(GLOB node_sources CONFIGURE_DEPENDS *.cpp admin/*.cpp backup/*.cpp dashboard/*.cpp partitions/*.cpp status/*.cpp)
+file(GLOB node_sources CONFIGURE_DEPENDS *.cpp admin/*.cpp backup/*.cpp dashboard/*.cpp metadata/*.cpp partitions/*.cpp status/*.cpp)
 understudy_library(node SOURCES ${node_sources}
                    LINK understudy::actors understudy::json understudy::live understudy::rocks us_node_schemas
                    LINK_PRIVATE CapnProto::capnp-json fmt::fmt)

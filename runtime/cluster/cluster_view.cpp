@@ -4,23 +4,46 @@
 
 namespace understudy {
 
+bool assignment::has_replica(node_id node) const {
+  return std::ranges::count(replicas, node) > 0;
+}
+
+bool assignment::involves(node_id node) const {
+  return has_replica(node) || std::ranges::count(joining, node) > 0 ||
+         std::ranges::count(retiring, node) > 0;
+}
+
+std::vector<node_id> assignment::involved_nodes() const {
+  auto all = replicas;
+  for (const auto* others : {&joining, &retiring})
+    for (const auto node : *others)
+      if (std::ranges::count(all, node) == 0) all.push_back(node);
+  return all;
+}
+
+std::uint64_t assignment::since(node_id node) const {
+  const auto found = added_at.find(node);
+  return found == added_at.end() ? 1 : found->second;
+}
+
 const peer* cluster_view::find(node_id node) const {
   const auto found = std::ranges::find(nodes, node, &peer::id);
   return found == nodes.end() ? nullptr : &*found;
 }
 
-std::vector<node_id> cluster_view::replicas_of(std::string_view service,
+const assignment* cluster_view::find_assignment(std::string_view group,
+                                                std::uint32_t partition) const {
+  const auto found = placements.find(group);
+  if (found == placements.end() || partition >= found->second.partitions.size()) return nullptr;
+  return &found->second.partitions[partition];
+}
+
+std::vector<node_id> cluster_view::replicas_of(std::string_view group,
                                                std::uint32_t partition) const {
-  if (const auto found = placements.find(service); found != placements.end())
-    return found->second.replicas.at(partition);
+  if (const auto* found = find_assignment(group, partition)) return found->replicas;
   std::vector<node_id> all;
   for (const auto& each : nodes) all.push_back(each.id);
   return all;
-}
-
-std::uint64_t cluster_view::placement_hash(std::string_view service) const {
-  const auto found = placements.find(service);
-  return found == placements.end() ? 0 : found->second.hash;
 }
 
 view_ptr view_cell::current() const {

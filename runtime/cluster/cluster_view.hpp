@@ -2,9 +2,12 @@
 /// The cluster view: an immutable, versioned description of the nodes of a cluster and of the nodes
 /// that store each partition.
 ///
-/// The view is the only node list of a running node. The node builds the view from its
-/// configuration file. A change creates a new view with a higher version, which the partition
-/// manager publishes and passes to the running replicas (actors/node/partition_manager.hpp).
+/// The view is the only node list of a running node. The metadata group commits each version, and
+/// every node stores a version before it acts on that version (actors/node/metadata/). The view has
+/// one assignment for each partition, singleton and group of virtual addresses. Replicas follow
+/// their assignment by themselves, so no request depends on the metadata group.
+///
+/// Source: the tablet table of ScyllaDB, and the versioned layout of Garage.
 
 #include "messages/ids.hpp"
 
@@ -18,42 +21,155 @@
 
 namespace understudy {
 
-/// Identifies one node of the cluster.
+/// The name of the built-in leader-follower service that stores the cluster view.
+inline constexpr std::string_view metadata_group_name = "_metadata";
+
+/// Whether a node should store replicas.
+enum class node_membership : std::uint8_t {
+  active,
+  draining,  ///< The node's replicas move to other nodes. The node stays in the cluster.
+  leaving,   ///< Like `draining`, and the node is removed once no partition depends on it.
+};
+
+/// Describes one node of the cluster.
 struct peer {
   /// The node's id, which is derived from the name by node_id_of().
   node_id id;
-  /// The node's name in the configuration file.
+  /// The node's unique name.
   std::string name;
   /// The address of the node's links as "host:port". Empty if the node uses no sockets.
   std::string address = {};
+  /// The address of the node's HTTP API as "host:port", or empty.
+  std::string admin = {};
+  /// The node's failure domain, such as a rack. Empty if the node names no zone.
+  std::string zone = {};
+  /// Names the machine that the node shares with other nodes. Empty if the node shares no machine.
+  std::string host = {};
+  /// The node's share of the replicas, relative to the other nodes.
+  std::uint32_t weight = 1;
+  node_membership membership = node_membership::active;
+  /// False if the node has no network interface for virtual addresses.
+  bool can_hold_addresses = true;
+  /// The DNS name that the node's certificate must contain. Empty means NODE.node.CLUSTER.
+  std::string certificate_name = {};
+  /// The SHA-256 hash of the node's public key, if the cluster has issued the node's certificate.
+  std::string key_hash = {};
+
+  friend bool operator==(const peer&, const peer&) = default;
+};
+
+/// The protocol by which a group changes its nodes.
+enum class group_kind : std::uint8_t {
+  raft,          ///< A leader-follower partition, or the metadata group.
+  multi_writer,  ///< A leader-leader or leaderless partition.
+  lease,         ///< The nodes that grant the lease of a singleton or of virtual addresses.
+};
+
+/// The step of a move. actors/node/metadata/move_steps.hpp has the transitions.
+enum class move_step : std::uint8_t {
+  none,
+  /// Multi-writer: the joining node copies the records, and counts toward no quorum.
+  copying,
+  /// Raft: the leader adds the joining nodes and removes the retiring nodes. Multi-writer and
+  /// lease: the joining node merges with a majority of the previous replicas.
+  switching,
+};
+
+/// The nodes of one partition or lease group, and the move that is in progress.
+struct assignment {
+  /// The version of the view that last changed this assignment, or 1 for the initial assignment.
+  std::uint64_t version = 1;
+  /// The replicas, in the order of preference. In the step `switching`, the new replicas.
+  std::vector<node_id> replicas = {};
+  move_step step = move_step::none;
+  /// The nodes that the move adds. Only a Raft move that reverses another move has several.
+  std::vector<node_id> joining = {};
+  /// The replica that the move removes, or none.
+  node_id leaving = {};
+  /// In the step `switching`, the replicas before the move.
+  std::vector<node_id> previous = {};
+  /// Former replicas that must keep their data: until the Raft group has removed them, or until
+  /// they have handed over their multi-writer entries, which may outlast the move.
+  std::vector<node_id> retiring = {};
+  /// Multi-writer, in the step `switching`: the id of the directory that has copied the records.
+  std::uint64_t joining_disk = 0;
+  /// The assignment version that added each node. The initial replicas are not listed.
+  std::map<node_id, std::uint64_t> added_at = {};
+  /// True once a move has proven that the group exists. An empty group is then never bootstrapped.
+  bool is_bootstrapped = false;
+
+  bool has_replica(node_id node) const;
+  /// Returns true if `node` may have data of the partition, as a current, future or former replica.
+  bool involves(node_id node) const;
+  /// Returns all nodes for which involves() is true, starting with `replicas`.
+  std::vector<node_id> involved_nodes() const;
+  /// Returns the assignment version that added `node`, or 1 for an initial replica.
+  std::uint64_t since(node_id node) const;
+  bool is_moving() const { return step != move_step::none; }
+
+  friend bool operator==(const assignment&, const assignment&) = default;
+};
+
+/// A join token that has not expired yet. The view does not contain the token's secret.
+struct join_token {
+  std::string secret_hash;         ///< The SHA-256 hash of the secret.
+  std::int64_t expires_at_ms = 0;  ///< In milliseconds since the Unix epoch.
+  std::string replaces = {};       ///< The node that the token may replace, or empty.
+
+  friend bool operator==(const join_token&, const join_token&) = default;
 };
 
 /// One version of the cluster's nodes and of the assignment of partitions to nodes.
 struct cluster_view {
-  /// The assignment of one service's partitions to nodes.
+  /// The assignments of one service, singleton or group of virtual addresses.
   struct placement {
-    /// For each partition, the nodes that store the partition, in the order of preference.
-    std::vector<std::vector<node_id>> replicas;
-    /// Identifies the assignment. Leaderless replicas ignore peers that report another hash.
-    std::uint64_t hash = 0;
+    group_kind kind = group_kind::raft;
+    /// The number of replicas of each partition. 0 means all nodes. The planner chooses the size of
+    /// the metadata group and of lease groups by itself.
+    std::uint32_t replication_factor = 0;
+    /// For a group of virtual addresses, the service whose leader the addresses follow.
+    std::string follows = {};
+    /// The assignment of each partition.
+    std::vector<assignment> partitions = {};
+
+    friend bool operator==(const placement&, const placement&) = default;
   };
 
-  /// Orders the views of one node. A newer view has a higher version.
+  /// Orders the views of a cluster. The upper 16 bits are the generation, which is 0 in a view that
+  /// was built from a configuration file, and increases with each forced recovery.
   std::uint64_t version = 1;
-  /// All nodes of the cluster, including the local node, sorted by name.
+  /// All nodes of the cluster, sorted by name.
   std::vector<peer> nodes = {};
   /// The leader election priorities that differ from the default.
   std::map<node_id, unsigned> priorities = {};
-  /// The placements by service name. A service without a placement is stored on all nodes.
+  /// The placements by group name. A service without a placement runs on all nodes.
   std::map<std::string, placement, std::less<>> placements = {};
+  /// The names of the most recently removed nodes, oldest first.
+  std::vector<std::string> removed_nodes = {};
+  /// The settings that all nodes share: the configuration file without its [[node]] tables.
+  std::string settings = {};
+  std::vector<join_token> tokens = {};
+  /// How long a node may be unreachable before its replicas are rebuilt on other nodes.
+  std::uint32_t rebuild_after_ms = 0;
+  /// True if the node has built the view from its configuration file, and still waits for a view
+  /// that the metadata group has committed.
+  bool is_provisional = false;
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;
-  /// Returns the nodes that store partition number `partition` of `service`.
-  std::vector<node_id> replicas_of(std::string_view service, std::uint32_t partition) const;
-  /// Returns the hash of the placement of `service`, or 0 if the service has no placement.
-  std::uint64_t placement_hash(std::string_view service) const;
+  /// Returns the assignment of partition number `partition` of `group`, or null if there is none.
+  const assignment* find_assignment(std::string_view group, std::uint32_t partition) const;
+  /// Returns the replicas of a partition. Returns all nodes if `group` has no placement.
+  std::vector<node_id> replicas_of(std::string_view group, std::uint32_t partition) const;
+  std::uint32_t generation() const { return static_cast<std::uint32_t>(version >> 48); }
+
+  friend bool operator==(const cluster_view&, const cluster_view&) = default;
 };
+
+/// Returns the version of the first view of `generation`.
+constexpr std::uint64_t first_view_version(std::uint32_t generation) {
+  return (std::uint64_t{generation} << 48) + 1;
+}
 
 /// A shared reference to an immutable view.
 using view_ptr = std::shared_ptr<const cluster_view>;

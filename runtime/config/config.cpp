@@ -183,13 +183,16 @@ bool uses_virtual_addresses(const cluster_config& config) {
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
                 cluster_config& out) {
   constexpr std::uint64_t memory_max_bytes_min = 128u << 20;
-  std::vector<std::string> keys{"priority", "memory_max"};
+  std::vector<std::string> keys{"priority", "memory_max", "zone", "host", "weight"};
   if (uses_virtual_addresses(out)) keys.emplace_back("interface");
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
     auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys, local));
     node.priority = static_cast<unsigned>(from.integer_or("priority", 0, 100, node.priority));
     node.memory_max = from.size_or("memory_max", memory_max_bytes_min, 0);
+    node.zone = from.string_or("zone", "");
+    node.host = from.string_or("host", "");
+    node.weight = static_cast<std::uint32_t>(from.integer_or("weight", 1, 1000, node.weight));
     checks.add(from, node);
   }
   if (out.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");
@@ -295,6 +298,16 @@ void read_log(const toml_reader& from, log_config& out) {
       "snapshot_transfers_max", 1, 64, static_cast<std::int64_t>(out.snapshot_transfers_max)));
 }
 
+void read_moves(const toml_reader& from, move_config& out) {
+  constexpr std::int64_t month_seconds = 31 * 86'400;
+  from.allow_only({"rebuild_after_seconds", "bytes_per_second"});
+  out.rebuild_after = std::chrono::seconds{
+      from.integer_or("rebuild_after_seconds", 1, month_seconds, out.rebuild_after.count() / 1000)};
+  out.bytes_per_second =
+      static_cast<std::uint64_t>(from.integer_or("bytes_per_second", 1 << 16, std::int64_t{1} << 40,
+                                                 static_cast<std::int64_t>(out.bytes_per_second)));
+}
+
 std::vector<std::string> read_http_hosts(const toml_reader& from) {
   std::vector<std::string> hosts;
   for (const auto& each : from.strings_or("http_hosts", {})) {
@@ -311,8 +324,8 @@ std::vector<std::string> read_http_hosts(const toml_reader& from) {
 cluster_config read_file(const toml_reader& root, const std::string& file,
                          const config_schema& schema, const local_nodes& local = {}) {
   const auto from = root.with_variables();
-  std::vector<std::string> known{"cluster", "timing",    "link", "log",
-                                 "service", "singleton", "node"};
+  std::vector<std::string> known{"cluster", "timing",  "link",      "log",
+                                 "moves",   "service", "singleton", "node"};
   known.insert(known.end(), schema.tables.begin(), schema.tables.end());
   from.allow_only(known);
   cluster_config config;
@@ -328,6 +341,7 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
                          static_cast<std::int64_t>(config.link.max_inflight)));
   }
   if (auto log = from.table("log")) read_log(*log, config.log);
+  if (auto moves = from.table("moves")) read_moves(*moves, config.moves);
   read_services(from, schema, config);
   read_nodes(from, schema, local, config);
   check_anonymous_access(from, config, schema.public_frontend_keys);

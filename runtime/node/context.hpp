@@ -31,7 +31,9 @@ namespace understudy {
 
 class certificate_store;
 class memory_limit;
+class sync_journal;
 class telemetry;
+class transfer_budget;
 class user_directory;
 namespace entities {
 class entity_host;
@@ -101,6 +103,12 @@ struct node_context {
   std::shared_ptr<memory_limit> memory;
   /// Records the node's requests and events for the metrics and the dashboard. May be null.
   std::shared_ptr<understudy::telemetry> telemetry;
+  /// Makes the appends of all change logs durable with one sync. The program sets this member once,
+  /// before any actor starts. May be null.
+  mutable std::shared_ptr<sync_journal> journal;
+  /// Limits the rate of the data that this node sends for moves. The program sets this member once,
+  /// before any actor starts. May be null.
+  mutable std::shared_ptr<transfer_budget> move_budget;
 
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }

@@ -13,7 +13,7 @@ here=$(dirname "$0")
 simulation="$build/tests/leader_follower_sim_test"
 leader_follower_tests="leader_follower_rules_test client_test loss_test log_test simulated_cluster_test log_property_test leader_follower_sim_test"
 multi_writer_tests="multi_writer_test crdt_test leaderless_test leader_leader_test"
-tests="$leader_follower_tests $multi_writer_tests entity_test upgrade_test"
+tests="$leader_follower_tests $multi_writer_tests entity_test upgrade_test elastic_test"
 mutants="$here/../../runtime/mutants.hpp"
 table="$here/../../docs/internals/testing.md"
 
@@ -26,6 +26,7 @@ is_detected() {
   sed -n '/^  \/\/ Leaderless/,$p' "$mutants" | grep -q "^  $1," && tests="$multi_writer_tests $leader_follower_tests"
   sed -n '/^  \/\/ Durable actors/,$p' "$mutants" | grep -q "^  $1," && tests=entity_test
   case $1 in unknown_field_executed | ready_while_behind | former_member_accepted) tests=upgrade_test ;; esac
+  sed -n '/^  \/\/ Shared journal/,$p' "$mutants" | grep -q "^  $1," && tests="elastic_test log_test"
   named_test=$(sed -n "s/^| \`$1\` | \`\([^\`]*\)\` |.*/\1/p" "$table")
   named_sweep=$(sed -n "s/^| \`$1\` | *| \([A-Za-z]*\),.*/\1/p" "$table")
   [ -z "$named_test" ] || fails_a_test "$1" "$named_test" || named_test=

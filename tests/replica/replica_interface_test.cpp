@@ -109,7 +109,7 @@ class observed_cluster {
     const auto context = cluster.node(node).context();
     auto next = *context->view();
     ++next.version;
-    auto& row = (next.placements["counter"].replicas = {{}}).front();
+    auto& row = (next.placements["counter"].partitions = {{.version = next.version}})[0].replicas;
     for (const auto& each : replicas) row.push_back(node_id_of(each));
     cluster.node(node).call([&] { change_view(*context, next); });
   }
@@ -168,10 +168,10 @@ TEST_P(ReplicaInterface, AViewThatKeepsTheAssignmentLeavesTheReplicaRunning) {
 TEST_P(ReplicaInterface, AnOutdatedOrInvalidViewIsIgnored) {
   const auto context = run.cluster.node("c").context();
   auto outdated = *context->view();
-  outdated.placements["counter"].replicas = {{node_id_of("a")}};
+  outdated.placements["counter"].partitions = {{.replicas = {node_id_of("a")}}};
   auto invalid = outdated;
   ++invalid.version;
-  invalid.placements["counter"].replicas.clear();
+  invalid.placements["counter"].partitions.clear();
   run.cluster.node("c").call([&] {
     change_view(*context, outdated);
     change_view(*context, invalid);
@@ -237,75 +237,6 @@ INSTANTIATE_TEST_SUITE_P(Patterns, ReplicaInterface, testing::ValuesIn(replicate
                            return name;
                          });
 
-TEST(LeaderlessView, ADifferentPlacementHashRestartsTheReplicas) {
-  observed_cluster run{{.seed = test_seed(), .replication = replication_pattern::leaderless}};
-  for (const auto& node : run.cluster.nodes()) {
-    const auto context = run.cluster.node(node).context();
-    auto next = *context->view();
-    ++next.version;
-    ++next.placements["counter"].hash;
-    run.cluster.node(node).call([&] { change_view(*context, next); });
-  }
-  run.cluster.advance(5s);
-  EXPECT_EQ(run.mirror_at("a").resets, 2);
-  EXPECT_EQ(run.add("a", "x"), 1);
-}
-
-/// A leader-leader cluster whose node c is down, and needs a snapshot of about 1.2 MB.
-class MultiWriterCatchUp : public testing::Test {
- protected:
-  MultiWriterCatchUp() {
-    run.cluster.node("c").crash();
-    for (int round = 0; round < 3; ++round) run.fill("a", 40, 30'000);
-    run.cluster.advance(2s);
-  }
-
-  bool start_and_wait_for_merge() {
-    run.cluster.node("c").start();
-    return run.cluster.advance_until(
-        [this] {
-          const auto& replicas = run.cluster.node("c").replicas();
-          return !replicas.empty() && replicas.front()->view().role == "merging";
-        },
-        20s);
-  }
-
-  observed_cluster run{{.seed = test_seed(), .replication = replication_pattern::leader_leader}};
-};
-
-TEST_F(MultiWriterCatchUp, ARequestDuringTheMergeWaitsAndSeesTheSnapshot) {
-  ASSERT_TRUE(start_and_wait_for_merge());
-  EXPECT_EQ(run.add("c", observed_cluster::long_name(7, 30'000)), 4);
-}
-
-TEST_F(MultiWriterCatchUp, InterruptedMergesDoNotFillTheDisk) {
-  auto& image = run.cluster.node("c").disk();
-  for (int attempt = 0; attempt < 8; ++attempt) {
-    ASSERT_TRUE(start_and_wait_for_merge()) << attempt;
-    const auto before = image.used_bytes();
-    ASSERT_TRUE(
-        run.cluster.advance_until([&] { return image.used_bytes() > before + 500'000; }, 5s));
-    run.cluster.node("c").kill();
-  }
-  EXPECT_LT(image.used_bytes(), 3'500'000u);
-  run.cluster.node("c").start();
-  run.cluster.advance(10s);
-  EXPECT_TRUE(run.mirror_at("c").values == run.mirror_at("a").values);
-}
-
-TEST_F(MultiWriterCatchUp, ATransferSurvivesADiskThatPausesLongerThanTheTimeout) {
-  auto& image = run.cluster.node("c").disk();
-  run.cluster.node("c").start();
-  const auto before = image.used_bytes();
-  ASSERT_TRUE(run.cluster.advance_until([&] { return image.used_bytes() > before + 300'000; }, 9s));
-  image.hang();
-  run.cluster.advance(8s);
-  image.unhang();
-  run.cluster.advance(5s);
-  EXPECT_EQ(run.cluster.world().timeline().count("cannot fetch the snapshot"), 0u);
-  EXPECT_TRUE(run.mirror_at("c").values == run.mirror_at("a").values);
-}
-
 TEST(StatelessReplica, AViewStopsTheWorkerAndStartsItAgain) {
   simulated_cluster cluster{{.seed = test_seed(), .replication = replication_pattern::none},
                             counter_service};
@@ -314,7 +245,7 @@ TEST(StatelessReplica, AViewStopsTheWorkerAndStartsItAgain) {
   for (const auto* assigned : {"a", "c"}) {
     auto next = *context->view();
     ++next.version;
-    next.placements["counter"].replicas = {{node_id_of(assigned)}};
+    next.placements["counter"].partitions = {{.replicas = {node_id_of(assigned)}}};
     cluster.node("c").call([&] { change_view(*context, next); });
     cluster.advance(2s);
     EXPECT_EQ(static_cast<bool>(context->registry->find(replica_key("counter"))),

@@ -73,7 +73,7 @@ struct cluster_options {
   replication_pattern replication = replication_pattern::leader_follower;
   /// How handlers see concurrent writes to one record (leader-leader and leaderless).
   conflict_policy conflicts = conflict_policy::newest;
-  /// Leaderless only: the replication factor. 0 means all nodes.
+  /// The number of replicas of each partition (leader-follower and leaderless). 0 means all nodes.
   std::uint32_t replicas = 0;
   /// Leaderless only: true selects `coordinator = "client"`.
   bool clients_coordinate = false;
@@ -90,6 +90,9 @@ struct cluster_options {
   /// Changes the configuration of the nodes, for example to add a service_config for a further
   /// service. Without such an entry, a further service has one leader-follower partition.
   std::function<void(cluster_config&)> configure = {};
+  /// If true, the nodes run the metadata group, as real nodes do. Nodes can then join and leave
+  /// (see simulated_cluster::join()), and replicas move. Otherwise the set of nodes is fixed.
+  bool elastic = false;
 };
 
 /// Returns the fault plan of `options`: the explicit plan if set, otherwise the plan generated from
@@ -141,6 +144,18 @@ class simulated_cluster {
   const std::vector<std::string>& nodes() const { return sim_.nodes(); }
   /// Adds and starts the spare nodes (see cluster_options::spares). A second call does nothing.
   void start_spares();
+  /// Starts the new node `name` in `zone`, and adds the node to the cluster as `run --join` does.
+  /// The join proceeds as time passes. Requires cluster_options::elastic, as the next functions do.
+  void join(const std::string& name, const std::string& zone = {});
+  /// Asks the controller to give the node `name` the membership `next`, as `nodes drain`, `nodes
+  /// undrain` and `nodes remove` do. Repeats the request as time passes, until it is accepted.
+  void set_membership(const std::string& name, node_membership next);
+  /// Returns the newest cluster view of any running node.
+  view_ptr view() const;
+  /// Runs the cluster until all requested joins and drains have ended, no replica moves, the
+  /// planner proposes no move, and all running members have the newest view.
+  /// @returns false if `limit` was reached first.
+  [[nodiscard]] bool wait_for_moves(duration limit = std::chrono::seconds{60});
   /// Returns a client of the first service on `node`. Each `client_index` selects a separate
   /// client. The client is created on first use and lives as long as the cluster.
   simulated_client& client_at(std::string_view node, unsigned client_index = 0);

@@ -1,33 +1,54 @@
 #include "actors/node/partitions/configured_view.hpp"
 
+#include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
-#include "actors/leaderless/placement.hpp"
-#include "actors/leaderless/preference_list.hpp"
+#include "actors/node/metadata/planner.hpp"
 
 namespace understudy {
 
+namespace {
+
+void add_placement(cluster_view& view, std::string_view name, cluster_view::placement group,
+                   std::uint32_t partitions = 1) {
+  group.partitions = metadata::initial_assignments(view, name, group, partitions);
+  view.placements[std::string{name}] = std::move(group);
+}
+
+}  // namespace
+
+peer configured_peer(const node_config& node) {
+  const auto text_of = [](const endpoint& at) { return at.port == 0 ? "" : to_string(at); };
+  return {.id = node_id_of(node.name),
+          .name = node.name,
+          .address = text_of(node.address),
+          .admin = text_of(node.admin),
+          .zone = node.zone,
+          .host = node.host,
+          .weight = node.weight,
+          .certificate_name = node.certificate_name};
+}
+
 cluster_view configured_view(cluster_view base, const cluster_config& config) {
   ++base.version;
-  std::vector<node_id> ids;
-  std::vector<std::string> names;
-  for (auto& each : base.nodes) {
-    ids.push_back(each.id);
-    names.push_back(each.name);
-    if (const auto* settings = config.find_node(each.name); settings && settings->address.port != 0)
-      each.address = to_string(settings->address);
-  }
+  base.settings = config.shared_settings;
+  base.rebuild_after_ms = static_cast<std::uint32_t>(config.moves.rebuild_after.count());
+  base.is_provisional = config.has_metadata_group;
+  for (auto& each : base.nodes)
+    if (const auto* settings = config.find_node(each.name)) each = configured_peer(*settings);
   for (const auto& each : config.nodes)
     if (each.priority != rules::default_priority)
       base.priorities[node_id_of(each.name)] = each.priority;
+  if (config.has_metadata_group) add_placement(base, metadata_group_name, {});
   for (const auto& each : config.services) {
-    if (each.replication != replication_pattern::leaderless) continue;
-    auto& placement = base.placements[each.name];
-    for (std::uint32_t i = 0; i < each.partitions; ++i)
-      placement.replicas.push_back(
-          leaderless::replicas_of({i, each.partitions}, ids, each.replicas));
-    placement.hash = leaderless::placement_hash(
-        leaderless::make_placement(names, each.replicas, each.partitions));
+    if (each.replication == replication_pattern::none) continue;
+    const bool is_raft = each.replication == replication_pattern::leader_follower;
+    add_placement(base, each.name,
+                  {is_raft ? group_kind::raft : group_kind::multi_writer, each.replicas},
+                  each.partitions);
+    if (each.addresses)
+      add_placement(base, leader_address_name(each.name), {group_kind::lease, 0, each.name});
   }
+  for (const auto& each : config.singletons) add_placement(base, each.name, {group_kind::lease});
   return base;
 }
 

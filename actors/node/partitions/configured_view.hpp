@@ -7,8 +7,11 @@
 
 namespace understudy {
 
+/// Returns the description of `node` for the cluster view.
+peer configured_peer(const node_config& node);
+
 /// Returns the successor of `base`, a view that only names the nodes. The result adds the nodes'
-/// addresses and priorities, and the placement of each leaderless service.
+/// settings, and the initial placement of each replicated service, singleton and address group.
 cluster_view configured_view(cluster_view base, const cluster_config& config);
 
 }  // namespace understudy

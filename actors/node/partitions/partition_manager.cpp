@@ -1,5 +1,6 @@
 #include "actors/node/partitions/partition_manager.hpp"
 
+#include "runtime/cluster/controller_client.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/supervision/supervisor.hpp"
@@ -12,10 +13,6 @@
 namespace understudy {
 
 namespace {
-
-actor_key partition_manager_key() {
-  return actor_key_of("partition manager");
-}
 
 /// One partition of one service. The position in the list is the position of the supervised child.
 struct managed_partition {
@@ -44,13 +41,20 @@ class partition_manager final : public supervisor {
   }
 
   local_handlers make_handlers() override {
-    return {[this](const cluster_view& next) { adopt(next); }};
+    return {[this](const cluster_view& next) { adopt(next); },
+            [this](const watch_view& request) { add_watcher(request.watcher); }};
+  }
+
+  void add_watcher(const caf::actor& watcher) {
+    std::erase_if(watchers_, [](const caf::weak_actor_ptr& each) { return !each.lock(); });
+    watchers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(watcher));
+    post(watcher, view_changed{node().view()});
   }
 
   void adopt(const cluster_view& next) {
     const auto misplaced = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
       const auto found = next.placements.find(each.definition->name());
-      return found != next.placements.end() && found->second.replicas.size() != each.id.count;
+      return found != next.placements.end() && found->second.partitions.size() != each.id.count;
     });
     if (misplaced != partitions_.end())
       return node().ports.log->write(severity::error, "view_rejected",
@@ -67,6 +71,8 @@ class partition_manager final : public supervisor {
       if (is_wanted(i)) post(child_actor(i), view_changed{node().view()});
       reconcile(i);
     }
+    for (const auto& each : watchers_)
+      post(caf::actor_cast<caf::actor>(each), view_changed{node().view()});
   }
 
   /// Makes the links and the heartbeat monitor contact a node that is new or has a new address.
@@ -76,6 +82,7 @@ class partition_manager final : public supervisor {
   }
 
   std::vector<managed_partition> partitions_;
+  std::vector<caf::weak_actor_ptr> watchers_;
 };
 
 }  // namespace

@@ -70,6 +70,14 @@ struct node_config {
   /// The node's memory limit in bytes. 0 derives the limit from the process's cgroup, or else from
   /// the machine's memory.
   std::uint64_t memory_max = 0;
+  /// The node's failure domain, such as a rack. The replicas of a partition use as many zones as
+  /// possible. Empty if the key is not set.
+  std::string zone = {};
+  /// Names the machine that the node shares with other nodes. Nodes with the same host never store
+  /// the same partition. Empty if the node shares no machine.
+  std::string host = {};
+  /// The node's share of the replicas, relative to the other nodes: 1 to 1,000.
+  std::uint32_t weight = 1;
 };
 
 /// How clients reach a service after a node fails (the key `failover`).
@@ -114,7 +122,7 @@ struct service_config {
   /// The number of partitions, 1 to `partitions_max`. Each partition holds a part of the key space
   /// and has its own group of replicas.
   std::uint32_t partitions = 1;
-  /// Leaderless only: the replication factor (Dynamo's N). 0 means all nodes.
+  /// The number of replicas of each partition (leader-follower and leaderless). 0 means all nodes.
   std::uint32_t replicas = 0;
   /// Leaderless only: if true, the client sends each write to all replicas and counts the
   /// acknowledgements itself (`coordinator = "client"`).
@@ -153,6 +161,15 @@ struct log_config {
   std::uint64_t loss_journal_bytes = 64u << 20;
 };
 
+/// The settings for moving replicas between nodes, from the `[moves]` table.
+struct move_config {
+  /// How long a node may be unreachable before its replicas are rebuilt on other nodes (the key
+  /// `rebuild_after_seconds`).
+  std::chrono::milliseconds rebuild_after{600'000};
+  /// The rate limit for all data that one node sends for moves, in bytes per second.
+  std::uint64_t bytes_per_second = 64u << 20;
+};
+
 /// The complete, validated contents of a configuration file.
 struct cluster_config {
   std::string file;  ///< The path of the configuration file, for error messages.
@@ -185,6 +202,17 @@ struct cluster_config {
   std::vector<node_config> nodes;
   /// The additional names that the nodes accept in the `Host` header of an HTTP request.
   std::vector<std::string> http_hosts = {};
+  /// The settings for moving replicas between nodes.
+  move_config moves = {};
+  /// The file's settings without the `[[node]]` tables, as TOML text. Joining nodes receive them.
+  std::string shared_settings = {};
+  /// True if the nodes run the metadata group, which lets nodes join and leave. False only in
+  /// simulations of a fixed set of nodes.
+  bool has_metadata_group = false;
+  /// True if the local node has received this configuration from the cluster that it has joined.
+  bool is_received = false;
+  /// Further addresses at which the local node looks for the cluster (the option `--join`).
+  std::vector<endpoint> seeds = {};
 
   /// Returns true if the nodes use TLS. Either all nodes have the key `tls`, or no node has.
   bool uses_tls() const { return !nodes.empty() && !nodes.front().tls.empty(); }

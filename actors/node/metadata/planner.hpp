@@ -1,0 +1,44 @@
+#pragma once
+/// Decides which nodes store each partition. Pure: no actor, no clock, no I/O.
+
+#include "runtime/cluster/cluster_view.hpp"
+
+#include <map>
+#include <string>
+#include <vector>
+
+namespace understudy::metadata {
+
+/// The nodes that the controller does not hear, each with the length of its absence in
+/// milliseconds. A new controller starts these clocks again.
+using absences = std::map<node_id, std::uint64_t>;
+
+/// One change of an assignment.
+struct planned_move {
+  enum class action : std::uint8_t {
+    move,    ///< Adds the node `add`, removes the node `remove`, or both.
+    cancel,  ///< Gives up the move in progress.
+    prefer,  ///< Makes the replica `add` the first in the order of preference. Copies no data.
+  };
+  action what = action::move;
+  std::string group;
+  std::uint32_t partition = 0;
+  node_id add = {};
+  node_id remove = {};
+};
+
+struct plan {
+  std::vector<planned_move> moves = {};  ///< At most one for each assignment.
+  std::string pause_reason = {};  ///< Why necessary moves do not start, for the operator, or empty.
+};
+
+/// Returns the first assignments of the group `name`, which has `partitions` partitions and the
+/// kind and replication factor of `group`. `view` provides the nodes and the other placements.
+std::vector<assignment> initial_assignments(const cluster_view& view, std::string_view name,
+                                            const cluster_view::placement& group,
+                                            std::uint32_t partitions);
+
+/// Returns the changes that the controller should start now.
+plan plan_moves(const cluster_view& view, const absences& absent);
+
+}  // namespace understudy::metadata

@@ -1,0 +1,152 @@
+@0xb3d85e1f7c40a962;
+# The cluster view, and the messages of the metadata group's controller. The fields of ClusterView
+# are documented in runtime/cluster/cluster_view.hpp.
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("understudy::message");
+
+struct ClusterNode {
+  name @0 :Text;
+  address @1 :Text;
+  admin @2 :Text;
+  zone @3 :Text;
+  host @4 :Text;
+  weight @5 :UInt32 = 1;
+  priority @6 :UInt32 = 1;
+  membership @7 :UInt8;
+  canHoldAddresses @8 :Bool = true;
+  certificateName @9 :Text;
+  keyHash @10 :Data;
+}
+
+struct ClusterView {
+  format @0 :UInt32;
+  version @1 :UInt64;
+  nodes @2 :List(ClusterNode);
+  placements @3 :List(Placement);
+  removedNodes @4 :List(Text);
+  settings @5 :Text;
+  tokens @6 :List(Token);
+  rebuildAfterMillis @7 :UInt32;
+
+  struct Placement {
+    group @0 :Text;
+    kind @1 :UInt8;
+    replicationFactor @2 :UInt32;
+    follows @3 :Text;
+    partitions @4 :List(Assignment);
+  }
+
+  struct Assignment {
+    version @0 :UInt64;
+    replicas @1 :List(UInt64);
+    step @2 :UInt8;
+    joining @3 :List(UInt64);
+    leaving @4 :UInt64;
+    previous @5 :List(UInt64);
+    retiring @6 :List(UInt64);
+    joiningDisk @7 :UInt64;
+    addedAt @8 :List(UInt64);  # Pairs of a node id and a version.
+    isBootstrapped @9 :Bool;
+  }
+
+  struct Token {
+    secretHash @0 :Data;
+    expiresAtMillis @1 :Int64;
+    replaces @2 :Text;
+  }
+}
+
+struct ViewRequest {         # Asks a peer for its view. The peer replies only if its view is newer.
+  knownVersion @0 :UInt64;
+}
+
+struct ViewUpdate {
+  view @0 :Data;             # A committed view, as encoded by encode_view().
+}
+
+struct MoveReport {
+  # See move_report in runtime/cluster/controller_client.hpp.
+  group @0 :Text;
+  partition @1 :UInt32;
+  assignmentVersion @2 :UInt64;
+  node @3 :UInt64;
+  isDone @4 :Bool;
+  diskId @5 :UInt64;
+  percent @6 :UInt8;
+  detail @7 :Text;
+}
+
+struct MoveReports {         # Sent repeatedly by each node that takes part in a move.
+  reports @0 :List(MoveReport);
+}
+
+struct ClusterCommand {
+  # A request to the controller. Every command is idempotent, because the sender repeats it.
+  nonce @0 :UInt64;
+  union {
+    describe @1 :Void;       # Changes nothing.
+    join @2 :Join;
+    updateNode @3 :ClusterNode;  # Changes the addresses, zone, host, weight or priority of a node.
+    updateSettings @4 :Settings;
+    drain @5 :Text;          # The name of a node, as in the next two commands.
+    undrain @6 :Text;
+    remove @7 :Text;
+    addToken @8 :AddToken;
+    renewCertificate @9 :Renewal;
+  }
+
+  struct Join {
+    node @0 :ClusterNode;
+    replaces @1 :Bool;       # True if the node takes the name of an unreachable node.
+    isManual @2 :Bool;       # True if the operator adds the node to Raft groups with `members add`.
+    services @3 :List(Text); # The services and singletons of the node's program.
+    tokenSecret @4 :Data;
+    signingRequest @5 :Text;
+    attemptId @6 :UInt64;    # Distinguishes a repeated join from another node with the same name.
+  }
+
+  struct Settings {
+    text @0 :Text;
+    rebuildAfterMillis @1 :UInt32;
+    placements @2 :List(ClusterView.Placement);  # The initial placements under the new settings.
+  }
+
+  struct AddToken {
+    token @0 :ClusterView.Token;
+    authority @1 :Text;      # The certificate authority's key and certificate, or empty.
+  }
+
+  struct Renewal {
+    node @0 :Text;
+    signingRequest @1 :Text;
+  }
+}
+
+struct ClusterCommandReply {
+  nonce @0 :UInt64;
+  rejection @1 :Text;        # Empty if the command has succeeded.
+  text @2 :Text;             # The command's result, such as a certificate.
+  view @3 :Data;             # The committed view after the command.
+  reports @4 :List(MoveReport);  # For `describe`: the newest reports about the moves in progress.
+  unreachable @5 :List(Absence);  # For `describe`: the nodes that the controller does not hear.
+  pauseReason @6 :Text;      # For `describe`: why the controller starts no moves, or empty.
+
+  struct Absence {
+    node @0 :UInt64;
+    millis @1 :UInt64;
+  }
+}
+
+struct ClusterMetadata {     # The only record of the metadata group.
+  viewVersion @0 :UInt64;
+  view @1 :Data;
+  authority @2 :Text;        # See cluster_metadata in actors/node/metadata/controller_rules.hpp.
+}
+
+struct ReadMetadata {}       # The reply is ClusterMetadata.
+
+struct WriteMetadata {       # Compare-and-set. The reply is ClusterMetadata with only `viewVersion`.
+  expectedVersion @0 :UInt64;
+  metadata @1 :ClusterMetadata;
+}

@@ -1,0 +1,218 @@
+#include "runtime/cluster/view_codec.hpp"
+
+#include "runtime/ports/whole_file.hpp"
+
+#include <capnp/message.h>
+#include <capnp/serialize-packed.h>
+#include <kj/io.h>
+#include <xxhash.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::uint32_t view_format = 1;
+constexpr unsigned view_default_priority = 1;
+constexpr std::size_t view_file_bytes_max = 64u << 20;
+const std::string view_file = "cluster-view";
+
+capnp::Data::Reader view_data(std::string_view bytes) {
+  return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
+}
+
+std::string view_string(kj::ArrayPtr<const kj::byte> bytes) {
+  return {bytes.asChars().begin(), bytes.size()};
+}
+
+unsigned list_size(const auto& items) {
+  return static_cast<unsigned>(items.size());
+}
+
+void write_ids(const std::vector<node_id>& ids, capnp::List<std::uint64_t>::Builder to) {
+  for (unsigned i = 0; i < ids.size(); ++i) to.set(i, ids[i].value);
+}
+
+std::vector<node_id> read_ids(capnp::List<std::uint64_t>::Reader from) {
+  std::vector<node_id> ids;
+  for (const auto each : from) ids.push_back({each});
+  return ids;
+}
+
+/// Converts `number` to an enumerator. Throws kj::Exception if `number` exceeds `last`.
+template <class Enum>
+Enum checked_enum(std::uint8_t number, Enum last) {
+  KJ_REQUIRE(number <= static_cast<std::uint8_t>(last), "unknown enumerator");
+  return static_cast<Enum>(number);
+}
+
+void write_assignment(const assignment& from, message::ClusterView::Assignment::Builder to) {
+  to.setVersion(from.version);
+  write_ids(from.replicas, to.initReplicas(list_size(from.replicas)));
+  to.setStep(static_cast<std::uint8_t>(from.step));
+  write_ids(from.joining, to.initJoining(list_size(from.joining)));
+  to.setLeaving(from.leaving.value);
+  write_ids(from.previous, to.initPrevious(list_size(from.previous)));
+  write_ids(from.retiring, to.initRetiring(list_size(from.retiring)));
+  to.setJoiningDisk(from.joining_disk);
+  auto added = to.initAddedAt(2 * list_size(from.added_at));
+  for (unsigned i = 0; const auto& [node, version] : from.added_at) {
+    added.set(i++, node.value);
+    added.set(i++, version);
+  }
+  to.setIsBootstrapped(from.is_bootstrapped);
+}
+
+assignment read_assignment(message::ClusterView::Assignment::Reader from) {
+  assignment read{.version = from.getVersion(),
+                  .replicas = read_ids(from.getReplicas()),
+                  .step = checked_enum(from.getStep(), move_step::switching),
+                  .joining = read_ids(from.getJoining()),
+                  .leaving = {from.getLeaving()},
+                  .previous = read_ids(from.getPrevious()),
+                  .retiring = read_ids(from.getRetiring()),
+                  .joining_disk = from.getJoiningDisk(),
+                  .is_bootstrapped = from.getIsBootstrapped()};
+  KJ_REQUIRE(!read.replicas.empty(), "a partition has no replicas");
+  const auto added = from.getAddedAt();
+  for (unsigned i = 0; i + 1 < added.size(); i += 2) read.added_at[{added[i]}] = added[i + 1];
+  return read;
+}
+
+cluster_view read_view(message::ClusterView::Reader from) {
+  cluster_view view{.version = from.getVersion(),
+                    .settings = from.getSettings(),
+                    .rebuild_after_ms = from.getRebuildAfterMillis()};
+  KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
+  for (const auto each : from.getNodes()) {
+    view.nodes.push_back(read_node(each));
+    if (each.getPriority() != view_default_priority)
+      view.priorities[view.nodes.back().id] = each.getPriority();
+  }
+  for (const auto each : from.getPlacements())
+    view.placements[each.getGroup()] = read_placement(each);
+  for (const auto each : from.getRemovedNodes()) view.removed_nodes.emplace_back(each);
+  for (const auto each : from.getTokens())
+    view.tokens.push_back(
+        {view_string(each.getSecretHash()), each.getExpiresAtMillis(), each.getReplaces()});
+  return view;
+}
+
+std::string view_checksum(std::string_view bytes) {
+  XXH64_canonical_t hash;
+  XXH64_canonicalFromHash(&hash, XXH3_64bits(bytes.data(), bytes.size()));
+  return view_string(kj::arrayPtr(hash.digest, sizeof hash.digest));
+}
+
+}  // namespace
+
+void write_node(const peer& node, unsigned priority, message::ClusterNode::Builder to) {
+  to.setName(node.name);
+  to.setAddress(node.address);
+  to.setAdmin(node.admin);
+  to.setZone(node.zone);
+  to.setHost(node.host);
+  to.setWeight(node.weight);
+  to.setPriority(priority);
+  to.setMembership(static_cast<std::uint8_t>(node.membership));
+  to.setCanHoldAddresses(node.can_hold_addresses);
+  to.setCertificateName(node.certificate_name);
+  to.setKeyHash(view_data(node.key_hash));
+}
+
+peer read_node(message::ClusterNode::Reader from) {
+  const std::string name = from.getName();
+  return {.id = node_id_of(name),
+          .name = name,
+          .address = from.getAddress(),
+          .admin = from.getAdmin(),
+          .zone = from.getZone(),
+          .host = from.getHost(),
+          .weight = std::max(from.getWeight(), 1u),
+          .membership = checked_enum(from.getMembership(), node_membership::leaving),
+          .can_hold_addresses = from.getCanHoldAddresses(),
+          .certificate_name = from.getCertificateName(),
+          .key_hash = view_string(from.getKeyHash())};
+}
+
+void write_placement(const std::string& group, const cluster_view::placement& placement,
+                     message::ClusterView::Placement::Builder to) {
+  to.setGroup(group);
+  to.setKind(static_cast<std::uint8_t>(placement.kind));
+  to.setReplicationFactor(placement.replication_factor);
+  to.setFollows(placement.follows);
+  auto partitions = to.initPartitions(list_size(placement.partitions));
+  for (unsigned i = 0; i < partitions.size(); ++i)
+    write_assignment(placement.partitions[i], partitions[i]);
+}
+
+cluster_view::placement read_placement(message::ClusterView::Placement::Reader from) {
+  cluster_view::placement placement{.kind = checked_enum(from.getKind(), group_kind::lease),
+                                    .replication_factor = from.getReplicationFactor(),
+                                    .follows = from.getFollows()};
+  for (const auto each : from.getPartitions())
+    placement.partitions.push_back(read_assignment(each));
+  return placement;
+}
+
+std::string encode_view(const cluster_view& view) {
+  capnp::MallocMessageBuilder builder;
+  auto to = builder.initRoot<message::ClusterView>();
+  to.setFormat(view_format);
+  to.setVersion(view.version);
+  auto nodes = to.initNodes(list_size(view.nodes));
+  for (unsigned i = 0; i < nodes.size(); ++i) {
+    const auto found = view.priorities.find(view.nodes[i].id);
+    write_node(view.nodes[i],
+               found == view.priorities.end() ? view_default_priority : found->second, nodes[i]);
+  }
+  auto placements = to.initPlacements(list_size(view.placements));
+  for (unsigned i = 0; const auto& [group, placement] : view.placements)
+    write_placement(group, placement, placements[i++]);
+  auto removed = to.initRemovedNodes(list_size(view.removed_nodes));
+  for (unsigned i = 0; i < removed.size(); ++i) removed.set(i, view.removed_nodes[i]);
+  to.setSettings(view.settings);
+  auto tokens = to.initTokens(list_size(view.tokens));
+  for (unsigned i = 0; i < tokens.size(); ++i) {
+    tokens[i].setSecretHash(view_data(view.tokens[i].secret_hash));
+    tokens[i].setExpiresAtMillis(view.tokens[i].expires_at_ms);
+    tokens[i].setReplaces(view.tokens[i].replaces);
+  }
+  to.setRebuildAfterMillis(view.rebuild_after_ms);
+  kj::VectorOutputStream out;
+  capnp::writePackedMessage(out, builder);
+  return view_string(out.getArray());
+}
+
+result<cluster_view> decode_view(std::string_view bytes) {
+  try {
+    kj::ArrayInputStream in{view_data(bytes)};
+    capnp::PackedMessageReader reader{in};
+    const auto from = reader.getRoot<message::ClusterView>();
+    if (from.getFormat() > view_format)
+      return newer_format_error(view_file, "written in view format", from.getFormat(), view_format);
+    return read_view(from);
+  } catch (const kj::Exception&) {
+    return failure{errc::corrupted, view_file + ": is damaged"};
+  }
+}
+
+status store_view(disk& storage, const cluster_view& view) {
+  const auto bytes = encode_view(view);
+  return replace_file(storage, view_file, view_checksum(bytes) + bytes);
+}
+
+result<cluster_view> load_view(disk& storage) {
+  constexpr auto checksum_bytes = sizeof(XXH64_canonical_t);
+  // A second read distinguishes a damaged file from a transient read error.
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    auto content = read_whole_file(storage, view_file, view_file_bytes_max);
+    if (!content) return content.error();
+    const auto bytes = std::string_view{*content}.substr(std::min(checksum_bytes, content->size()));
+    if (content->starts_with(view_checksum(bytes))) return decode_view(bytes);
+  }
+  return failure{errc::corrupted, view_file + ": is damaged"};
+}
+
+}  // namespace understudy

@@ -1,0 +1,36 @@
+#pragma once
+/// Encodes cluster views for the network, and stores a node's newest committed view in the file
+/// `cluster-view` of the data directory.
+
+#include <understudy/error.hpp>
+
+#include "runtime/cluster/cluster_view.hpp"
+#include "runtime/ports/disk.hpp"
+
+#include <string>
+#include <string_view>
+
+#include "messages/cluster.capnp.h"
+
+namespace understudy {
+
+/// The maximum number of nodes in a cluster.
+inline constexpr std::size_t cluster_nodes_max = 256;
+
+void write_node(const peer& node, unsigned priority, message::ClusterNode::Builder to);
+peer read_node(message::ClusterNode::Reader from);
+void write_placement(const std::string& group, const cluster_view::placement& placement,
+                     message::ClusterView::Placement::Builder to);
+cluster_view::placement read_placement(message::ClusterView::Placement::Reader from);
+
+/// Returns `view` as a packed Cap'n Proto message.
+std::string encode_view(const cluster_view& view);
+/// Decodes the output of encode_view(). Errors: corrupted, newer_format.
+result<cluster_view> decode_view(std::string_view bytes);
+
+/// Atomically replaces the stored view. Blocks until the view is durable.
+status store_view(disk& storage, const cluster_view& view);
+/// Reads the stored view. Blocks. Errors: not_found, corrupted, newer_format, disk errors.
+result<cluster_view> load_view(disk& storage);
+
+}  // namespace understudy

@@ -1,0 +1,10 @@
+file(GLOB simulated_tests RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *.cpp)
+understudy_test(elastic_test LABEL sim SOURCES ${simulated_tests} LINK understudy::testkit understudy::record_counter)
+
+file(GLOB process_tests RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS cluster/*.cpp)
+if(TARGET kv AND process_tests)
+  find_library(HIREDIS_LIBRARY hiredis REQUIRED)
+  understudy_test(elastic_cluster_test LABEL cluster SOURCES ${process_tests}
+                  LINK understudy::process_cluster ${HIREDIS_LIBRARY} Threads::Threads)
+  add_dependencies(elastic_cluster_test kv)
+endif()

@@ -75,7 +75,7 @@ child_spec gateway_child(const node_ptr& node, const std::string& name, actor_ke
 
 child_spec singleton_child(const node_ptr& node, const plan_ptr& plan,
                            const singleton& definition) {
-  auto settings = default_singleton(definition.name, node->nodes().size(), node->timing);
+  auto settings = default_singleton(definition.name, node->timing);
   for (const auto& each : plan->config->singletons)
     if (each.name == definition.name) settings = each;
   return {.name = "singleton " + definition.name,

@@ -48,11 +48,9 @@ void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix
   }
 }
 
-address_config read_address_group(const toml_reader& from, std::size_t nodes,
-                                  const timing& timings) {
-  address_config config{default_group(nodes, timings, address_lease_heartbeats),
-                        read_addresses(from)};
-  read_group(from, nodes, config);
+address_config read_address_group(const toml_reader& from, const timing& timings) {
+  address_config config{default_group(timings, address_lease_heartbeats), read_addresses(from)};
+  read_group(from, config);
   config.kernel_lifetime_s = static_cast<unsigned>(
       from.integer_or("kernel_lifetime_s", 0, 3600, config.kernel_lifetime_s));
   config.announce_interval = std::chrono::seconds{

@@ -40,10 +40,9 @@ void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix
                             const std::vector<node_config>& nodes);
 
 /// Reads the virtual IP addresses and their failover settings (all `address_keys` except
-/// `interface`) from the TOML table `from`. The defaults depend on the number of nodes and on
-/// `timings`; see default_group().
+/// `interface`) from the TOML table `from`. The defaults depend on `timings`; see
+/// default_group().
 /// @throws config_error if a value is invalid.
-address_config read_address_group(const toml_reader& from, std::size_t nodes,
-                                  const timing& timings);
+address_config read_address_group(const toml_reader& from, const timing& timings);
 
 }  // namespace understudy

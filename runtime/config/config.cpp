@@ -161,8 +161,7 @@ void read_services(const toml_reader& file, const config_schema& schema, cluster
 
 void read_singletons(const toml_reader& file, const config_schema& schema, cluster_config& out) {
   const auto& known = schema.singletons;
-  for (const auto& name : known)
-    out.singletons.push_back(default_singleton(name, out.nodes.size(), out.timing));
+  for (const auto& name : known) out.singletons.push_back(default_singleton(name, out.timing));
   for (const auto& [name, from] : file.tables_of("singleton")) {
     const auto it = std::find(known.begin(), known.end(), name);
     if (it == known.end())
@@ -170,7 +169,7 @@ void read_singletons(const toml_reader& file, const config_schema& schema, clust
                         ? "this program has no singletons"
                         : "this program has no such singleton; it has " + join_with_or(known));
     out.singletons[static_cast<std::size_t>(it - known.begin())] =
-        read_singleton(name, from, out.nodes.size(), out.timing);
+        read_singleton(name, from, out.timing);
   }
 }
 
@@ -259,12 +258,12 @@ void check_addresses_unique(const toml_reader& from, const std::vector<ip_prefix
 }
 
 /// Reads the virtual addresses of each active-passive service. Requires that the nodes have been
-/// read, because the defaults depend on the node count and each node needs an interface.
+/// read, because each node needs an interface.
 void read_service_addresses(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     const auto it = std::ranges::find(out.services, name, &service_config::name);
     if (it->failover != failover_pattern::active_passive) continue;
-    auto group = read_address_group(from, out.nodes.size(), out.timing);
+    auto group = read_address_group(from, out.timing);
     check_not_node_address(from, group.addresses, out.nodes);
     check_addresses_unique(from, group.addresses, out.services);
     it->addresses = std::move(group);

@@ -15,20 +15,17 @@ milliseconds read_ms(const toml_reader& from, const char* key, milliseconds fall
 
 }  // namespace
 
-group_config default_group(std::size_t nodes, const timing& timings, unsigned lease_heartbeats) {
+group_config default_group(const timing& timings, unsigned lease_heartbeats) {
   group_config config;
-  config.uses_lease = nodes >= 3;
   config.heartbeat = timings.heartbeat_timeout / 4;
   config.lease_heartbeats = lease_heartbeats;
   config.lease_duration = config.heartbeat * lease_heartbeats;
   return config;
 }
 
-void read_group(const toml_reader& from, std::size_t nodes, group_config& out) {
+void read_group(const toml_reader& from, group_config& out) {
   const auto* default_safety = out.uses_lease ? "lease" : "heartbeat";
   out.uses_lease = from.choice_or("safety", {"heartbeat", "lease"}, default_safety) == "lease";
-  if (out.uses_lease && nodes < 3)
-    from.fail("safety", "\"lease\" needs three nodes, so that a majority is left when one fails");
   out.heartbeat = read_ms(from, "heartbeat_ms", out.heartbeat, 5);
   out.missed_heartbeats =
       static_cast<unsigned>(from.integer_or("missed_heartbeats", 2, 100, out.missed_heartbeats));

@@ -15,7 +15,7 @@ class toml_reader;
 /// The failover settings of an active-passive group.
 struct group_config {
   /// Selects how the active node is chosen. If true (`safety = "lease"`), the active node needs a
-  /// lease from a majority of the nodes. If false (`safety = "heartbeat"`), only heartbeats are
+  /// lease from a majority of the granters. If false (`safety = "heartbeat"`), only heartbeats are
   /// used, so each side of a network partition can have an active node (split brain).
   bool uses_lease = true;
   /// The interval between heartbeats (the key `heartbeat_ms`).
@@ -29,15 +29,14 @@ struct group_config {
   std::int64_t drift_ppm = 10'000;
 };
 
-/// Returns the default settings for a group of `nodes` nodes. A group of three or more nodes uses
-/// leases, and a smaller group uses only heartbeats. The heartbeat interval is a quarter of
-/// `timings.heartbeat_timeout`, and a lease lasts `lease_heartbeats` intervals.
-group_config default_group(std::size_t nodes, const timing& timings, unsigned lease_heartbeats);
+/// Returns the default settings of a group. The heartbeat interval is a quarter of
+/// `timings.heartbeat_timeout`, and a lease lasts `lease_heartbeats` intervals. No default depends
+/// on the number of nodes, because nodes that join later must arrive at the same settings.
+group_config default_group(const timing& timings, unsigned lease_heartbeats);
 
 /// Overrides the defaults in `out` with the keys `safety`, `heartbeat_ms`, `missed_heartbeats`,
 /// `lease_ms` and `drift_ppm` of the table `from`.
-/// @throws config_error if a value is invalid, or if leases are selected and `nodes` is less than
-///   3.
-void read_group(const toml_reader& from, std::size_t nodes, group_config& out);
+/// @throws config_error if a value is invalid.
+void read_group(const toml_reader& from, group_config& out);
 
 }  // namespace understudy

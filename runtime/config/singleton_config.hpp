@@ -22,13 +22,12 @@ struct singleton_config : group_config {
   std::uint64_t requests_max = 10'000;
 };
 
-/// Returns the default settings of the singleton `name` in a cluster of `nodes` nodes. A lease
-/// lasts 10 heartbeat intervals. See default_group().
-singleton_config default_singleton(std::string name, std::size_t nodes, const timing& timings);
+/// Returns the default settings of the singleton `name`. A lease lasts 10 heartbeat intervals.
+/// See default_group().
+singleton_config default_singleton(std::string name, const timing& timings);
 
 /// Returns the default settings of the singleton `name`, overridden by the table `from`.
 /// @throws config_error if a key is unknown or a value is invalid.
-singleton_config read_singleton(std::string name, const toml_reader& from, std::size_t nodes,
-                                const timing& timings);
+singleton_config read_singleton(std::string name, const toml_reader& from, const timing& timings);
 
 }  // namespace understudy

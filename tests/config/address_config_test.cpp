@@ -36,7 +36,7 @@ const std::string passive = "failover = \"active-passive\"\n";
 const std::string addresses = "addresses = [\"10.0.0.5/24\", \"fd00::5/64\"]\n";
 const std::string interface = "interface = \"eth0\"\n";
 
-TEST(AddressConfig, UsesLeaseByDefaultWithThreeNodes) {
+TEST(AddressConfig, UsesLeaseByDefaultWithAnyNodeCount) {
   const auto three = read(config_with(passive + addresses + interface));
   ASSERT_TRUE(three) << three.error().text;
   const auto& kv = *(*three).find_service("kv");
@@ -48,7 +48,7 @@ TEST(AddressConfig, UsesLeaseByDefaultWithThreeNodes) {
   EXPECT_EQ(kv.addresses->lease_duration, milliseconds{500});
   const auto two = read(config_with(passive + addresses + interface, 2));
   ASSERT_TRUE(two) << two.error().text;
-  EXPECT_FALSE((*two).find_service("kv")->addresses->uses_lease);
+  EXPECT_TRUE((*two).find_service("kv")->addresses->uses_lease);
 }
 
 TEST(AddressConfig, AllowsInterfacePerNode) {
@@ -75,9 +75,6 @@ TEST(AddressConfig, ReportsEachErrorInOneLine) {
             "kv.toml:4: service.kv.failover: \"active-passive\" needs replication, because the "
             "active node is the replica that executes requests; use the guard program for a server "
             "without replication");
-  EXPECT_EQ(error_of(config_with(passive + addresses + interface + "safety = \"lease\"\n", 2)),
-            "kv.toml:7: service.kv.safety: \"lease\" needs three nodes, so that a majority is left "
-            "when one fails");
   EXPECT_EQ(
       error_of(config_with(passive + addresses + interface + "lease_ms = 100\n")),
       "kv.toml:7: service.kv.lease_ms: must be at least three times heartbeat_ms, so that two "
@@ -95,7 +92,7 @@ TEST(AddressConfig, ReportsEachErrorInOneLine) {
   EXPECT_EQ(
       error_of(config_with("", 3, "interface = \"eth0\"\n")),
       "kv.toml:8: node.interface: unknown key; known are name, address, listen, admin, data, tls, "
-      "certificate_name, priority or memory_max");
+      "certificate_name, priority, memory_max, zone, host or weight");
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
   EXPECT_EQ(
       after_node("zone = \"x\"\n"),
       "demo.toml:8: node.zone: unknown key; known are name, address, listen, admin, data, tls, "
-      "certificate_name, priority, memory_max or redis");
+      "certificate_name, priority, memory_max, zone, host, weight or redis");
 }
 
 TEST(ConfigError, RejectsInvalidWitnesses) {

@@ -37,7 +37,7 @@ TEST(SingletonConfig, HasDefaultsWithoutATable) {
   EXPECT_EQ(settings->lease_duration, milliseconds{1000});
   auto two = understudy::parse_config(config_with(2, ""), "desk.toml", desk_schema());
   ASSERT_TRUE(two);
-  EXPECT_FALSE(two->find_singleton("tickets")->uses_lease);
+  EXPECT_TRUE(two->find_singleton("tickets")->uses_lease) << "the default ignores the node count";
 }
 
 TEST(SingletonConfig, ParsesEveryKey) {
@@ -63,10 +63,6 @@ TEST(SingletonConfig, ErrorNamesFileLineAndKey) {
             "desk.toml:3: singleton.desk: this program has no such singleton; it has tickets");
   EXPECT_EQ(error_of(config_with(3, "[singleton.desk]\n"), {}),
             "desk.toml:3: singleton.desk: this program has no singletons");
-  EXPECT_EQ(
-      error_of(config_with(2, "[singleton.tickets]\nsafety = \"lease\"\n"), desk_schema()),
-      "desk.toml:4: singleton.tickets.safety: \"lease\" needs three nodes, so that a majority "
-      "is left when one fails");
   EXPECT_EQ(
       error_of(config_with(3, "[singleton.tickets]\nheartbeat_ms = 100\nlease_ms = 200\n"),
                desk_schema()),

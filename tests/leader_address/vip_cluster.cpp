@@ -9,12 +9,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-node_program make_node_program(std::size_t nodes, bool lease, vip_tracker& tracker) {
+node_program make_node_program(bool lease, vip_tracker& tracker) {
   app application{.name = "counter", .services = {counter_service()}, .frontends = {}};
   auto config = simulated_config();
   service_config options{.name = "counter", .failover = failover_pattern::active_passive};
-  options.addresses =
-      address_config{default_group(nodes, {}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
+  options.addresses = address_config{default_group({}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
   options.addresses->uses_lease = lease;
   options.addresses->drift_ppm = 55'000;  // The fault plans let clocks drift by up to 5 %.
   config.services.push_back(options);
@@ -26,7 +25,7 @@ node_program make_node_program(std::size_t nodes, bool lease, vip_tracker& track
 }  // namespace
 
 vip_cluster::vip_cluster(cluster_options options, bool lease)
-    : nodes_(options, make_node_program(options.nodes, lease, tracker_), "counter") {
+    : nodes_(options, make_node_program(lease, tracker_), "counter") {
   tracker_.attach(nodes_.world());
   if (lease)
     nodes_.world().add_check("one holder", [this] { return tracker_.check_single_holder(); });

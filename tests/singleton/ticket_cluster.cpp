@@ -87,7 +87,7 @@ caf::behavior serve_desk(desk_actor* self, const std::shared_ptr<desk_log>& log)
 }
 
 singleton_config settings_of(const ticket_options& options) {
-  auto config = default_singleton("tickets", options.nodes.size(), timing{});
+  auto config = default_singleton("tickets", timing{});
   config.uses_lease = options.lease;
   config.drift_ppm = options.drift_ppm;
   config.requests_max = options.requests_max;
@@ -199,7 +199,7 @@ call_result<Ticket> ticket_cluster::take_ticket(const std::string& node) {
 }
 
 call_result<Ticket> ticket_cluster::take_ticket_later(const std::string& node,
-                                                         std::chrono::milliseconds after) {
+                                                      std::chrono::milliseconds after) {
   const auto request = requests_.size();
   requests_.push_back(client_at(node).call<TakeLater, Ticket>([&](TakeLater::Builder take_ticket) {
     take_ticket.setRequest(request);

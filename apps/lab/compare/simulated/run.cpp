@@ -21,8 +21,7 @@ constexpr std::uint64_t retained_bytes = 16u << 20;
 
 /// Returns the node program that runs the service with the settings of `combo`.
 node_program program_of(const std::function<understudy::service()>& factory,
-                        const combination& combo, std::size_t nodes, vip_tracker& addresses,
-                        bool track_writes) {
+                        const combination& combo, vip_tracker& addresses, bool track_writes) {
   auto config = simulated_config();
   config.log.retain_bytes = retained_bytes;
   service_config service{.name = factory().name(),
@@ -31,8 +30,7 @@ node_program program_of(const std::function<understudy::service()>& factory,
                          .acknowledge = combo.acknowledge,
                          .client_coordinated = combo.clients_coordinate};
   if (combo.uses_vip())
-    service.addresses =
-        address_config{default_group(nodes, {}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
+    service.addresses = address_config{default_group({}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
   config.services.push_back(std::move(service));
   const vip_manager_factory managers = [&addresses](const node_ptr& node, const std::string&) {
     return addresses.make_manager(node);
@@ -53,7 +51,7 @@ class simulated_testbed {
       : service_(combo.is_stateful() ? spec.service() : spec.stateless_service()),
         cluster_({.nodes = spec.nodes, .seed = seed, .plan = std::move(plan)},
                  program_of(combo.is_stateful() ? spec.service : spec.stateless_service, combo,
-                            spec.nodes, addresses_, track_writes),
+                            addresses_, track_writes),
                  service_.name()),
         transport_(cluster_, combo, addresses_, service_.name(), track_writes),
         clients_(transport_, combo, service_, load, spec.clients, cluster_.world().random()) {

@@ -106,6 +106,12 @@ metrics::gauge metrics::make_gauge(const std::string& name, const std::string& h
   return metric;
 }
 
+void metrics::remove_gauge(const std::string& name, const labels& label_values) {
+  std::lock_guard lock{impl_->mutex};
+  if (const auto found = impl_->gauges.find(name); found != impl_->gauges.end())
+    found->second->Remove(&found->second->Add(label_values));
+}
+
 metrics::histogram metrics::make_histogram(const std::string& name, const std::string& help,
                                            const labels& label_values) {
   std::lock_guard lock{impl_->mutex};

@@ -75,6 +75,10 @@ class metrics {
   /// behaves like make_counter().
   histogram make_histogram(const std::string& name, const std::string& help, const labels& = {});
 
+  /// Stops exporting the gauge with the given name and labels, if the gauge exists. The handles of
+  /// the gauge must not be used afterwards.
+  void remove_gauge(const std::string& name, const labels& label_values);
+
   /// Returns all metrics in the Prometheus text exposition format, version 0.0.4.
   std::string text() const;
 

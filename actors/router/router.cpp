@@ -198,6 +198,7 @@ void router::complete(request_sequence id, const outcome& result) {
 // -- Changes of targets
 
 void router::run_health_checks() {
+  if (options_.targets.empty()) monitor_.set_nodes(channel_.node().view()->nodes);
   monitor_.check_all();
   auto repeat = [weak = weak_from_this()] {
     if (auto self = weak.lock()) self->run_health_checks();

@@ -45,7 +45,8 @@ class router : public std::enable_shared_from_this<router> {
   struct options {
     std::string service;
     std::set<std::uint64_t> idempotent_types{};  ///< Cap'n Proto type ids; see `idempotent_types`.
-    /// The nodes to route to. Empty selects all nodes of the cluster.
+    /// The nodes to route to. Empty selects the nodes of the cluster view, which the router reads
+    /// before each round of health checks.
     std::vector<peer> targets{};
     balancing_options balancing{};
     health_options health{};

@@ -23,9 +23,14 @@ target_monitor::target_monitor(client_channel channel, std::string service, targ
           "understudy_router_ejections_total", "Nodes ejected after consecutive failed requests",
           {{"service", service_}})) {}
 
+void target_monitor::set_nodes(const std::vector<peer>& nodes) {
+  for (const auto index : targets_.set_nodes(nodes)) notify_.on_target_down(index);
+}
+
 void target_monitor::check_all() {
   for (std::size_t index = 0; index < targets_.size(); ++index) {
     auto& peer = targets_[index];
+    if (peer.is_removed()) continue;
     if (peer.health.on_check_sent() && peer.ever_connected) report_down(index);
     if (peer.session.is_none())
       open_session(peer);
@@ -103,7 +108,7 @@ void target_monitor::send_check(target& peer) {
 }
 
 void target_monitor::open_session(target& peer) {
-  if (!peer.session.is_none()) return;
+  if (!peer.session.is_none() || peer.is_removed()) return;
   if (peer.session_nonce == 0) peer.session_nonce = channel_.node().ports.random->next() | 1;
   channel_.send_control<message::OpenSession>(
       peer.node, [&peer](auto request) { request.setNonce(peer.session_nonce); }, 8);

@@ -37,6 +37,9 @@ class target_monitor {
   target_monitor(client_channel channel, std::string service, target_table& targets,
                  const health_options& rules, callbacks notify);
 
+  /// Makes `nodes` the targets, and reports the removed targets as down.
+  void set_nodes(const std::vector<peer>& nodes);
+
   /// Sends a health check to each target, or requests a session from a target that has no session.
   /// The caller calls this function once per `health_options::check_interval`.
   void check_all();

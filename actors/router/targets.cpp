@@ -4,26 +4,54 @@
 
 namespace understudy {
 
-namespace {
-
-std::vector<std::string> names_of(const std::vector<peer>& nodes) {
-  std::vector<std::string> names;
-  for (const auto& each : nodes) names.push_back(each.name);
-  return names;
-}
-
-}  // namespace
-
 target_table::target_table(const std::vector<peer>& nodes, const balancing_options& balancing,
                            const health_options& health)
-    : health_options_(health), balancing_(balancing), ring_(names_of(nodes)) {
-  for (const auto& each : nodes)
-    targets_.push_back({.node = each.id,
-                        .name = each.name,
-                        .health = target_health{health_options_},
-                        .session = {},
-                        .next_sequence = {1},
-                        .in_flight = {}});
+    : health_options_(health), balancing_(balancing) {
+  (void)set_nodes(nodes);
+}
+
+std::vector<std::size_t> target_table::set_nodes(const std::vector<peer>& nodes) {
+  std::vector<std::size_t> removed;
+  for (std::size_t i = 0; i < targets_.size(); ++i) {
+    auto& t = targets_[i];
+    if (const auto found = std::ranges::find(nodes, t.node, &peer::id); found != nodes.end()) {
+      t.membership = found->membership;
+    } else if (!t.is_removed()) {
+      t.membership.reset();
+      t.session = {};
+      t.session_nonce = 0;
+      t.ever_connected = false;
+      t.health = target_health{health_options_};
+      removed.push_back(i);
+    }
+  }
+  bool has_new_node = false;
+  for (const auto& each : nodes) {
+    if (find(each.id)) continue;
+    add(each);
+    has_new_node = true;
+  }
+  if (!has_new_node) return removed;
+  std::vector<std::string> names;
+  for (const auto& t : targets_) names.push_back(t.name);
+  ring_ = hash_ring{names};
+  return removed;
+}
+
+void target_table::add(const peer& node) {
+  target added{.node = node.id,
+               .name = node.name,
+               .health = target_health{health_options_},
+               .session = {},
+               .next_sequence = {1},
+               .in_flight = {},
+               .membership = node.membership};
+  const auto unused = std::ranges::find_if(
+      targets_, [](const target& t) { return t.is_removed() && t.in_flight.empty(); });
+  if (unused == targets_.end()) return targets_.push_back(std::move(added));
+  // Pending calls may still name sequence numbers that the removed node has rejected.
+  added.next_sequence = unused->next_sequence;
+  *unused = std::move(added);
 }
 
 std::optional<std::size_t> target_table::find(node_id node) const {
@@ -33,7 +61,8 @@ std::optional<std::size_t> target_table::find(node_id node) const {
 }
 
 bool target_table::is_healthy(const target& t, time_point now) const {
-  return !t.session.is_none() && !t.draining && !t.health.is_down() && !t.health.is_ejected(now);
+  return !t.session.is_none() && !t.is_draining() && !t.health.is_down() &&
+         !t.health.is_ejected(now);
 }
 
 std::size_t target_table::healthy_count(time_point now) const {
@@ -46,7 +75,7 @@ void target_table::collect_candidates(time_point now, const exclusion_filter& is
   for (std::size_t i = 0; i < targets_.size(); ++i) {
     const auto& t = targets_[i];
     if (t.session.is_none() || t.in_flight.size() >= balancing_.in_flight_max ||
-        t.draining != draining)
+        t.is_draining() != draining)
       continue;
     if (healthy_only && !is_healthy(t, now)) continue;
     if (is_excluded && is_excluded(i)) continue;
@@ -60,7 +89,7 @@ std::optional<std::size_t> target_table::choose(std::uint64_t affinity, time_poi
                                                 tier lowest_tier) {
   // The panic threshold counts failed nodes but not draining nodes, which leave on purpose.
   const auto active_count = static_cast<std::size_t>(std::ranges::count_if(
-      targets_, [](const target& t) { return t.ever_connected && !t.draining; }));
+      targets_, [](const target& t) { return t.ever_connected && !t.is_draining(); }));
   const bool panic = lowest_tier == tier::any && should_panic(healthy_count(now), active_count,
                                                               health_options_.panic_threshold);
   candidates_.clear();

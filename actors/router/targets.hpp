@@ -13,6 +13,9 @@
 /// 1. Healthy targets, unless the router is in panic mode.
 /// 2. All targets that are not draining.
 /// 3. Draining targets.
+///
+/// A target keeps its index when nodes join or leave. The entry of a removed node stays in the
+/// table, without a session, until a new node reuses the entry.
 
 #include "actors/router/hash_ring.hpp"
 #include "actors/router/health.hpp"
@@ -40,13 +43,18 @@ struct target {
   /// The value of `last_check_nonce` when the session opened.
   std::uint64_t check_nonce_at_open = 0;
   bool ever_connected = false;  ///< True if the target has ever had a session.
-  bool draining = false;
+  bool draining = false;        ///< True if the target has announced its shutdown.
   /// The sequence number of the next attempt. The numbers keep increasing across sessions.
   request_sequence next_sequence{1};
   /// The attempts that await a reply from this node. Maps each attempt's sequence number to the id
   /// that `router::submit` returned for the request.
   std::map<request_sequence, request_sequence> in_flight;
+  /// The node's membership in the cluster view, or nullopt if the node has left the cluster.
+  std::optional<node_membership> membership = node_membership::active;
 
+  bool is_removed() const { return !membership; }
+  /// Returns true if the node is shutting down, or if an operator is draining the node.
+  bool is_draining() const { return draining || membership != node_membership::active; }
   /// Returns the lowest sequence number for which the router may still need a reply.
   request_sequence first_open() const {
     return in_flight.empty() ? next_sequence : in_flight.begin()->first;
@@ -70,6 +78,9 @@ class target_table {
                const health_options& health);
   target_table(const target_table&) = delete;
 
+  /// Makes `nodes` the targets. Returns the indexes of the targets that this call has removed.
+  std::vector<std::size_t> set_nodes(const std::vector<peer>& nodes);
+
   std::size_t size() const { return targets_.size(); }
   target& operator[](std::size_t index) { return targets_[index]; }
   std::optional<std::size_t> find(node_id node) const;
@@ -90,6 +101,7 @@ class target_table {
   std::size_t healthy_count(time_point now) const;
 
  private:
+  void add(const peer& node);
   bool is_healthy(const target& t, time_point now) const;
   void collect_candidates(time_point now, const exclusion_filter& is_excluded, bool healthy_only,
                           bool draining);
@@ -99,7 +111,7 @@ class target_table {
   balancing_options balancing_;
   std::vector<target> targets_;
   std::vector<target_load> candidates_;  ///< A buffer that choose() reuses.
-  hash_ring ring_;
+  hash_ring ring_{std::vector<std::string>{}};
   std::vector<double> credit_;
   std::size_t rotation_ = 0;
 };

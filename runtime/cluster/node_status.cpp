@@ -38,4 +38,9 @@ void node_status_table::record_contact(node_id node, time_point time) {
     if (entry.node == node) entry.last_contact = time;
 }
 
+void node_status_table::erase(node_id node) {
+  std::lock_guard lock{mutex_};
+  std::erase_if(nodes_, [node](const node_status& entry) { return entry.node == node; });
+}
+
 }  // namespace understudy

@@ -28,8 +28,8 @@ enum class node_state : unsigned char {
   /// watch_nodes::early also receive this state when a previously alive node may have failed.
   unknown,
   alive,  ///< The node's heartbeats arrive.
-  /// The node is presumed failed: its heartbeats have stopped, its process has exited, or it has
-  /// announced its shutdown with a Leave message.
+  /// The node is presumed failed: its heartbeats have stopped, its process has exited, it has
+  /// announced its shutdown with a Leave message, or it was removed from the cluster.
   suspected,
 };
 /// Returns the name of `state` for status output and log messages.
@@ -99,6 +99,7 @@ class node_status_table {
   std::vector<node_status> snapshot() const;  ///< Returns a copy of all entries in insertion order.
   void put(const node_status& info);          ///< Inserts or replaces the entry for `info.node`.
   void record_contact(node_id node, time_point time);
+  void erase(node_id node);
 
  private:
   mutable std::mutex mutex_;

@@ -130,6 +130,10 @@ void memory_limit::on_peer_down(node_id id) {
     found->is_up = false;
 }
 
+void memory_limit::on_peer_removed(node_id id) {
+  std::erase_if(peers_, [id](const peer_memory& each) { return each.id == id; });
+}
+
 /// Small records take up to three times their size in a snapshot. All partitions of the node may
 /// load snapshots at the same time, so the room must also hold all records of the node.
 bool memory_limit::fits_second_copy(std::uint64_t snapshot_bytes) {

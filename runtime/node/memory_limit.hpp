@@ -39,7 +39,7 @@ std::int64_t memory_room(const memory_sample& sample);
 
 /// The state of a node's memory, as the node tells its peers. All fields are in bytes.
 struct memory_report {
-  std::uint64_t limit = 0;  ///< See memory_sample::limit.
+  std::uint64_t limit = 0;    ///< See memory_sample::limit.
   std::int64_t room = 0;      ///< See rules::memory_room().
   std::uint64_t records = 0;  ///< See memory_sample::records.
 };
@@ -56,7 +56,7 @@ struct memory_request {
 
 /// The state of a node's memory, as the node tells its operator.
 struct memory_status {
-  memory_sample sample;  ///< The latest measurement.
+  memory_sample sample;    ///< The latest measurement.
   bool exhausted = false;  ///< True if this node has no memory for writes that add data.
   /// The names of the running peers that have no memory for such writes, separated by commas.
   std::string exhausted_peers = {};
@@ -85,6 +85,8 @@ class memory_limit {
   /// node that has crashed for lack of memory must not stop the cluster. A smaller limit of the
   /// peer still applies, so that the records fit when the peer returns.
   void on_peer_down(node_id id);
+  /// Discards the report of the peer `id`, which has left the cluster.
+  void on_peer_removed(node_id id);
 
   /// Returns true if a second copy of a replica with a snapshot of `snapshot_bytes` fits easily.
   bool fits_second_copy(std::uint64_t snapshot_bytes);

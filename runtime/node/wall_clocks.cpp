@@ -36,6 +36,11 @@ void wall_clocks::record(node_id node, std::int64_t wall_ms, time_point now) {
   estimate.delta_ms = std::max(estimate.delta_ms, delta);
 }
 
+void wall_clocks::forget(node_id node) {
+  std::lock_guard lock{mutex_};
+  peers_.erase(node);
+}
+
 std::int64_t wall_clocks::clock_estimate::wall_ms_at(time_point now) const {
   return ms_of(now) + std::max(delta_ms, previous_delta_ms);
 }

@@ -36,6 +36,8 @@ class wall_clocks {
   /// Records that a message from `node` with the send timestamp `wall_ms` (milliseconds since the
   /// Unix epoch) arrived at `now`. Ignores implausible timestamps.
   void record(node_id node, std::int64_t wall_ms, time_point now);
+  /// Discards the estimate for `node`, which has left the cluster.
+  void forget(node_id node);
 
   /// Returns the current readings in milliseconds of all known wall clocks, including the local
   /// clock.

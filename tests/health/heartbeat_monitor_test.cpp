@@ -1,6 +1,7 @@
 // Tests the heartbeat monitor, a node's failure detector, with a manual clock and injected
 // heartbeats: suspicion, local pauses, restarts, clock offsets and notifications to watchers.
 #include "actors/node/health/heartbeat_monitor.hpp"
+#include "runtime/cluster/node_discovered.hpp"
 #include "tests/health/manual_node.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -83,6 +84,33 @@ struct HeartbeatMonitor : testing::Test {
     a.run();
   }
 };
+
+TEST_F(HeartbeatMonitor, FollowsTheClusterView) {
+  auto watcher = watch();
+  a.node->clocks->record(node_id_of("b"), 5000, a.time->now());
+  heartbeats_for(seconds{1});
+  ASSERT_THAT(a.node->metrics->text(), HasSubstr("clock_offset_seconds{node=\"b\"}"));
+  auto next = *a.node->view();
+  ++next.version;
+  next.nodes[1] = {node_id_of("d"), "d"};
+  next.removed_nodes = {"b"};
+  a.node->views->publish(next);
+  changes.clear();
+  a.advance(milliseconds{20});
+  heartbeat("d");
+  // A Raft log may still name the removed node.
+  post(monitor, node_discovered{node_id_of("b"), "b", "10.0.0.2:7101"});
+  heartbeat("b");
+
+  ASSERT_EQ(changes.size(), 2u);
+  EXPECT_EQ(changes[0].node, node_id_of("b"));
+  EXPECT_EQ(changes[0].state, node_state::suspected);
+  EXPECT_EQ(state_of("d").state, node_state::alive);
+  EXPECT_EQ(table->snapshot().size(), 2u);
+  EXPECT_EQ(a.node->clocks->readings(*a.time).size(), 1u);
+  EXPECT_THAT(a.node->metrics->text(), testing::Not(HasSubstr("node=\"b\"")));
+  kill_actor(watcher);
+}
 
 TEST_F(HeartbeatMonitor, SendsHeartbeatsToAllPeersEveryInterval) {
   a.net->sent.clear();

@@ -56,6 +56,27 @@ TEST_F(Targets, AreSkippedWhenDownOrDraining) {
   EXPECT_EQ(chosen(), (set{2}));
 }
 
+TEST_F(Targets, AreChosenLastWhileTheirNodeIsDrained) {
+  const auto draining = node_membership::draining;
+  EXPECT_TRUE(
+      table.set_nodes({{.id = {1}, .name = "a", .membership = draining}, {{2}, "b"}, {{3}, "c"}})
+          .empty());
+  EXPECT_EQ(chosen(), (set{1, 2}));
+  EXPECT_EQ(chosen([](std::size_t index) { return index != 0; }), (set{0}));
+}
+
+TEST_F(Targets, KeepTheirIndexesWhenNodesLeaveAndJoin) {
+  table[0].in_flight[{7}] = {1};
+  table[0].next_sequence = {8};
+  EXPECT_EQ(table.set_nodes({{{2}, "b"}, {{3}, "c"}, {{4}, "d"}}), std::vector<std::size_t>{0});
+  EXPECT_EQ(table.find({4}), 3u) << "a call still refers to the entry of a";
+  EXPECT_EQ(chosen([](std::size_t index) { return index != 0; }), set{});
+  table[0].in_flight.clear();
+  EXPECT_TRUE(table.set_nodes({{{2}, "b"}, {{3}, "c"}, {{4}, "d"}, {{5}, "e"}}).empty());
+  EXPECT_EQ(table.find({5}), 0u);
+  EXPECT_EQ(table[0].next_sequence.value, 8u);
+}
+
 TEST_F(Targets, AreEjectedAfterConsecutiveFailuresUpToLimit) {
   EXPECT_FALSE(table.record_failure(0, targets_start));
   EXPECT_TRUE(table.record_failure(0, targets_start));

@@ -11,6 +11,7 @@ namespace {
 /// clock appear to be behind, but only briefly.
 constexpr std::chrono::seconds confirmation_delay{3};
 constexpr double second_ms = 1000;
+constexpr auto offset_metric = "understudy_clock_offset_seconds";
 
 std::string seconds_text(std::int64_t ms) {
   return std::to_string(ms / 1000) + "." + std::to_string(ms % 1000 / 100) + " s";
@@ -25,7 +26,7 @@ void clock_skew_monitor::check(const peer& target) {
   auto& state = it->second;
   if (added)
     state.offset_gauge = node_.metrics->make_gauge(
-        "understudy_clock_offset_seconds",
+        offset_metric,
         "Offset of the node's wall clock from the other nodes' clocks; positive if ahead",
         {{"node", target.name}});
   state.offset_gauge.set(static_cast<double>(offset) / second_ms);
@@ -42,6 +43,11 @@ void clock_skew_monitor::check(const peer& target) {
                                      : std::string{"is in sync again"};
   node_.ports.log->write(severity::event, "the clock of " + target.name + " " + description +
                                               " (seen from " + node_.name + ")");
+}
+
+void clock_skew_monitor::forget(const peer& target) {
+  clocks_.erase(target.id);
+  node_.metrics->remove_gauge(offset_metric, {{"node", target.name}});
 }
 
 }  // namespace understudy

@@ -20,6 +20,8 @@ class clock_skew_monitor {
   /// Checks the clock of `target`. Call once per `interval` for every node, including the local
   /// node.
   void check(const peer& target);
+  /// Discards the state and the metric of `target`, which has left the cluster.
+  void forget(const peer& target);
 
  private:
   struct clock_state {

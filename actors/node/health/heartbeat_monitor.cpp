@@ -22,6 +22,8 @@ using std::chrono::milliseconds;
 constexpr double early_phi = 3;
 constexpr milliseconds early_silence_min{100};
 
+constexpr auto alive_metric = "understudy_node_alive";
+
 struct monitored_node {
   monitored_node(peer other, phi_accrual::options options)
       : identity(std::move(other)), detector(options) {}
@@ -54,7 +56,10 @@ class heartbeat_monitor final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
+  void follow_view();
+  bool was_removed(const peer& other) const;
   void add(const peer& other);
+  void forget(const monitored_node& target);
   void tick();
   void check_clocks(time_point time);
   void send_heartbeats();
@@ -77,6 +82,7 @@ class heartbeat_monitor final : public node_actor {
 
   std::shared_ptr<node_status_table> table_;
   phi_accrual::options detector_options_;
+  view_ptr view_ = node().view();  ///< The view that `nodes_` reflects.
   std::vector<monitored_node> nodes_;
   std::vector<status_watcher> watchers_;
   std::uint64_t last_version_ = 0;
@@ -97,18 +103,50 @@ heartbeat_monitor::heartbeat_monitor(caf::actor_config& config, node_ptr context
   const auto& timing = node().timing;
   // With these options, phi reaches 8 after about 9 heartbeat intervals without a heartbeat.
   detector_options_ = {timing.heartbeat, timing.heartbeat * 3 / 2};
-  for (const auto& other : node().nodes()) add(other);
+  for (const auto& other : view_->nodes) add(other);
   local_pauses_ = node().metrics->make_counter(
       "understudy_local_pauses_total",
       "Number of pauses of this process that delayed the failure detector");
   register_as(monitor_key());
 }
 
+/// Reads the view instead of subscribing, because the monitor starts before the partition manager
+/// and outlives the restarts of the partition manager.
+void heartbeat_monitor::follow_view() {
+  const auto previous = std::exchange(view_, node().view());
+  if (previous == view_) return;
+  const auto has_left = [&](const monitored_node& target) {
+    const auto id = target.identity.id;
+    return was_removed(target.identity) || (previous->find(id) && !view_->find(id));
+  };
+  for (const auto& target : nodes_)
+    if (has_left(target)) forget(target);
+  std::erase_if(nodes_, has_left);
+  for (const auto& other : view_->nodes) add(other);
+}
+
+bool heartbeat_monitor::was_removed(const peer& other) const {
+  return !view_->find(other.id) && std::ranges::count(view_->removed_nodes, other.name) > 0;
+}
+
+void heartbeat_monitor::forget(const monitored_node& target) {
+  const auto& other = target.identity;
+  if (table_) table_->erase(other.id);
+  if (node().memory) node().memory->on_peer_removed(other.id);
+  node().clocks->forget(other.id);
+  node().metrics->remove_gauge(alive_metric, {{"node", other.name}});
+  node().ports.busy_heartbeat->set_incarnation(other.id, 0);
+  skew_monitor_.forget(other);
+  const node_status_changed change{other.id, node_state::suspected, ++last_version_,
+                                   "was removed from the cluster"};
+  for (const auto& each : watchers_) post(each.actor, change);
+}
+
 void heartbeat_monitor::add(const peer& other) {
-  if (other.id == node().id || find(other.id) != nullptr) return;
+  if (other.id == node().id || find(other.id) != nullptr || was_removed(other)) return;
   nodes_.emplace_back(other, detector_options_);
   nodes_.back().alive_gauge = node().metrics->make_gauge(
-      "understudy_node_alive", "1 if the failure detector considers the node alive, else 0",
+      alive_metric, "1 if the failure detector considers the node alive, else 0",
       {{"node", other.name}});
   publish(nodes_.back());
 }
@@ -142,6 +180,7 @@ caf::behavior heartbeat_monitor::make_behavior() {
                                   [this](const link_down& down) { on_link_down(down); },
                                   [this](const link_up&) { send_heartbeats(); },
                                   [this](const node_discovered& discovered) {
+                                    follow_view();
                                     add({discovered.node, discovered.name});
                                   }});
 }
@@ -153,6 +192,7 @@ void heartbeat_monitor::tick() {
   loop_delays_.observe(delay);
   if (delay > node().timing.heartbeat_timeout / 4) discount_local_pause(time);
   if (delay > node().timing.heartbeat / 2) on_schedule_since_ = time;
+  follow_view();
   poll_memory();
   send_heartbeats();
   if (time >= grace_until_)

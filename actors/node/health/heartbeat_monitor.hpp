@@ -7,6 +7,10 @@
 /// receives Heartbeat and Leave frames, and the local messages watch_nodes, link_up, link_down and
 /// node_discovered. State changes are logged and sent to the watchers as node_status_changed.
 ///
+/// The monitor follows the cluster view, which the monitor reads with each heartbeat. A node that
+/// leaves the view is reported as suspected once, and then disappears from the status table, the
+/// wall clocks, the memory reports and the metrics.
+///
 /// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
 /// After such a pause, the monitor suspects no node until timing.heartbeat_timeout has passed.
 ///

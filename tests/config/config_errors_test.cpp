@@ -37,8 +37,8 @@ TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
   EXPECT_EQ(after_node("rediss = \"127.0.0.1:6101\"\n"),
             "demo.toml:8: node.rediss: unknown key; did you mean redis?");
   EXPECT_EQ(
-      after_node("zone = \"x\"\n"),
-      "demo.toml:8: node.zone: unknown key; known are name, address, listen, admin, data, tls, "
+      after_node("rack = \"x\"\n"),
+      "demo.toml:8: node.rack: unknown key; known are name, address, listen, admin, data, tls, "
       "certificate_name, priority, memory_max, zone, host, weight or redis");
 }
 

@@ -51,7 +51,7 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
                                   const command_context& context) {
   using kind = message::ClusterCommand;
   const auto change_membership = [&](const std::string& name, node_membership next) {
-    return set_membership(state.view, name, next, context.absent);
+    return set_membership(state.view, name, next, context);
   };
   switch (command.which()) {
     case kind::DESCRIBE: return std::string{};

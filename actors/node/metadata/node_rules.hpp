@@ -7,14 +7,18 @@
 
 namespace understudy::metadata {
 
-/// Gives the node `name` the membership `next`.
+/// Gives the node `name` the membership `next`. Rejects a drain or removal after which the
+/// remaining nodes could not store or lead every service.
 result<std::string> set_membership(cluster_view& view, const std::string& name,
-                                   node_membership next, const absences& absent);
+                                   node_membership next, const command_context& context);
 
+/// Stores the shared settings and the replication factors, and places new groups. Keeps the groups
+/// that `settings` lacks, because nodes with the previous program may still run those groups.
 result<std::string> update_settings(cluster_view& view,
                                     message::ClusterCommand::Settings::Reader settings);
 
-/// Removes each leaving node on which no partition depends any more.
+/// Removes each leaving node on which no partition depends any more. An unreachable leaving node
+/// no longer has to hand over its multi-writer entries.
 void remove_departed_nodes(cluster_view& view, const absences& absent);
 
 }  // namespace understudy::metadata

@@ -1,5 +1,9 @@
 #pragma once
 /// Decides which nodes store each partition. Pure: no actor, no clock, no I/O.
+///
+/// The planner works in this order: repair, drain, placement rules, balance of replicas, balance of
+/// first replicas. The planner balances replica counts per weight, never measured load.
+/// group_layout.hpp has the placement rules, and docs/internals/elastic.md has the reasons.
 
 #include "runtime/cluster/cluster_view.hpp"
 
@@ -12,6 +16,9 @@ namespace understudy::metadata {
 /// The nodes that the controller does not hear, each with the length of its absence in
 /// milliseconds. A new controller starts these clocks again.
 using absences = std::map<node_id, std::uint64_t>;
+
+/// The number of moves of user data in which one node joins or leaves at the same time.
+inline constexpr std::size_t moves_per_node_max = 2;
 
 /// One change of an assignment.
 struct planned_move {
@@ -32,8 +39,16 @@ struct plan {
   std::string pause_reason = {};  ///< Why necessary moves do not start, for the operator, or empty.
 };
 
+/// Returns the number of replicas that the group `name` should have in a cluster of `hosts` hosts.
+std::size_t group_size(std::string_view name, const cluster_view::placement& group,
+                       std::size_t hosts);
+
+/// Returns the replicas of `service` whose nodes can hold virtual addresses.
+std::vector<node_id> address_holders(const cluster_view& view, std::string_view service);
+
 /// Returns the first assignments of the group `name`, which has `partitions` partitions and the
 /// kind and replication factor of `group`. `view` provides the nodes and the other placements.
+/// Among nodes without zones, hosts and weights, partition i starts at node i.
 std::vector<assignment> initial_assignments(const cluster_view& view, std::string_view name,
                                             const cluster_view::placement& group,
                                             std::uint32_t partitions);

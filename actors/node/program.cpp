@@ -14,6 +14,7 @@
 #include "actors/node/partitions/configured_view.hpp"
 #include "actors/node/partitions/partition_manager.hpp"
 #include "actors/node/status/node_metrics.hpp"
+#include "actors/replica/snapshots/transfer_budget.hpp"
 #include "actors/router/router_actor.hpp"
 #include "runtime/cluster/cluster_id_actor.hpp"
 #include "runtime/entity/entity_host.hpp"
@@ -314,6 +315,7 @@ node_program make_program(const app& application, const cluster_config& config,
     plan->application = attach_entities(shared.application, *shared.config, *node);
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));
+    node->move_budget = std::make_shared<transfer_budget>(shared.config->moves.bytes_per_second);
     plan->rocks = rocks_engine_if_used(*shared.config, *node);
     plan->node_table = std::make_shared<node_status_table>();
     plan->root_children = std::make_shared<child_registry>();

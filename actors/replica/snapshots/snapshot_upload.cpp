@@ -1,5 +1,6 @@
 #include "actors/replica/snapshots/snapshot_upload.hpp"
 
+#include "actors/replica/snapshots/transfer_budget.hpp"
 #include "messages/text.hpp"
 
 #include <algorithm>
@@ -38,11 +39,16 @@ void snapshot_upload::handle_reply(message::SnapshotReply::Reader reply) {
     offset_ = settings_.total_bytes;
     return;
   }
+  if (budget() != nullptr) next_read_at_ = std::max(next_read_at_, budget()->available_at());
   last_sent_at_ = std::max(next_read_at_, owner_.now());
   if (next_read_at_ <= owner_.now()) return read_next_chunk();
   owner_.after(next_read_at_ - owner_.now(), [weak = weak_from_this(), offset = offset_] {
     if (const auto self = weak.lock(); self && self->offset_ == offset) self->read_next_chunk();
   });
+}
+
+transfer_budget* snapshot_upload::budget() const {
+  return settings_.is_for_move ? owner_.node().move_budget.get() : nullptr;
 }
 
 void snapshot_upload::read_next_chunk() {
@@ -63,6 +69,7 @@ void snapshot_upload::on_chunk_read(result<chunk> read, time_point started_at) {
       static_cast<double>(read->bytes.size()) /
       static_cast<double>(std::max<std::uint64_t>(settings_.rate, 1))};
   next_read_at_ = started_at + std::chrono::duration_cast<duration>(cost);
+  if (budget() != nullptr) budget()->consume(read->bytes.size(), owner_.now());
   settings_.total_bytes = read->total_bytes;
   send(read->bytes);
 }

@@ -38,6 +38,9 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
     std::uint64_t total_bytes = 0;  ///< The size of the snapshot, or 0 if not yet known.
     std::uint64_t rate = 0;         ///< The limit in bytes per second.
     bool witness = false;           ///< See message::SnapshotChunk::witness.
+    /// True if the receiver is a joining replica. The upload then also stays within the node's
+    /// budget for moves (transfer_budget.hpp).
+    bool is_for_move = false;
   };
 
   enum class state : unsigned char {
@@ -63,6 +66,8 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
   void tick();
 
  private:
+  /// Returns the budget that limits this upload besides its own rate, or null.
+  transfer_budget* budget() const;
   void read_next_chunk();
   void on_chunk_read(result<chunk> read, time_point started_at);
   void send(std::string_view bytes);

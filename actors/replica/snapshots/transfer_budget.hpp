@@ -1,0 +1,41 @@
+#pragma once
+/// The token bucket that limits the data that one node sends for moves (`[moves]
+/// bytes_per_second`). All partitions of the node share the bucket (node_context::move_budget), on
+/// the event loop.
+///
+/// A sender reads available_at() once, waits until that time, sends one chunk and calls consume().
+/// The sender does not check again after the wait, so no sender starves. The bucket may go into
+/// debt by one chunk per sender, which delays the following chunks.
+
+#include "runtime/ports/clock.hpp"
+
+#include <algorithm>
+#include <cstdint>
+
+namespace understudy {
+
+class transfer_budget {
+ public:
+  /// The bucket holds the bytes of this period.
+  static constexpr duration burst = std::chrono::milliseconds{100};
+
+  explicit transfer_budget(std::uint64_t bytes_per_second)
+      : bytes_per_second_(std::max<std::uint64_t>(bytes_per_second, 1)) {}
+
+  /// Returns the time at which the bytes sent so far are paid for. May be in the past.
+  time_point available_at() const { return available_at_; }
+
+  /// Records that the node has sent `bytes` for a move at the time `now`.
+  void consume(std::size_t bytes, time_point now) {
+    const std::chrono::duration<double> cost{static_cast<double>(bytes) /
+                                             static_cast<double>(bytes_per_second_)};
+    available_at_ =
+        std::max(available_at_, now - burst) + std::chrono::duration_cast<duration>(cost);
+  }
+
+ private:
+  std::uint64_t bytes_per_second_;
+  time_point available_at_ = time_point::min();
+};
+
+}  // namespace understudy

@@ -123,6 +123,10 @@ struct ClusterCommand {
   }
 }
 
+struct ControllerRequest {
+  command @0 :ClusterCommand;
+}
+
 struct ClusterCommandReply {
   nonce @0 :UInt64;
   rejection @1 :Text;        # Empty if the command has succeeded.

@@ -108,10 +108,12 @@ struct group {
   metrics::labels labels(metrics::labels extra = {}) const {
     return group_labels(service.name(), partition, std::move(extra));
   }
-  rules::priority_map priorities() const { return views->current()->priorities; }
-  unsigned priority(node_id node) const {
-    return rules::priority_of(node, views->current()->priorities);
+  /// Returns the election priorities, which do not apply to the metadata group.
+  rules::priority_map priorities() const {
+    return service.name() == metadata_group_name ? rules::priority_map{}
+                                                 : views->current()->priorities;
   }
+  unsigned priority(node_id node) const { return rules::priority_of(node, priorities()); }
   /// Returns the log severity for events that occur in each partition independently, such as a
   /// leader change. With several partitions, the severity is lowered to avoid flooding the
   /// operator's log.

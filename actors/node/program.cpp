@@ -11,7 +11,8 @@
 #include "actors/node/dashboard/dashboard_actor.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/health/heartbeat_monitor.hpp"
-#include "actors/node/partitions/configured_view.hpp"
+#include "actors/node/metadata/metadata_group.hpp"
+#include "actors/node/metadata/view_agent.hpp"
 #include "actors/node/partitions/partition_manager.hpp"
 #include "actors/node/status/node_metrics.hpp"
 #include "actors/replica/snapshots/transfer_budget.hpp"
@@ -172,6 +173,30 @@ std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& pl
   return children;
 }
 
+/// Returns the environment of the replicas of the application's services and of the metadata group.
+replica_environment replicas_of_plan(const node_plan& plan) {
+  replica_environment environment{.services = plan.application.services,
+                                  .config = plan.config,
+                                  .rocks = plan.rocks,
+                                  .on_commit = plan.application.on_commit};
+  // The metadata replica starts last and stops first.
+  if (plan.config->has_metadata_group) environment.services.push_back(metadata::make_service());
+  return environment;
+}
+
+/// Returns `config` with default settings for the services and singletons that it does not list, so
+/// that each of them gets a placement. Only the configuration of a simulation can lack them.
+cluster_config with_all_groups(cluster_config config, const app& application,
+                               const node_context& node) {
+  if (!config.has_metadata_group) return config;
+  for (const auto& each : application.services)
+    if (!config.find_service(each.name())) config.services.push_back({.name = each.name()});
+  for (const auto& each : application.singletons)
+    if (!config.find_singleton(each.name))
+      config.singletons.push_back(default_singleton(each.name, node.nodes().size(), node.timing));
+  return config;
+}
+
 // Children stop in reverse start order, so frontends and gateways stop before the replicas.
 supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   supervisor_spec spec;
@@ -181,10 +206,6 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   // must be longer. Otherwise a slow node with a failed disk would restart forever instead of
   // exiting with the error.
   spec.policy.window = std::chrono::minutes{2};
-  const replica_environment replicas{.services = plan->application.services,
-                                     .config = plan->config,
-                                     .rocks = plan->rocks,
-                                     .on_commit = plan->application.on_commit};
   const auto start_serving = [node, plan](caf::actor_system& system) {
     return spawn_supervisor(system, node, serving_spec(node, plan)).root;
   };
@@ -196,10 +217,14 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
        .start = start_with(spawn_heartbeat_monitor, node, plan->node_table),
        .drain_timeout = seconds{1}},
       {.name = "partitions",
-       .start = start_with(spawn_partition_manager, node, replicas),
+       .start = start_with(spawn_partition_manager, node, replicas_of_plan(*plan)),
        .drain_timeout = seconds{8}},
       {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
+  if (plan->config->has_metadata_group)
+    spec.children.insert(
+        spec.children.end() - 2,
+        {.name = "view agent", .start = start_with(metadata::spawn_view_agent, node)});
   const auto early = entity_children(node, plan);
   spec.children.insert(spec.children.begin() + 1, early.begin(), early.end());
   return spec;
@@ -210,7 +235,9 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
 void validate_unique_names(const std::vector<service>& services) {
   std::set<std::string> names;
   for (const auto& each : services)
-    if (!names.insert(each.name()).second)
+    if (each.name() == metadata_group_name)
+      throw std::invalid_argument{"the name " + each.name() + " is reserved; rename the service"};
+    else if (!names.insert(each.name()).second)
       throw std::invalid_argument{"two services or singletons are named " + each.name()};
 }
 
@@ -310,7 +337,10 @@ node_program make_program(const app& application, const cluster_config& config,
   const node_plan shared{application, std::make_shared<const cluster_config>(config),
                          make_vip_manager, std::move(names)};
   return [shared](caf::actor_system& system, const node_ptr& node) {
-    node->views->publish(configured_view(*node->view(), *shared.config));
+    if (auto published = metadata::publish_first_view(
+            *node, with_all_groups(*shared.config, shared.application, *node));
+        !published)
+      throw std::runtime_error{published.error().text};
     auto plan = std::make_shared<node_plan>(shared);
     plan->application = attach_entities(shared.application, *shared.config, *node);
     describe_program(*node, plan->application.name, plan->application.version,

@@ -5,6 +5,7 @@
 #include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/singleton/keys.hpp"
+#include "actors/testkit/elastic_operator.hpp"
 #include "actors/testkit/message_checker.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/stored_record.hpp"
@@ -23,10 +24,13 @@ namespace {
 using namespace std::chrono_literals;
 
 std::vector<std::string> node_names(std::size_t count) {
-  if (count == 0 || count > 26)
-    throw std::invalid_argument{"a simulated cluster has 1 to 26 nodes"};
+  constexpr std::size_t letters = 26;
+  if (count == 0 || count > 2 * letters)
+    throw std::invalid_argument{"a simulated cluster has 1 to 52 nodes"};
   std::vector<std::string> result;
-  for (std::size_t i = 0; i < count; ++i) result.emplace_back(1, static_cast<char>('a' + i));
+  for (std::size_t i = 0; i < count; ++i)
+    result.push_back((i < letters ? "" : "z") +
+                     std::string(1, static_cast<char>('a' + i % letters)));
   return result;
 }
 
@@ -133,6 +137,7 @@ cluster_config simulated_config(const std::string& service, const cluster_option
          .client_coordinated = options.clients_coordinate,
          .witnesses = witnesses_of(options)});
   config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 256u << 10;
+  config.has_metadata_group = options.elastic;
   if (options.configure) options.configure(config);
   return config;
 }
@@ -188,7 +193,8 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
             .seed = options.seed,
             .timing = options.timing,
             .restart_delay = options.restart_delay},
-           std::move(program)),
+           program),
+      operator_(options.elastic ? std::make_shared<elastic_operator>(sim_, program) : nullptr),
       plan_(fault_plan_of(options)),
       witnesses_(witnesses_of(options)),
       replication_(options.replication),
@@ -220,6 +226,32 @@ simulated_cluster::~simulated_cluster() {
 
 void simulated_cluster::start_spares() {
   for (const auto& name : std::exchange(spares_, {})) sim_.add_node(name, spare_program_).start();
+}
+
+elastic_operator& simulated_cluster::cluster_operator() const {
+  if (!operator_) throw std::logic_error{"nodes join and leave only with cluster_options::elastic"};
+  return *operator_;
+}
+
+void simulated_cluster::join(const std::string& name, const std::string& zone) {
+  cluster_operator().join(name, zone);
+}
+
+void simulated_cluster::set_membership(const std::string& name, node_membership next) {
+  cluster_operator().set_membership(name, next);
+}
+
+view_ptr simulated_cluster::view() const {
+  return cluster_operator().view();
+}
+
+bool simulated_cluster::wait_for_moves(duration limit) {
+  const auto deadline = now() + limit;
+  do {
+    advance(50ms);
+    if (cluster_operator().describe_pending_work().empty()) return true;
+  } while (now() < deadline);
+  return false;
 }
 
 simulated_client& simulated_cluster::client_at(std::string_view node, unsigned client_index) {
@@ -452,6 +484,8 @@ void simulated_cluster::run_safety_phase() {
 
 void simulated_cluster::run_liveness_phase(duration limit) {
   sim_.heal_all();
+  if (operator_ && !wait_for_moves(3 * limit))
+    sim_.fail("all faults are healed, but " + operator_->describe_pending_work());
   const auto deadline = now() + limit;
   if (!wait_for_leader(limit)) sim_.fail("all faults are healed, but there is no leader");
   await_agreement(deadline);
@@ -480,12 +514,13 @@ void simulated_cluster::await_agreement(duration deadline) {
 // -- Which disks a fault may destroy without losing an acknowledged write
 
 bool simulated_cluster::may_lose_disk(const std::string& name) const {
+  if (operator_ && !may_lose_replica(name, std::string{metadata_group_name}, {})) return false;
   if (replication_ == replication_pattern::leader_leader)
     return true;  // No quorum depends on the disk.
   for (std::uint32_t i = 0; i < groups_.size(); ++i) {
     const bool allowed = replication_ == replication_pattern::leaderless
                              ? other_replicas_agree(name, i)
-                             : may_lose_replica(name, i);
+                             : may_lose_replica(name, service_, {i, partitions_.count});
     if (!allowed) return false;
   }
   return true;
@@ -509,30 +544,31 @@ bool simulated_cluster::other_replicas_agree(const std::string& name,
 /// Returns true if the disks of a majority survive the loss of this replica. A replica that lost
 /// its disk earlier and has not caught up counts as lost. Checks every configuration that any
 /// replica has seen, because each of these configurations may be in force.
-bool simulated_cluster::may_lose_replica(const std::string& name, std::uint32_t partition) const {
-  if (replicas(partition).empty()) return false;
-  return std::ranges::all_of(
-      invariants_.last_known_voters(groups_[partition]), [&](const auto& voters) {
-        std::size_t lost = 0;
-        for (const auto voter : voters)
-          for (const auto& other : sim_.nodes())
-            if (node_id_of(other) == voter &&
-                (other == name || !disk_counts_for_quorum(other, partition)))
-              ++lost;
-        // At least this many members of any majority keep records. One of their disks must survive.
-        const auto witnesses = std::min(witnesses_.size(), voters.size() / 2);
-        const auto full_replicas = voters.size() / 2 + 1 - witnesses;
-        const bool is_witness = std::ranges::find(witnesses_, name) != witnesses_.end();
-        const auto tolerated = (voters.size() - 1) / 2;
-        return !voters.empty() &&
-               lost <= (is_witness ? tolerated : std::min(tolerated, full_replicas - 1));
-      });
+bool simulated_cluster::may_lose_replica(const std::string& name, const std::string& service,
+                                         const partition_id& partition) const {
+  const bool is_first_service = service == service_;
+  if (is_first_service && replicas(partition.index).empty()) return false;
+  const auto log = log_directory_of(service, partition);
+  const auto configurations = invariants_.last_known_voters(group_name(service, partition));
+  return !configurations.empty() && std::ranges::all_of(configurations, [&](const auto& voters) {
+    std::size_t lost = 0;
+    for (const auto voter : voters)
+      for (const auto& other : sim_.nodes())
+        if (node_id_of(other) == voter && (other == name || !disk_counts_for_quorum(other, log)))
+          ++lost;
+    // At least this many members of any majority keep records. One of their disks must survive.
+    const auto witnesses = is_first_service ? std::min(witnesses_.size(), voters.size() / 2) : 0;
+    const auto full_replicas = voters.size() / 2 + 1 - witnesses;
+    const bool is_witness = std::ranges::find(witnesses_, name) != witnesses_.end();
+    const auto tolerated = (voters.size() - 1) / 2;
+    return !voters.empty() &&
+           lost <= (is_witness ? tolerated : std::min(tolerated, full_replicas - 1));
+  });
 }
 
 bool simulated_cluster::disk_counts_for_quorum(const std::string& name,
-                                               std::uint32_t partition) const {
+                                               const std::string& log) const {
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim_.node(name).disk()));
-  const auto log = log_directory_of(service_, {partition, partitions_.count});
   auto recovery = load_recovery_state(*disk, recovery_state_file(log));
   auto copied = is_log_copied(*disk, log);  // A restored backup that the node has not opened yet.
   return recovery && recovery->counts_for_quorum() && copied && !*copied;

@@ -1,6 +1,7 @@
 #include "runtime/node/data_directory_monitor.hpp"
 
 #include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -14,8 +15,10 @@ namespace {
 
 constexpr duration check_interval = std::chrono::seconds{1};
 
-/// Tells the monitor that cluster_identity::successor() is set.
-struct successor_found {};
+/// Tells the monitor that the node is no longer a member of its cluster.
+struct membership_ended {
+  std::string text;  ///< The explanation for the operator.
+};
 
 actor_key data_directory_monitor_key() {
   return actor_key_of("data directory monitor");
@@ -29,23 +32,20 @@ class data_directory_monitor final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(data_directory_monitor_key());
     schedule_check();
-    stop_if_superseded();
-    return serve({}, {[this](successor_found) { stop_if_superseded(); }});
+    if (const auto successor = node().identity->successor(); !successor.empty())
+      stop_node(former_member_text(node().name, successor));
+    return serve({}, {[this](const membership_ended& ended) { stop_node(ended.text); }});
   }
 
  private:
-  /// Stops the node even if the mark cannot be stored. The next start then meets the successor
-  /// again.
-  void stop_if_superseded() {
-    const auto successor = node().identity->successor();
-    if (successor.empty()) return;
-    const auto text = former_member_text(node().name, successor);
+  /// Stops the node even if the mark cannot be stored. The peers then reject the next start.
+  void stop_node(const std::string& text) {
     run_job(
         lane::bulk,
         [text, disk = node().ports.disk] {
           return set_recovery_mark(*disk, recovery_mark::former_member, text);
         },
-        [this, text](const status&) { fail(text); });
+        [this, text](const status&) { quit(permanent_failure(text)); });
   }
 
   void schedule_check() {
@@ -81,7 +81,15 @@ caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_pt
 
 void stop_as_former_member(const node_context& node, const std::string& successor) {
   node.identity->set_successor(successor);
-  post(node.registry->find(data_directory_monitor_key()), successor_found{});
+  post(node.registry->find(data_directory_monitor_key()),
+       membership_ended{former_member_text(node.name, successor)});
+}
+
+void stop_as_removed_node(const node_context& node) {
+  post(node.registry->find(data_directory_monitor_key()),
+       membership_ended{node.name +
+                        " was removed from the cluster: to add this machine again, empty its data "
+                        "directory and start the node with `run --join`"});
 }
 
 }  // namespace understudy

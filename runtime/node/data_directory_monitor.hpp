@@ -23,4 +23,8 @@ caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_pt
 /// cluster id that supersedes this node's id.
 void stop_as_former_member(const node_context& node, const std::string& successor);
 
+/// Marks the data directory and stops the node, because an operator has removed the node from the
+/// cluster. Thread-safe.
+void stop_as_removed_node(const node_context& node);
+
 }  // namespace understudy

@@ -18,6 +18,13 @@ bool is_clean_exit(const caf::error& reason) {
 
 }  // namespace
 
+/// An error code of CAF that no other failure in this program uses.
+constexpr auto permanent_failure_code = caf::sec::bad_function_call;
+
+caf::error permanent_failure(const std::string& text) {
+  return make_error(permanent_failure_code, text);
+}
+
 supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node,
                                    supervisor_spec spec, std::shared_ptr<child_registry> children) {
   auto root = system.spawn<supervisor>(node, std::move(spec), children);
@@ -87,7 +94,8 @@ bool supervisor::start(std::size_t index) {
   }
   ++entry.generation;
   entry.state = phase::running;
-  const auto* nested = dynamic_cast<supervisor*>(caf::actor_cast<caf::abstract_actor*>(entry.actor));
+  const auto* nested =
+      dynamic_cast<supervisor*>(caf::actor_cast<caf::abstract_actor*>(entry.actor));
   registry_->set(entry.spec.name, entry.actor, nested != nullptr ? nested->registry_ : nullptr);
   monitor(entry.actor);
   return true;
@@ -137,6 +145,11 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   entry.state = phase::waiting;
   registry_->record_failure(entry.spec.name, system().render(reason));
+  if (reason == permanent_failure_code) {
+    const auto& text = reason.context().get_as<std::string>(0);
+    node().ports.log->write(severity::event, text);
+    return stop_all(make_error(caf::sec::runtime_error, text));
+  }
   if (!window_.record_restart(now())) return escalate(index, reason);
   const auto attempt = entry.streak.record_failure(policy_, entry.started_at, now());
   const auto delay = supervision::backoff(policy_, attempt, node().ports.random->next());

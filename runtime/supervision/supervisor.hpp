@@ -64,6 +64,10 @@ supervisor_handle spawn_supervisor(
     caf::actor_system& system, const node_ptr& node, supervisor_spec spec,
     std::shared_ptr<child_registry> children = std::make_shared<child_registry>());
 
+/// Returns an exit reason for a failure that no restart can cure. The supervisor of a child that
+/// exits with this reason logs `text`, stops all children and fails.
+caf::error permanent_failure(const std::string& text);
+
 class supervisor : public node_actor {
  public:
   supervisor(caf::actor_config& config, node_ptr node, supervisor_spec spec,

@@ -46,7 +46,8 @@ namespace understudy {
 
 /// The size, replication settings and faults of a simulated cluster.
 struct cluster_options {
-  /// The number of initial nodes, named "a", "b", and so on. At most 26, including the spares.
+  /// The number of initial nodes, named "a" to "z" and then "za" to "zz". At most 52, including
+  /// the spares.
   std::size_t nodes = 3;
   /// The number of additional nodes that simulated_cluster::start_spares() starts. Their names
   /// follow the names of the initial nodes. Spares are not initial members of any group, but can be
@@ -238,7 +239,8 @@ class simulated_cluster {
   /// Tests liveness: heals all faults, restarts all nodes, and waits for the cluster to converge.
   /// Within `limit`, each partition must have a leader, and at some moment its replicas must agree
   /// and hold every entry that was ever committed. At some moment, all messages between entities
-  /// must be delivered and all effects finished. Pending timers do not count.
+  /// must be delivered and all effects finished. Pending timers do not count. In an elastic
+  /// cluster, all moves must end first.
   /// @throws simulation_failure if the cluster does not converge within `limit`.
   void run_liveness_phase(duration limit = std::chrono::seconds{20});
 
@@ -248,14 +250,16 @@ class simulated_cluster {
   simulated_cluster(cluster_options options, const app_factory& factory, const app& first,
                     std::shared_ptr<instruments> attached);
   std::shared_ptr<detail::probe_state> probe_at(const detail::call_address& address);
+  class elastic_operator& cluster_operator() const;
   void await_agreement(duration deadline);
   std::string describe_pending_messages() const;
   std::vector<std::pair<std::string, const inspectable*>> replicas(std::uint32_t partition) const;
   bool violates_zero_priority(const std::string& name, const inspectable& replica) const;
   bool may_lose_disk(const std::string& name) const;
-  bool may_lose_replica(const std::string& name, std::uint32_t partition) const;
+  bool may_lose_replica(const std::string& name, const std::string& service,
+                        const partition_id& partition) const;
   bool other_replicas_agree(const std::string& name, std::uint32_t partition) const;
-  bool disk_counts_for_quorum(const std::string& name, std::uint32_t partition) const;
+  bool disk_counts_for_quorum(const std::string& name, const std::string& log) const;
   const inspectable* leader_replica(std::uint32_t partition) const;
   std::string describe_divergence(std::uint32_t partition) const;
   bool is_caught_up(std::uint32_t partition) const;
@@ -273,6 +277,7 @@ class simulated_cluster {
   std::shared_ptr<std::string> final_timeline_;
   cluster_invariants invariants_;
   mutable simulation sim_;
+  std::shared_ptr<class elastic_operator> operator_;  ///< Null unless the cluster is elastic.
   fault_plan plan_;
   std::vector<std::string> witnesses_;
   replication_pattern replication_;

@@ -4,6 +4,7 @@
 
 #include "actors/node/health/clock_skew_monitor.hpp"
 #include "actors/node/health/phi_accrual.hpp"
+#include "runtime/cluster/controller_client.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/node/memory_limit.hpp"
 
@@ -166,6 +167,8 @@ caf::behavior heartbeat_monitor::make_behavior() {
   dispatch_table table{{
       on<message::Heartbeat>(
           [this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
+            if (heartbeat.getViewVersion() > node().view()->version)
+              post(node().registry->find(view_agent_key()), newer_view_seen{from.node});
             auto* other = find(from.node);
             if (other == nullptr) return;
             on_heartbeat(*other, heartbeat.getIncarnation());
@@ -214,6 +217,8 @@ void heartbeat_monitor::send_heartbeats() {
         builder.setSequence(++sequence_);
         builder.setIncarnation(node().incarnation);
         builder.setWallMillis(node().ports.clock->wall_ms());
+        if (const auto view = node().view(); view->generation() > 0)
+          builder.setViewVersion(view->version);
         if (!node().memory) return;
         const auto report = node().memory->report();
         auto memory = builder.initMemory();

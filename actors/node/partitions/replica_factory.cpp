@@ -3,6 +3,7 @@
 #include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/leader_leader/leader.hpp"
 #include "actors/leaderless/coordinator.hpp"
+#include "actors/node/metadata/metadata_group.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/stateless/worker.hpp"
 #include "runtime/cluster/node_status.hpp"
@@ -30,11 +31,20 @@ group make_raft_group(const node_context& node, const replica_environment& envir
                              settings.clock_drift_ppm},
              .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
              .existing = environment.config->existing,
-             .is_only_service = environment.services.size() <= 1,
+             .is_only_service =
+                 environment.services.size() <= (environment.config->has_metadata_group ? 2u : 1u),
              .on_commit = environment.on_commit};
   for (const auto& each : settings.witnesses) made.witnesses.push_back(node_id_of(each));
   fit_to_memory(node, made.limits.uncommitted_bytes);
   return made;
+}
+
+/// Spawns the replica of the metadata group, whose log stays small and has no commit hook.
+caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context& node, group made) {
+  made.limits.log.segment_bytes = 256u << 10;
+  made.limits.snapshot_bytes = made.limits.retention.bytes = 1u << 20;
+  made.on_commit = {};
+  return spawn_replica(system, metadata::replica_context(node), std::move(made));
 }
 
 multi_writer::group make_multi_writer_group(const cluster_view& view,
@@ -99,6 +109,9 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
     fit_to_memory(*node, made.limits.pending_request_bytes);
     return made;
   };
+  if (definition.name() == metadata_group_name)
+    return spawn_metadata_replica(
+        system, *node, make_raft_group(*node, environment, definition, settings, partition));
   switch (settings.replication) {
     case replication_pattern::none:
       return spawn_stateless_worker(system, node, definition, environment.config->link.max_frame);

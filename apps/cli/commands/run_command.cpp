@@ -1,5 +1,6 @@
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_api.hpp"
+#include "actors/node/metadata/metadata_group.hpp"
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/commands.hpp"
@@ -43,6 +44,7 @@ class app_assembly final : public node_assembly {
 
   status prepare(const node_ptr& node) override {
     if (auto valid = validate_data_directory(config_, *node->ports.disk); !valid) return valid;
+    if (auto published = metadata::publish_first_view(*node, config_); !published) return published;
     for (const auto& service : config_.services) {
       if (!service.addresses) continue;
       auto vip = open_vip_manager(*node, {local_.interface, service.addresses->addresses,
@@ -226,8 +228,10 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
   return runner.run();
 }
 
-int run_nodes(const app_factory& make_app, const cluster_config& config,
+int run_nodes(const app_factory& make_app, const cluster_config& file_config,
               const run_options& options) {
+  auto config = file_config;
+  config.has_metadata_group = true;
   const auto assemble = [&](const node_config& node) {
     return std::make_unique<app_assembly>(make_app(), config, node, options);
   };

@@ -1,0 +1,25 @@
+#pragma once
+/// The metadata group: a built-in leader-follower service with one record, which holds the cluster
+/// view. Only the controller reads and writes the record. The service handles ReadMetadata and
+/// WriteMetadata, a compare-and-set on the view's version.
+
+#include <understudy/config.hpp>
+#include <understudy/service.hpp>
+
+#include "runtime/node/context.hpp"
+
+namespace understudy::metadata {
+
+service make_service();
+
+/// Returns the context for the replica of the metadata group on `node`. The replica is exempt from
+/// the memory limit, so that a full cluster can grow. Its metrics are not exported, and its events
+/// are logged as details, because they would duplicate the events of the application's services.
+node_ptr replica_context(const node_context& node);
+
+/// Makes the committed view in the data directory the view of `node`. Without a stored view,
+/// publishes a view that is built from `config`. Blocks.
+/// Errors: corrupted, newer_format, disk errors.
+status publish_first_view(const node_context& node, const cluster_config& config);
+
+}  // namespace understudy::metadata

@@ -1,0 +1,115 @@
+#include "actors/testkit/elastic_operator.hpp"
+
+#include "actors/node/metadata/planner.hpp"
+#include "runtime/cluster/controller_client.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
+
+#include <stdexcept>
+
+namespace understudy {
+
+elastic_operator::elastic_operator(simulation& sim, node_program program)
+    : sim_(sim), program_(std::move(program)) {
+  sim_.add_check("cluster view", [this] { return check_views(); });
+}
+
+void elastic_operator::join(const std::string& name, const std::string& zone) {
+  const auto start_with_view = [this](caf::actor_system& system, const node_ptr& node) {
+    if (newest_->find(node->id) == nullptr)
+      throw std::runtime_error{node->name + " is not a member of the cluster"};
+    if (auto stored = load_view(*node->ports.disk); !stored) {
+      if (stored.error().code != errc::not_found) throw std::runtime_error{stored.error().text};
+      if (auto written = store_view(*node->ports.disk, *newest_); !written)
+        throw std::runtime_error{written.error().text};
+    }
+    return program_(system, node);
+  };
+  auto& added = sim_.add_node(name, start_with_view, /*is_member=*/false);
+  const peer joining{.id = added.id(), .name = name, .zone = zone};
+  repeat(
+      [joining](message::ClusterCommand::Builder command) {
+        auto request = command.initJoin();
+        write_node(joining, 1, request.initNode());
+        request.setAttemptId(joining.id.value);
+      },
+      [this, &added] {
+        if (newest_->find(added.id()) == nullptr) return false;
+        added.start();
+        return true;
+      });
+}
+
+void elastic_operator::set_membership(const std::string& name, node_membership next) {
+  repeat(
+      [name, next](message::ClusterCommand::Builder command) {
+        if (next == node_membership::active) command.setUndrain(name);
+        if (next == node_membership::draining) command.setDrain(name);
+        if (next == node_membership::leaving) command.setRemove(name);
+      },
+      [this, name, next] {
+        const auto* found = newest_->find(node_id_of(name));
+        if (found != nullptr) return found->membership == next;
+        return std::ranges::count(newest_->removed_nodes, name) > 0;
+      });
+}
+
+void elastic_operator::repeat(command_writer fill, std::function<bool()> is_done,
+                              std::size_t attempt) {
+  ++pending_commands_;
+  sim_.after(std::chrono::milliseconds{attempt == 0 ? 0 : 100}, [this, fill, is_done, attempt] {
+    --pending_commands_;
+    if (is_done()) return;
+    auto& host = sim_.node(sim_.nodes()[attempt % sim_.nodes().size()]);
+    if (const auto context = host.context(); context && !host.paused())
+      host.call([&] { send_cluster_command(*context, fill, [](auto) {}); });
+    repeat(fill, is_done, attempt + 1);
+  });
+}
+
+std::string elastic_operator::describe_pending_work() {
+  if (newest_->is_provisional) return "the first view is not committed";
+  if (pending_commands_ > 0) return "the controller has not accepted a join, drain or removal";
+  metadata::absences absent;
+  for (const auto& each : newest_->nodes) {
+    const auto& context = sim_.node(each.name).context();
+    if (!context) absent[each.id] = 0;
+    if (context && context->view()->version != newest_->version)
+      return each.name + " has an older view";
+    if (each.membership == node_membership::leaving) return each.name + " has not left";
+  }
+  for (const auto& [group, placement] : newest_->placements)
+    for (std::size_t i = 0; i < placement.partitions.size(); ++i) {
+      const auto& row = placement.partitions[i];
+      const auto is_running = [&](node_id node) { return !absent.contains(node); };
+      if (row.is_moving() || std::ranges::any_of(row.retiring, is_running))
+        return "partition " + std::to_string(i) + " of " + group + " is moving";
+    }
+  const auto planned = metadata::plan_moves(*newest_, absent);
+  return planned.moves.empty() ? "" : "the planner proposes a move of " + planned.moves[0].group;
+}
+
+std::optional<std::string> elastic_operator::check_views() {
+  for (const auto& name : sim_.nodes()) {
+    auto& host = sim_.node(name);
+    if (!host.context()) continue;
+    const auto current = host.context()->view();
+    if (std::exchange(checked_[name], current) == current) continue;
+    if (auto violation = check_view(host, current)) return violation;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> elastic_operator::check_view(sim::node& host, const view_ptr& current) {
+  if (current->version > newest_->version) newest_ = current;
+  if (current->generation() == 0) return std::nullopt;
+  const auto subject = "version " + std::to_string(current->version) + " of the cluster view";
+  if (*versions_.try_emplace(current->version, current).first->second != *current)
+    return host.name() + " and another node disagree about " + subject;
+  const auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(host.disk()));
+  if (auto stored = load_view(*disk); stored && stored->version < current->version)
+    return host.name() + " uses " + subject + " before it has stored that version";
+  return std::nullopt;
+}
+
+}  // namespace understudy

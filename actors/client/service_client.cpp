@@ -42,6 +42,11 @@ bool rejection_is_conclusive(const pending_batch& batch) {
          batch.read_only;
 }
 
+/// Returns true if a leader-leader replica other than `leader` may have executed the batch.
+bool is_in_doubt_elsewhere(const pending_batch& batch, node_id leader) {
+  return batch.attempts.any_in_doubt() && !batch.receiver.is_none() && batch.receiver != leader;
+}
+
 }  // namespace
 
 std::shared_ptr<service_client> service_client::make(node_ptr node, caf::actor host, actor_key key,
@@ -83,7 +88,7 @@ std::vector<typed_handler> service_client::handlers() {
         self->release_acknowledged();
       }),
       on<message::LeaderChanged>([self, replica](auto notice, const sender& from) {
-        if (from.actor == replica) self->on_leader_changed(notice);
+        if (from.actor == replica) self->on_leader_changed(notice, from.epoch);
       }),
   };
   for (auto& handler : result) handler.is_shared = true;
@@ -129,6 +134,10 @@ request_sequence service_client::submit(
 void service_client::send(pending_batch& batch) {
   if (batch.needs_session && batch.session.is_none()) return;
   if (batch.is_complete() || batch.attempts.is_poison()) return;
+  if (has_own_sessions_ && !batch.read_only) {
+    if (is_in_doubt_elsewhere(batch, leader_.node)) return;
+    batch.receiver = leader_.node;
+  }
   const auto now = channel_.now();
   if (batch.attempts.was_sent()) coverage_mark(coverage_point::client_retried);
   batch.attempts.record_send(now, transmit(batch) == errc::none);
@@ -164,7 +173,8 @@ void service_client::watch_leader() {
       channel_.node().id, [](auto) {}, 4);
 }
 
-void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
+void service_client::on_leader_changed(message::LeaderChanged::Reader notice,
+                                       understudy::epoch epoch) {
   no_leader_reason_ = notice.getReason().cStr();
   replica_id leader{{notice.getLeader()}};
   if (notice.hasRouting()) {
@@ -178,11 +188,23 @@ void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
       if (batch.route.executor.is_none()) batch.attempts.record_leader_crash();
   leader_ = leader;
   if (leader.is_none()) return;
+  has_own_sessions_ = !notice.hasRouting() && epoch.is_none();
+  if (changed) abandon_writes_at_other_nodes();
   session_.open();
   // Every WatchLeader triggers a notice, even without a change. A batch that is on its way to the
   // same leader is not sent again, because a second attempt would make a rejection inconclusive.
   for (auto& batch : batches_)
     if ((changed && batch.route.executor.is_none()) || !batch.attempts.was_sent()) send(batch);
+}
+
+/// The loop uses an index, because an outcome callback may add batches.
+void service_client::abandon_writes_at_other_nodes() {
+  for (std::size_t i = 0; i < batches_.size(); ++i)
+    if (is_in_doubt_elsewhere(batches_[i], leader_.node))
+      complete_remaining(
+          batches_[i],
+          failure_outcome(outcome_kind::unknown, message::Reason::UNREACHABLE, replica_lost_text));
+  batches_.drop_completed();
 }
 
 /// Updates the writes of a leaderless service. The loop uses an index, because an outcome callback
@@ -296,6 +318,9 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, node_id fro
   // Only a redirect by the local replica certainly refers to the newest attempt and arrives once.
   const bool trusted = from == channel_.node().id || mutant(bug::redirect_trusted);
   if (redirected != nullptr && trusted) redirected->attempts.record_redirect();
+  if (redirected != nullptr && redirected->needs_session &&
+      mutant(bug::redirect_gets_new_request_id))
+    on_session_expired(*redirected, /*conclusive=*/true);
   // A final expiry moves a batch only once the batch's executed requests have their replies.
   if (expired != nullptr && (final_expiries == 0 || final_expiries == expired->pending_count()))
     on_session_expired(*expired, final_expiries > 0 || rejection_is_conclusive(*expired));
@@ -327,7 +352,7 @@ void service_client::schedule_tick() {
 void service_client::tick() {
   const auto now = channel_.now();
   const auto& routing = coordinator_.routing();
-  if (++tick_count_ % 8 == 0 || (routing && leader_.is_none())) watch_leader();
+  if (++tick_count_ % 8 == 0 || leader_.is_none()) watch_leader();
   session_.open();
   const duration retry_interval = 2 * channel_.node().timing.election_timeout_min;
   // The loop uses an index, because an outcome callback may add batches.

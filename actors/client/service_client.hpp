@@ -2,7 +2,7 @@
 /// The client of one service. Frontends (Redis, HTTP, a user's actor) submit requests through this
 /// class. The client lives inside a host actor and must be used only from that actor's context.
 ///
-/// The client sends batches to the replica on its own node, whatever the role of that replica. The
+/// The client sends batches to the replica or proxy on its own node, whatever its role. The
 /// client retries a request under the same session and sequence number until a reply arrives or the
 /// request times out (Raft thesis, 6.3). A failover of a leader only delays a request. Each request
 /// gets exactly one outcome; see outcome_kind.
@@ -16,7 +16,8 @@
 /// - `client_session` opens the session.
 /// - `pending_batches` holds the batches, each with its deadline and its `attempt_history`.
 /// - `client_coordinator` routes the writes of a leaderless service. Such a write is never retried
-///   at another replica, so its outcome is unknown if its replica fails.
+///   at another replica, so its outcome is unknown if its replica fails. The same holds for a
+///   leader-leader write that a proxy has forwarded.
 ///
 /// Sends WatchLeader and SubmitBatch. Receives SessionOpened, LeaderChanged, ReplyBatch
 /// and WriteAck.
@@ -110,7 +111,8 @@ class service_client : public std::enable_shared_from_this<service_client> {
 
   // Leader and session changes
   void watch_leader();
-  void on_leader_changed(message::LeaderChanged::Reader notice);
+  void on_leader_changed(message::LeaderChanged::Reader notice, understudy::epoch epoch);
+  void abandon_writes_at_other_nodes();
   void on_routing_changed();
   void on_session_opened(message::SessionOpened::Reader reply);
   void on_session_expired(pending_batch& batch, bool conclusive);
@@ -140,6 +142,8 @@ class service_client : public std::enable_shared_from_this<service_client> {
   replica_id leader_;
   /// Why the local replica knows no leader. Used in error messages.
   std::string no_leader_reason_;
+  /// True if the leader has no epoch, and so does not share its sessions with other nodes.
+  bool has_own_sessions_ = false;
   std::uint64_t tick_count_ = 0;
   bool tick_scheduled_ = false;
 };

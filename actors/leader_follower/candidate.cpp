@@ -143,6 +143,7 @@ void handle_vote_reply(candidate_actor* self, message::VoteReply::Reader reply,
 }
 
 void handle_submit(candidate_actor* self, const frame& f, const sender& from) {
+  if (try_proxy(*self, f, from)) return;
   if (!follower_reads::try_enqueue(self, self->state.reads, f, from)) redirect(*self, f, from, {});
 }
 
@@ -162,6 +163,8 @@ caf::behavior candidate(candidate_actor* self) {
     self->state.quorum_loss.handle_reply(*self, reply, from);
   }));
   table.add(on_frame<message::SubmitBatch>(std::bind_front(handle_submit, self)));
+  table.add(on_frame<message::OpenSession>(
+      [self](const frame& f, const sender& from) { (void)try_proxy(*self, f, from); }));
   self->state.by_transfer = self->started_by_transfer();
   if (self->started_by_transfer())
     campaign(self);

@@ -218,13 +218,15 @@ void forward_to_leader(follower_actor* self, const frame& f, const sender& from)
 
 template <class Body>
 typed_handler forwarding_handler(follower_actor* self) {
-  return on_frame<Body>(
-      [self](const frame& f, const sender& from) { forward_to_leader(self, f, from); });
+  return on_frame<Body>([self](const frame& f, const sender& from) {
+    if (!try_proxy(*self, f, from)) forward_to_leader(self, f, from);
+  });
 }
 
 /// Serves or forwards a batch of client requests. A replica that was removed from the group rejects
 /// all local requests, because a removed replica no longer learns of leader changes.
 void serve_or_forward(follower_actor* self, const frame& f, const sender& from) {
+  if (try_proxy(*self, f, from)) return;
   if (from.node == self->node().id && self->is_removed())
     return follower_reads::reject(self, f, from, message::Reason::NO_LEADER, self->removed_text());
   const bool has_records = !self->store().recovery.witness;

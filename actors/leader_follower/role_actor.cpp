@@ -203,8 +203,11 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   store_->open_feed(shared_node(), *group_);
   // Frames addressed to the supervisor are delivered directly to the role. Pass back the frames
   // that the supervisor handles.
-  table.add(on_frame<message::WatchLeader>(
-      [this](const frame& f, const understudy::sender&) { post(supervisor(), f); }));
+  const auto pass_back = [this](const frame& f, const understudy::sender&) {
+    post(supervisor(), f);
+  };
+  table.add(on_frame<message::WatchLeader>(pass_back));
+  table.add(on_frame<message::LeaderChanged>(pass_back));
   table.add(recovery_state_handler(this));
   table.add(transfer_rejection_handler(this));  // Has no effect if the role has its own handler.
   table.add(on<message::StatusRequest>(

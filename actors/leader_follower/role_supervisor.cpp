@@ -6,6 +6,7 @@
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/membership/bootstrap.hpp"
 #include "actors/leader_follower/open_store.hpp"
+#include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
@@ -54,6 +55,8 @@ role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group
 
 void role_supervisor::on_exit() {
   basic_role_supervisor::on_exit();
+  // The clients subscribe again, to the actor that replaces this replica.
+  if (is_stopping()) watchers_.notify({.epoch = leader_.epoch, .graceful = true});
   node().registry->remove(loading_key(group_->replica), handle());
   update_leader_gauge(false);
   closing_store_.reset();
@@ -62,12 +65,21 @@ void role_supervisor::on_exit() {
 caf::behavior role_supervisor::make_behavior() {
   register_as(group_->replica);
   start_opening(lane::log);
-  dispatch_table table{{on<message::WatchLeader>([this](auto, const understudy::sender& from) {
-    watchers_.add(from,
-                  {.leader = leader_.leader, .epoch = leader_.epoch, .reason = leader_.reason});
-  })}};
+  using from_type = const understudy::sender&;
+  dispatch_table table{{on<message::WatchLeader>([this](auto, from_type from) {
+                          watchers_.add(from, current_notice());
+                        }),
+                        on<message::LeaderChanged>([this](auto notice, from_type from) {
+                          tracker_.on_notice(notice, from);
+                        })}};
   return supervise(std::move(table),
-                   {[this](const leader_update& update) { on_leader_update(update); }});
+                   {[this](const leader_update& update) { on_leader_update(update); },
+                    [this](const proxied_request& proxied) {
+                      if (!tracker_.is_active()) tracker_.reset(leader_.leader, leader_.epoch);
+                      if (!tracker_.is_confirmed())
+                        watchers_.add(proxied.client, current_notice(true));
+                      tracker_.forward(proxied.request, proxied.client);
+                    }});
 }
 
 void role_supervisor::start_opening(lane job_lane) {
@@ -195,7 +207,13 @@ void role_supervisor::close_store(std::unique_ptr<replica_store> store) {
 void role_supervisor::on_leader_update(const leader_update& update) {
   leader_ = update;
   update_leader_gauge(update.leader == node().id);
-  watchers_.notify({.leader = update.leader, .epoch = update.epoch, .reason = update.reason});
+  if (!update.leader.is_none()) tracker_.reset(update.leader, update.epoch);
+  watchers_.notify(current_notice());
+}
+
+leader_notice role_supervisor::current_notice(bool graceful) const {
+  if (tracker_.is_active() && leader_.leader != node().id) return tracker_.notice(graceful);
+  return {leader_.leader, leader_.epoch, leader_.reason, graceful};
 }
 
 void role_supervisor::update_leader_gauge(bool is_leader) {

@@ -7,8 +7,11 @@
 /// replica's messages directly. Between two roles, the supervisor holds the store. Local messages
 /// that the supervisor does not handle go to the current or next role (basic_role_supervisor.hpp).
 ///
-/// Receives: role_ended and leader_update from the role; WatchLeader from local clients.
-/// Sends: LeaderChanged to local clients; stop_request to the role.
+/// While a move adds or removes the replica, the supervisor also acts as the partition's proxy.
+///
+/// Receives: role_ended, leader_update and proxied_request from the role; WatchLeader from local
+/// clients and from proxies; LeaderChanged from other replicas.
+/// Sends: LeaderChanged to the senders of WatchLeader; stop_request to the role.
 ///
 /// If a role crashes or the store cannot be opened, the supervisor exits with an error. The parent
 /// supervisor then restarts the replica from disk, with backoff. On user_shutdown, the role stops
@@ -19,7 +22,7 @@
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/roles.hpp"
 #include "actors/replica/basic_role_supervisor.hpp"
-#include "actors/replica/client_messages.hpp"
+#include "actors/replica/leader_tracker.hpp"
 
 namespace understudy {
 
@@ -45,12 +48,15 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   caf::actor spawn_role(role_ended previous) override;
   void on_role_exited(role_ended ended) override;
   void on_leader_update(const leader_update& update);
+  leader_notice current_notice(bool graceful = false) const;
   void update_leader_gauge(bool is_leader);
   void close_store(std::unique_ptr<replica_store> store);
 
   group_ptr group_;
   leader_watchers watchers_{*this};
   leader_update leader_;
+  leader_tracker tracker_{*this, group_->service.name(), group_->partition.index,
+                          [this](bool graceful) { watchers_.notify(current_notice(graceful)); }};
   /// True if this replica is currently counted in the metric of partitions that this node leads.
   bool is_leader_ = false;
   metrics::gauge leader_partitions_;

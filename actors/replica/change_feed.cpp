@@ -8,6 +8,28 @@
 
 namespace understudy {
 
+namespace {
+
+class no_records final : public committed_records {
+ public:
+  record_bytes get(std::string_view) const override { return std::nullopt; }
+  std::uint32_t scan(std::uint32_t, scan_budget&, const record_callback&) const override {
+    return 0;
+  }
+};
+
+}  // namespace
+
+void report_deletion(const node_context& node, std::string_view service, partition_id partition,
+                     const commit_hook& hook) try {
+  if (hook)
+    hook({node, service, partition, /*is_reset=*/true, {}, no_records{}, /*is_deleted=*/true});
+} catch (...) {
+  node.ports.log->write(
+      severity::error, "commit_hook_failed",
+      {{"service", group_name(service, partition)}, {"reason", rejection_from_exception().text}});
+}
+
 change_feed::change_feed(node_ptr node, std::string service, partition_id partition,
                          commit_hook hook, std::unique_ptr<committed_records> records)
     : node_(std::move(node)),

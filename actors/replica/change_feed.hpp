@@ -62,4 +62,9 @@ class change_feed {
   bool suspended_ = true;
 };
 
+/// Tells `hook`, which may be null, that `node` no longer stores `partition`. Logs an exception of
+/// the hook, because no replica is left to restart.
+void report_deletion(const node_context& node, std::string_view service, partition_id partition,
+                     const commit_hook& hook);
+
 }  // namespace understudy

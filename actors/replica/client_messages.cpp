@@ -60,14 +60,44 @@ void send_leader_changed(node_actor& self, const address& client, const leader_n
       32 + info.reason.size() / 8);
 }
 
+void redirect_batch(node_actor& self, const frame& batch, const sender& client,
+                    const leader_notice& info) {
+  if (batch.type() != capnp::typeId<message::SubmitBatch>()) return;
+  opened_frame opened{batch};
+  const auto submitted = opened.body<message::SubmitBatch>();
+  const auto requests = submitted.getRequests();
+  (void)self.send_frame<message::ReplyBatch>(
+      client.reply_address(), info.epoch,
+      [&](message::ReplyBatch::Builder body) {
+        body.setSession(submitted.getSession());
+        auto replies = body.initReplies(requests.size());
+        for (unsigned i = 0; i < requests.size(); ++i) {
+          replies[i].setSequence(requests[i].getSequence());
+          replies[i].setOutcome(message::Outcome::REDIRECTED);
+          replies[i].setReason(message::Reason::NO_LEADER);
+          replies[i].setLeader(info.leader.value);
+        }
+      },
+      requests.size() * 8 + 16);
+}
+
 void leader_watchers::add(const sender& client, const leader_notice& info) {
-  if (client.node != self_.node().id || watchers_.size() >= watchers_max) return;
-  watchers_.insert(client.reply_address());
+  if (client.node == self_.node().id) {
+    if (watchers_.size() >= watchers_max) return;
+    watchers_.insert(client.reply_address());
+  } else {
+    if (client.actor != self_.key()) return;
+    std::erase_if(proxies_, [now = self_.now()](const auto& each) { return each.second < now; });
+    if (proxies_.size() < watchers_max)
+      proxies_[client.node] = self_.now() + proxy_subscription_time;
+  }
   send_leader_changed(self_, client.reply_address(), info);
 }
 
 void leader_watchers::notify(const leader_notice& info) const {
   for (const auto& each : watchers_) send_leader_changed(self_, each, info);
+  for (const auto& [proxy, until] : proxies_)
+    if (self_.now() <= until) send_leader_changed(self_, {proxy, self_.key()}, info);
 }
 
 }  // namespace understudy

@@ -4,8 +4,10 @@
 #include "actors/replica/replica_id.hpp"
 #include "actors/replica/reply_cache.hpp"
 #include "messages/handlers.hpp"
+#include "runtime/ports/clock.hpp"
 #include "runtime/service/acknowledgement.hpp"
 
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -43,19 +45,28 @@ struct leader_notice {
 
 void send_leader_changed(node_actor& self, const address& client, const leader_notice& info);
 
-/// The local clients that have subscribed to leader changes.
+/// Replies to every request of a SubmitBatch with the outcome `redirected`, which guarantees that
+/// this attempt was not executed. Drops any other frame, which the client resends.
+void redirect_batch(node_actor& self, const frame& batch, const sender& client,
+                    const leader_notice& info);
+
+/// How long a replica notifies the proxy of another node after the proxy's last WatchLeader.
+inline constexpr duration proxy_subscription_time = std::chrono::seconds{5};
+
+/// The local clients and the proxies of other nodes that have subscribed to leader changes.
 class leader_watchers {
  public:
   explicit leader_watchers(node_actor& self) : self_(self) {}
 
-  /// Subscribes `client` and immediately sends the current leader `info`. Ignores remote clients,
-  /// and new clients beyond a fixed limit.
+  /// Subscribes `client` and immediately sends the current leader `info`. Ignores remote clients
+  /// other than the partition's proxies, and new clients beyond a fixed limit.
   void add(const sender& client, const leader_notice& info);
   void notify(const leader_notice& info) const;
 
  private:
   node_actor& self_;
   std::set<address> watchers_;
+  std::map<node_id, time_point> proxies_;  ///< The end of each proxy's subscription.
 };
 
 }  // namespace understudy

@@ -201,6 +201,10 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
 void read_replicas(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     if (!from.has("replicas")) continue;
+    if (from.has("witnesses"))
+      from.fail(
+          "replicas",
+          "cannot be combined with witnesses, which are fixed nodes; remove one of the two keys");
     const auto nodes = static_cast<std::int64_t>(out.nodes.size());
     std::ranges::find(out.services, name, &service_config::name)->replicas =
         static_cast<std::uint32_t>(from.integer_or("replicas", 1, nodes, nodes));

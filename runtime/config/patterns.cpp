@@ -19,9 +19,9 @@ constexpr std::string_view needs_leader_follower =
 constexpr std::string_view needs_multi_writer =
     "conflicts arise only with replication = \"leader-leader\" or \"leaderless\"; remove this key";
 
-constexpr std::string_view replicas_need_leaderless =
-    "needs replication = \"leaderless\"; otherwise every node stores all partitions; remove this "
-    "key";
+constexpr std::string_view leaders_store_everything =
+    "does not apply to replication = \"leader-leader\", where every node stores all partitions; "
+    "remove this key";
 
 constexpr std::string_view coordinator_needs_leaderless =
     "needs replication = \"leaderless\"; remove this key";
@@ -45,7 +45,6 @@ constexpr rejected_key none_rejects[]{
     {"reads", "", needs_replication}};
 
 constexpr rejected_key leader_follower_rejects[]{
-    {"replicas", "", replicas_need_leaderless},
     {"coordinator", "", coordinator_needs_leaderless},
     {"conflicts", "", needs_multi_writer},
     {"reads", "local",
@@ -58,7 +57,7 @@ constexpr std::string_view only_local_reads =
     "remove this key";
 
 constexpr rejected_key leader_leader_rejects[]{
-    {"replicas", "", replicas_need_leaderless},
+    {"replicas", "", leaders_store_everything},
     {"coordinator", "", coordinator_needs_leaderless},
     {"reads", "linearizable", only_local_reads},
     {"reads", "quorum", only_local_reads},

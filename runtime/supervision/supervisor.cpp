@@ -73,10 +73,6 @@ void supervisor::start_waiting(std::size_t first) {
 
 bool supervisor::start(std::size_t index) {
   auto& entry = children_[index];
-  if (!is_wanted(index)) {
-    entry.state = phase::ended;
-    return true;
-  }
   entry.started_at = now();
   caf::error reason;
   try {
@@ -101,11 +97,8 @@ bool supervisor::start(std::size_t index) {
   return true;
 }
 
-void supervisor::reconcile(std::size_t index) {
-  if (shutting_down_) return;
-  const auto state = children_[index].state;
-  if (state == phase::ended) start(index);
-  if (state == phase::running && !is_wanted(index)) drain(index);
+void supervisor::restart_child(std::size_t index) {
+  if (!shutting_down_ && children_[index].state == phase::running) drain(index);
 }
 
 // -- Handling terminated children

@@ -78,16 +78,14 @@ class supervisor : public node_actor {
   const char* name() const override { return "supervisor"; }
 
  protected:
-  // For a supervisor whose set of running children changes, like OTP's `terminate_child` and
-  // `restart_child`. `index` is the child's position in supervisor_spec::children.
+  // For a supervisor that replaces its children while running. `index` is the child's position in
+  // supervisor_spec::children.
 
-  /// Returns false if the child should not run now. Checked before each start of the child.
-  virtual bool is_wanted(std::size_t /*index*/) const { return true; }
   /// Returns the handlers for local messages to the supervisor.
   virtual local_handlers make_handlers() { return {}; }
-  /// Starts the child if is_wanted() has become true, and stops the child gracefully if is_wanted()
-  /// has become false. Requires the strategy one_for_one.
-  void reconcile(std::size_t index);
+  /// Stops a running child gracefully, and then calls the child's factory again, without a backoff.
+  /// Requires the strategy one_for_one.
+  void restart_child(std::size_t index);
   /// Returns the child's actor, or null if the child is not running.
   const caf::actor& child_actor(std::size_t index) const { return children_[index].actor; }
 

@@ -243,9 +243,9 @@ TEST(ConfigError, RejectsKeysThatConflictWithOrRequireLeaderless) {
   EXPECT_EQ(error("read_lease = true\n"),
             "demo.toml:5: service.kv.read_lease: needs replication = \"leader-follower\"; remove "
             "this key");
-  EXPECT_EQ(after_cluster("replicas = 3\n"),
-            "demo.toml:4: service.kv.replicas: needs replication = \"leaderless\"; otherwise every "
-            "node stores all partitions; remove this key");
+  EXPECT_EQ(after_cluster("replication = \"leader-leader\"\nreplicas = 3\n"),
+            "demo.toml:5: service.kv.replicas: does not apply to replication = \"leader-leader\", "
+            "where every node stores all partitions; remove this key");
   EXPECT_EQ(
       after_cluster("coordinator = \"client\"\n"),
       "demo.toml:4: service.kv.coordinator: needs replication = \"leaderless\"; remove this key");

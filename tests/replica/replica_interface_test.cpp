@@ -137,28 +137,6 @@ class ReplicaInterface : public testing::TestWithParam<replication_pattern> {
 
 // -- The partition manager
 
-TEST_P(ReplicaInterface, AViewStopsAReplicaAndStartsItAgainWhileTheNodeRuns) {
-  const auto node = run.cluster.leader();
-  const std::string other = node == "a" ? "b" : "a";
-  std::vector<std::string> others{"a", "b", "c"};
-  std::erase(others, node);
-  EXPECT_EQ(run.add(other, "x"), 1);
-
-  run.assign(node, others);
-  ASSERT_TRUE(run.cluster.advance_until([&] { return !run.runs_replica(node); }, 5s));
-  run.cluster.advance(1s);
-  EXPECT_FALSE(run.runs_replica(node));
-  EXPECT_EQ(run.add(other, "x"), 2);
-
-  run.assign(node, {"a", "b", "c"});
-  ASSERT_TRUE(run.cluster.advance_until(
-      [&] { return run.runs_replica(node) && run.cluster.replicas_agree(); }, 10s));
-  EXPECT_EQ(run.add(node, "x"), 3);
-  EXPECT_EQ(run.mirror_at(node).resets, 2);
-  EXPECT_EQ(run.cluster.node(node).start_count(), 1u);
-  EXPECT_EQ(run.cluster.world().timeline().count("child_restarts"), 0u);
-}
-
 TEST_P(ReplicaInterface, AViewThatKeepsTheAssignmentLeavesTheReplicaRunning) {
   run.assign("c", {"a", "b", "c"});
   run.cluster.advance(3s);

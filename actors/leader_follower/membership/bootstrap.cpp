@@ -128,7 +128,7 @@ caf::behavior bootstrap(bootstrap_actor* self) {
   self->announce_leader({});
   self->state.last_warning_at = self->now();
   auto redirect_request = [self](const frame& f, const sender& from) {
-    redirect(*self, f, from, {});
+    if (!try_proxy(*self, f, from)) redirect(*self, f, from, {});
   };
   dispatch_table table{{
       on<message::RecoveryStateReply>(std::bind_front(handle_recovery_state_reply, self)),

@@ -1,5 +1,6 @@
 #include "actors/leader_follower/reads/follower_reads.hpp"
 
+#include "actors/replica/client_messages.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
@@ -191,23 +192,29 @@ void arm_timer(role_base* self, pending_reads& reads) {
 }  // namespace
 
 void redirect(role_base& self, const frame& msg, const sender& from, node_id leader) {
-  if (msg.type() != capnp::typeId<message::SubmitBatch>()) return;
-  opened_frame opened{msg};
-  auto batch = opened.body<message::SubmitBatch>();
-  auto requests = batch.getRequests();
-  (void)self.send_frame<message::ReplyBatch>(
-      from.reply_address(), self.epoch(),
-      [&](message::ReplyBatch::Builder body) {
-        body.setSession(batch.getSession());
-        auto replies = body.initReplies(requests.size());
-        for (unsigned i = 0; i < requests.size(); ++i) {
-          replies[i].setSequence(requests[i].getSequence());
-          replies[i].setOutcome(message::Outcome::REDIRECTED);
-          replies[i].setReason(message::Reason::NO_LEADER);
-          replies[i].setLeader(leader.value);
-        }
-      },
-      requests.size() * 8 + 16);
+  const leader_notice notice{.leader = leader, .epoch = self.epoch()};
+  redirect_batch(self, msg, from, notice);
+  // A proxy may have missed the end of this replica's leadership.
+  if (from.node != self.node().id && self.configuration().find(from.node) == nullptr)
+    send_leader_changed(self, {from.node, self.key()}, notice);
+}
+
+bool try_proxy(role_base& self, const frame& msg, const sender& from) {
+  const auto& node = self.node();
+  if (from.node != node.id) return false;
+  const auto view = node.view();
+  const auto* assigned =
+      view->find_assignment(self.group().service.name(), self.group().partition.index);
+  if (assigned == nullptr) return false;
+  const auto& store = self.store();
+  const bool is_joining = assigned->since(node.id) > 1 &&
+                          !(store.catch_up.is_caught_up() && store.recovery.counts_for_quorum());
+  // The group may remove the replica before the node has the view that starts the move.
+  const bool is_leaving =
+      !assigned->has_replica(node.id) || (view->generation() > 0 && self.is_removed());
+  if (!is_joining && !is_leaving) return false;
+  post(node.registry->find(self.group().replica), proxied_request{msg, from});
+  return true;
 }
 
 void pending_reads::drain(std::vector<frame>& out) {
@@ -233,7 +240,11 @@ void reject(role_base* self, const frame& batch, const sender& from, message::Re
 bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const sender& from) {
   opened_frame opened{f};
   auto batch = opened.body<message::SubmitBatch>();
-  if (from.node != self->node().id || batch.getReads() == message::ReadMode::LEADER) return false;
+  // A proxy sends local reads to any replica. All other requests of other nodes need the leader.
+  const bool may_serve = from.node == self->node().id
+                             ? batch.getReads() != message::ReadMode::LEADER
+                             : batch.getReads() == message::ReadMode::LOCAL;
+  if (!may_serve) return false;
   const auto now = self->now();
   pending_reads::pending_read read{f, from, policy_of(batch), now,
                                    now + std::chrono::milliseconds{batch.getTimeoutMillis()}};

@@ -27,6 +27,16 @@ namespace understudy {
 /// client will resend it.
 void redirect(role_base& self, const frame& msg, const sender& from, node_id leader);
 
+/// A local client's frame that the role supervisor forwards as a proxy would.
+struct proxied_request {
+  frame request;
+  sender client;
+};
+
+/// Passes a local client's frame to the role supervisor and returns true if a move is adding or
+/// removing this replica. Such a replica may lack records, and may not know the leader.
+bool try_proxy(role_base& self, const frame& msg, const sender& from);
+
 /// A role's queue of read batches that are waiting for the local state to become recent enough.
 struct pending_reads {
   struct pending_read {

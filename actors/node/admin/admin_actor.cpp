@@ -133,10 +133,13 @@ class admin_actor final : public node_actor {
   }
 
   /// Sends the TransferRequest to the leader. Without a known leader, the local replica receives
-  /// the request and explains the rejection.
+  /// the request and explains the rejection. A proxy forwards the request to the current leader.
   void request_transfer(std::uint64_t id, pending_transfer& transfer) {
     const auto& command = transfer.command;
-    transfer.asked = transfer.leader.is_none() ? node().id : transfer.leader;
+    const auto view = node().view();
+    const auto* assigned = view->find_assignment(command.service, command.partition.index);
+    const bool has_proxy = assigned != nullptr && !assigned->involves(node().id);
+    transfer.asked = transfer.leader.is_none() || has_proxy ? node().id : transfer.leader;
     (void)send_frame<message::TransferRequest>(
         {transfer.asked, replica_key(command.service, command.partition)}, {},
         [&](message::TransferRequest::Builder request) {
@@ -147,7 +150,9 @@ class admin_actor final : public node_actor {
 
   void handle_transfer_reply(message::TransferReply::Reader reply, const understudy::sender& from) {
     const auto it = pending_transfers_.find(reply.getNonce());
-    if (it == pending_transfers_.end() || from.node != it->second.asked) return;
+    if (it == pending_transfers_.end()) return;
+    if (it->second.asked == node().id) it->second.asked = from.node;
+    if (from.node != it->second.asked) return;
     if (!reply.getStarted())
       return finish_transfer(it, change_outcome::kind::rejected, reply.getReason());
     auto& s = it->second;

@@ -1,12 +1,16 @@
 #pragma once
-/// The partition manager: the actor that starts and stops the replicas of a node while the node
-/// runs. The manager runs a replica for each partition that the cluster view assigns to the node,
-/// and a coordinator for each leaderless partition. The manager is also the replicas' supervisor,
-/// and restarts a failed replica from disk, with backoff.
+/// The partition manager: the supervisor that runs one actor for each partition of each service.
+/// That actor is a replica while the partition's assignment involves the node, and otherwise a
+/// proxy (partition_proxy.hpp) or a leaderless coordinator without a replica. The manager restarts
+/// a failed replica from disk, with backoff.
 ///
-/// When a newer view arrives, the manager publishes the view, drains the replicas that the view no
-/// longer assigns to the node, starts the new replicas, and sends `view_changed` to the others. The
-/// files of a stopped replica stay on disk. The manager does not move data between nodes.
+/// When a newer view arrives, the manager publishes the view, and sends `view_changed` to the
+/// actors whose assignment has changed, or to all actors if the nodes have changed. The manager
+/// replaces a replica that is no longer involved by a proxy, and then deletes the replica's files
+/// (replica_directory.hpp). The replicas themselves move the data.
+///
+/// Under a provisional view, the manager starts no deletion, and starts only the metadata replica
+/// and the replicas whose assignment contains all nodes.
 ///
 /// Source: the shard region of Apache Pekko, and the versioned layout of Garage.
 

@@ -30,7 +30,6 @@ group make_raft_group(const node_context& node, const replica_environment& envir
              .acknowledge = {settings.acknowledge, settings.in_sync_lag, settings.read_lease,
                              settings.clock_drift_ppm},
              .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
-             .existing = environment.config->existing,
              .is_only_service =
                  environment.services.size() <= (environment.config->has_metadata_group ? 2u : 1u),
              .on_commit = environment.on_commit};
@@ -66,7 +65,6 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
           .words = traits.labels,
           .acknowledge = settings.acknowledge,
           .plans = merge_plans_of(definition, settings.conflicts),
-          .existing = environment.config->existing,
           .directory = log_directory_of(traits.directory(definition.name()), partition),
           .on_commit = environment.on_commit};
 }
@@ -101,23 +99,28 @@ crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conf
 
 caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
                            const replica_environment& environment, const service& definition,
-                           const partition_id& partition) {
+                           const partition_id& partition, std::uint64_t since) {
   const auto settings = settings_of(*environment.config, definition.name());
+  const auto view = node->view();
+  const auto* assigned = view->find_assignment(definition.name(), partition.index);
+  const bool existing =
+      environment.config->existing || since > 1 || (assigned && assigned->is_bootstrapped);
   const auto multi_writer_group = [&] {
-    auto made =
-        make_multi_writer_group(*node->view(), environment, definition, settings, partition);
+    auto made = make_multi_writer_group(*view, environment, definition, settings, partition);
+    made.existing = existing;
     fit_to_memory(*node, made.limits.pending_request_bytes);
     return made;
   };
-  if (definition.name() == metadata_group_name)
-    return spawn_metadata_replica(
-        system, *node, make_raft_group(*node, environment, definition, settings, partition));
   switch (settings.replication) {
     case replication_pattern::none:
       return spawn_stateless_worker(system, node, definition, environment.config->link.max_frame);
-    case replication_pattern::leader_follower:
-      return spawn_replica(system, node,
-                           make_raft_group(*node, environment, definition, settings, partition));
+    case replication_pattern::leader_follower: {
+      auto made = make_raft_group(*node, environment, definition, settings, partition);
+      made.existing = existing;
+      if (definition.name() == metadata_group_name)
+        return spawn_metadata_replica(system, *node, std::move(made));
+      return spawn_replica(system, node, std::move(made));
+    }
     case replication_pattern::leader_leader:
       return leader_leader::spawn_replica(system, node, multi_writer_group());
     case replication_pattern::leaderless:

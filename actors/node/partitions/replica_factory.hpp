@@ -38,9 +38,10 @@ group_limits limits_of(const cluster_config& config, const service_config& setti
 crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conflicts);
 
 /// Spawns the actor that represents `partition` of `definition` on `node`, under the node's current
-/// cluster view. For a leaderless service, that actor is the coordinator.
+/// cluster view. For a leaderless service, that actor is the coordinator. `since` is the
+/// assignment version that created the replica, or 0 for a coordinator without a replica.
 caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
                            const replica_environment& environment, const service& definition,
-                           const partition_id& partition);
+                           const partition_id& partition, std::uint64_t since);
 
 }  // namespace understudy

@@ -5,7 +5,8 @@
 ///
 /// A replica reports a reset when it starts, and then each change once, in the order in which the
 /// replica applies the changes. A replica reports another reset instead of individual changes when
-/// it installs or imports a snapshot, and when a request erases all records.
+/// it installs or imports a snapshot, and when a request erases all records. The last event of
+/// a replica that moves to another node is a reset with `is_deleted`.
 ///
 /// With leader-follower replication, a replica applies a change after a majority has stored the
 /// change. With leader-leader and leaderless replication, a replica applies a change before the
@@ -63,6 +64,9 @@ struct commit_event {
   std::span<const record_change> changes;
   /// The replica's records, which include `changes`.
   const committed_records& records;
+  /// True if the node no longer stores the partition, because the replica has moved to another
+  /// node. The event is then a reset, and `records` is empty although the partition still has data.
+  bool is_deleted = false;
 };
 
 /// Observes committed changes. Runs on the node's event loop, and therefore must not block. An

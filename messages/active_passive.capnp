@@ -1,6 +1,6 @@
 @0xd2366a7c44ca5938;
 # Messages of active-passive failover: heartbeats, planned handover, and the lease that a majority
-# of the group's nodes grants.
+# of the group's granters grants.
 #
 # The epoch of each message is in the message's envelope. LeaseRequest, LeaseReply, LeaseRelease and
 # Handover carry the epoch of the lease or handover in question. The other messages carry the
@@ -50,6 +50,7 @@ struct Handover {
 struct LeaseRequest {      # Requests or renews the lease for the epoch in the envelope.
   round @0 :UInt64;        # Echoed in LeaseReply to match the reply to this request.
   leaseMicros @1 :UInt64;
+  assignmentVersion @2 :UInt64;    # A granter with a newer assignment denies the lease.
 }
 
 struct LeaseReply {
@@ -62,6 +63,21 @@ struct LeaseReply {
   leaseMicros @4 :UInt64;
   # If the lease is denied and this field is not 0: the lease duration that the sender is configured
   # with.
+  since @5 :UInt64;
+  # If the lease is granted: the assignment version that made the sender a granter.
+}
+
+struct PromiseQuery {      # Asks a granter for its durable grant, in order to merge the grant.
+  assignmentVersion @0 :UInt64;    # Only a granter with this version replies.
+  nonce @1 :UInt64;                # Identifies the merge.
+  askedNanos @2 :Int64;            # The time since the start of the merge, on the sender's clock.
+}
+
+struct PromiseReply {      # The envelope carries the epoch of the sender's durable grant.
+  nonce @0 :UInt64;        # Echoes the query.
+  askedNanos @1 :Int64;    # Echoes the query.
+  holder @2 :UInt64;       # The holder of the durable grant, or 0.
+  counts @3 :Bool;         # False if the sender has not finished its own merge.
 }
 
 struct LeaseRelease {
@@ -75,4 +91,6 @@ struct LeaseRecord {      # The last lease grant of a node, as stored in the nod
   maintenance @3 :Bool;
   fileId @4 :UInt32;
   # Identity of the file that this record was written to, for detecting a copied file. 0 if unknown.
+  since @5 :UInt64;        # The assignment version for which the node has merged promises, or 0.
+  diskId @6 :UInt64;       # A random number that a joining granter reports, or 0.
 }

@@ -252,7 +252,8 @@ class active_actor final : public role_base {
   void on_renewal_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
     if (draining_ ? now() >= held_until_ : step_down_if_expired()) return;
     if (!tally_ || from.epoch != epoch() || !reply.getGranted()) return;
-    if (node().has_node(from.node) && tally_->record_grant(reply.getRound(), from.node))
+    if (node().has_node(from.node) &&
+        tally_->record_grant(reply.getRound(), from.node, reply.getSince()))
       extend_hold(tally_->held_until());
   }
 

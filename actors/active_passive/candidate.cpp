@@ -79,7 +79,8 @@ class candidate_actor final : public role_base {
   void on_lease_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
     if (!tally_ || !node().has_node(from.node)) return;
     if (reply.getGranted()) {
-      if (from.epoch == epoch() && tally_->record_grant(reply.getRound(), from.node))
+      if (from.epoch == epoch() &&
+          tally_->record_grant(reply.getRound(), from.node, reply.getSince()))
         fence_previous_active();
       return;
     }

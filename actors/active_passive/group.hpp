@@ -24,7 +24,7 @@ namespace understudy::active_passive {
 enum class safety : unsigned char {
   /// Heartbeat mode. Two nodes suffice, but a network partition can produce two active nodes.
   heartbeat,
-  lease,  ///< Lease mode. A node is active only while holding a lease from a majority of the group.
+  lease,  ///< Lease mode. A node is active only while a majority of granters grants a lease.
 };
 
 struct group_timing {

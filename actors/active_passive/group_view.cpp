@@ -9,6 +9,7 @@ namespace understudy::active_passive {
 std::string node_conditions::ineligible_reason() const {
   if (stopping) return "the node is shutting down";
   if (witness) return "the node is a witness";
+  if (!exclusion.empty()) return exclusion;
   if (maintenance) return "the node is in maintenance";
   if (!link_error.empty()) return link_error;
   return health_error;

@@ -26,6 +26,8 @@ frame to_frame(const lease_record& record, const file& handle) {
     encoded.setEpoch(record.grant.epoch.value);
     encoded.setHolder(record.grant.holder.value);
     encoded.setMaintenance(record.maintenance);
+    encoded.setSince(record.since);
+    encoded.setDiskId(record.disk_id);
     encoded.setFileId(file_id_of(handle));
   });
 }
@@ -41,10 +43,12 @@ std::optional<lease_record> read_slot(const slot& bytes, const file& handle) {
         if (record || f.type() != capnp::typeId<message::LeaseRecord>()) return;
         opened_frame opened{f};
         auto encoded = opened.body<message::LeaseRecord>();
-        record = lease_record{encoded.getSequence(),
-                              {{encoded.getEpoch()}, {encoded.getHolder()}},
-                              encoded.getMaintenance()};
-        if (is_copy(handle, encoded.getFileId())) record->grant.holder = {};
+        record = lease_record{
+            encoded.getSequence(), {{encoded.getEpoch()}, {}}, encoded.getMaintenance()};
+        if (is_copy(handle, encoded.getFileId())) return;
+        record->grant.holder = {encoded.getHolder()};
+        record->since = encoded.getSince();
+        record->disk_id = encoded.getDiskId();
       },
       [](frame_error) {});
   return record;

@@ -7,8 +7,8 @@
 /// an executor job.
 ///
 /// A file that was restored from a backup may lack the latest grant. Loading such a copy therefore
-/// clears the recorded lease holder. The node then grants the lease to nobody for one full lease
-/// duration.
+/// keeps only the epoch and the maintenance flag. The node then grants the lease to nobody for
+/// one full lease duration.
 ///
 /// Both functions return disk errors. Loading returns errc::corrupted if the file was written but
 /// neither record is readable. The node's last grant is then unknown, and the node must not grant
@@ -24,6 +24,11 @@ struct lease_record {
   std::uint64_t sequence = 0;
   rules::lease_grant grant;
   bool maintenance = false;
+  /// The assignment version that added the node, if the node has merged the promises of the other
+  /// granters for that version (granter_sync.hpp). 0 if the node has never merged.
+  std::uint64_t since = 0;
+  /// A random number by which the assignment names the lease file of a joining granter, or 0.
+  std::uint64_t disk_id = 0;
 };
 
 result<lease_record> load_lease_record(disk& from, const std::string& directory);

@@ -1,5 +1,9 @@
 #include "actors/active_passive/lease_granter.hpp"
 
+#include "runtime/ensure.hpp"
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
 #include <chrono>
 #include <stdexcept>
 
@@ -14,9 +18,27 @@ lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_reco
       ledger_(record.grant, host.now(), group_->timing.lease),
       maintenance_(record.maintenance) {}
 
+bool lease_granter::follow(const cluster_view& view) {
+  needs_merge_ = group_->safety == safety::lease && view.generation() > 0 &&
+                 view.find_assignment(group_->name, 0) != nullptr;
+  auto next = rules::granters_of(view, group_->name);
+  if (next == granters_) return false;
+  granters_ = std::move(next);
+  return true;
+}
+
+bool lease_granter::counts() const {
+  const auto self = host_.node().id;
+  return (granters_.has_replica(self) || std::ranges::count(granters_.previous, self) > 0) &&
+         (!needs_merge_ || durable_.since == granters_.since(self));
+}
+
 void lease_granter::handle_request(message::LeaseRequest::Reader request,
                                    const understudy::sender& from) {
-  const grant_request pending{from.reply_address(), {from.epoch, from.node}, request.getRound()};
+  const grant_request pending{from.reply_address(),
+                              {from.epoch, from.node},
+                              request.getRound(),
+                              request.getAssignmentVersion()};
   const auto requested_lease = microseconds{request.getLeaseMicros()};
   // Reject, because the requester would rely on the lease for longer than this node honors the
   // grant.
@@ -28,6 +50,9 @@ void lease_granter::handle_request(message::LeaseRequest::Reader request,
 }
 
 void lease_granter::evaluate(const grant_request& pending) {
+  const bool is_outdated =
+      pending.assignment_version < granters_.version && !mutant(bug::other_granters_counted);
+  if (is_outdated || !counts()) return send_reply(pending, false);
   switch (ledger_.evaluate(pending.grant, host_.now())) {
     case rules::grant_decision::granted: return send_reply(pending, true);
     case rules::grant_decision::rejected: return send_reply(pending, false);
@@ -42,8 +67,46 @@ void lease_granter::handle_release(const understudy::sender& from) {
   ledger_.release({from.epoch, from.node});
 }
 
+void lease_granter::handle_query(message::PromiseQuery::Reader query,
+                                 const understudy::sender& from) {
+  if (query.getAssignmentVersion() != granters_.version) return;
+  (void)host_.send_frame<message::PromiseReply>(from.reply_address(), durable_.grant.epoch,
+                                                [&](message::PromiseReply::Builder reply) {
+                                                  reply.setNonce(query.getNonce());
+                                                  reply.setAskedNanos(query.getAskedNanos());
+                                                  reply.setHolder(durable_.grant.holder.value);
+                                                  reply.setCounts(counts());
+                                                });
+}
+
+void lease_granter::adopt(const rules::lease_grant& promise, earlier_leases earlier) {
+  auto next = durable_;
+  next.grant = promise;
+  next.since = granters_.since(host_.node().id);
+  write(next, earlier);
+}
+
+bool lease_granter::covers(const rules::lease_grant& promise) const {
+  return durable_.grant == promise || durable_.grant.epoch > promise.epoch;
+}
+
+void lease_granter::cover(const rules::lease_grant& promise) {
+  if (writing_ || covers(promise)) return;
+  // Do not store the promise itself. A durable holder tells a merging granter that this granter has
+  // no valid grant to another node.
+  unsaved_grant_ = rules::lease_grant{promise.epoch.next(), {}};
+  persist();
+}
+
+void lease_granter::create_disk_id() {
+  if (writing_ || durable_.disk_id != 0) return;
+  auto next = durable_;
+  next.disk_id = host_.node().ports.random->next() | 1;
+  write(next);
+}
+
 void lease_granter::persist_epoch(understudy::epoch epoch) {
-  if (epoch <= highest_epoch() || (unsaved_grant_ && unsaved_grant_->epoch >= epoch)) return;
+  if (epoch <= durable_.grant.epoch || (unsaved_grant_ && unsaved_grant_->epoch >= epoch)) return;
   unsaved_grant_ = rules::lease_grant{epoch, host_.node().id};
   persist();
 }
@@ -54,20 +117,33 @@ void lease_granter::set_maintenance(bool enabled) {
 
 void lease_granter::persist() {
   if (writing_) return;  // on_persisted() starts the next write if necessary.
+  auto next = durable_;
+  next.grant = unsaved_grant_.value_or(durable_.grant);
+  write(next);
+}
+
+void lease_granter::write(lease_record next, std::optional<earlier_leases> adoption) {
+  ensure(!writing_);
   writing_ = true;
-  lease_record next{durable_.sequence + 1, unsaved_grant_.value_or(durable_.grant), maintenance_};
+  ++next.sequence;
+  next.maintenance = maintenance_;
   host_.run_job(
       lane::log,
       [next, disk = host_.node().ports.disk, directory = group_->directory] {
         return save_lease_record(*disk, directory, next);
       },
-      [this, next](const status& saved) { on_persisted(next, saved); });
+      [this, next, adoption](const status& saved) {
+        if (!saved) throw std::runtime_error{"cannot write the lease file: " + saved.error().text};
+        on_persisted(next, adoption);
+      });
 }
 
-void lease_granter::on_persisted(const lease_record& record, const status& saved) {
-  if (!saved) throw std::runtime_error{"cannot write the lease file: " + saved.error().text};
+void lease_granter::on_persisted(const lease_record& record,
+                                 std::optional<earlier_leases> adoption) {
   writing_ = false;
   durable_ = record;
+  if (adoption) ledger_ = {record.grant, host_.now(), group_->timing.lease};
+  if (adoption == earlier_leases::expired) ledger_.release(record.grant);
   ledger_.on_persisted(record.grant);
   if (unsaved_grant_ && unsaved_grant_->epoch <= record.grant.epoch) unsaved_grant_.reset();
   if (auto pending = std::exchange(waiting_request_, std::nullopt)) evaluate(*pending);
@@ -81,7 +157,7 @@ void lease_granter::send_reply(const grant_request& pending, bool granted, durat
         reply.setGranted(granted);
         reply.setLeaseMicros(
             static_cast<std::uint64_t>(std::chrono::duration_cast<microseconds>(lease).count()));
-        if (granted) return;
+        if (granted) return reply.setSince(granters_.since(host_.node().id));
         reply.setGrantedEpoch(ledger_.durable_grant().epoch.value);
         reply.setHolder(ledger_.holder(host_.now()).value);
       });

@@ -3,9 +3,11 @@
 /// outlives the node's role changes, because its owner is the role supervisor, the actor that
 /// starts each role.
 ///
-/// The granter handles LeaseRequest and LeaseRelease, and sends LeaseReply. Requests are rejected
-/// while the lease file is being written. A write error throws an exception, after which the role
-/// supervisor restarts from the state on disk.
+/// The granter handles LeaseRequest, LeaseRelease and PromiseQuery, and sends LeaseReply and
+/// PromiseReply. The granter rejects a lease request that names an older assignment, and rejects
+/// all requests until granter_sync has merged the promises of the other granters, and while the
+/// lease file is being written. A write error throws an exception, after which the role supervisor
+/// restarts from the state on disk.
 
 #include <understudy/actor.hpp>
 
@@ -22,31 +24,60 @@ class lease_granter {
  public:
   lease_granter(node_actor& host, group_ptr group, const lease_record& record);
 
+  /// Adopts the group's assignment in `view`. Returns true if the assignment has changed.
+  bool follow(const cluster_view& view);
+
   void handle_request(message::LeaseRequest::Reader request, const understudy::sender& from);
   void handle_release(const understudy::sender& from);
+  void handle_query(message::PromiseQuery::Reader query, const understudy::sender& from);
   /// Persists an epoch in which this node becomes active without a lease, so that the node does not
   /// reuse the epoch after a restart.
   void persist_epoch(understudy::epoch epoch);
   void set_maintenance(bool enabled);
 
-  understudy::epoch highest_epoch() const { return durable_.grant.epoch; }
+  /// Whether a lease may still run that this granter has not granted.
+  enum class earlier_leases : unsigned char { expired, may_be_valid };
+  /// Replaces the durable grant by the result of a merge. The granter counts once the write has
+  /// completed. If earlier leases may be valid, the granter then grants only to the holder of
+  /// `promise` for one lease duration. No write may be in progress.
+  void adopt(const rules::lease_grant& promise, earlier_leases earlier);
+  /// Returns true if the granter will never grant the epoch of `promise` to another node, and will
+  /// never grant an older epoch.
+  bool covers(const rules::lease_grant& promise) const;
+  /// Starts a write that makes covers() true, unless a write is in progress.
+  void cover(const rules::lease_grant& promise);
+  /// Starts a write that stores a disk id, unless there is one or a write is in progress.
+  void create_disk_id();
+
+  const assignment& granters() const { return granters_; }
+  /// Returns true if the node is a current or previous granter, and has merged the promises.
+  bool counts() const;
+  bool is_writing() const { return writing_; }
+  const lease_record& durable_record() const { return durable_; }
+  /// Returns the holder of this node's grant, or a null id if the grant has expired.
+  node_id current_holder() const { return ledger_.holder(host_.now()); }
 
  private:
   struct grant_request {
     understudy::address from;
     rules::lease_grant grant;
     std::uint64_t round;
+    std::uint64_t assignment_version;
   };
 
   void evaluate(const grant_request& pending);
   void send_reply(const grant_request& pending, bool granted, duration lease = {});
   void persist();
-  void on_persisted(const lease_record& record, const status& saved);
+  void write(lease_record next, std::optional<earlier_leases> adoption = {});
+  void on_persisted(const lease_record& record, std::optional<earlier_leases> adoption);
 
   node_actor& host_;
   group_ptr group_;
   lease_record durable_;  ///< The lease record that was last synced to disk.
   rules::lease_ledger ledger_;
+  assignment granters_{.version = 0};
+  /// False if the granters never change, or if the group uses no lease. No merge is needed then.
+  bool needs_merge_ = false;
   bool maintenance_;
   bool writing_ = false;
   /// A lease grant that has not been synced to the lease file yet.

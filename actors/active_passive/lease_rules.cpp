@@ -4,6 +4,12 @@
 
 namespace understudy::active_passive::rules {
 
+assignment granters_of(const cluster_view& view, std::string_view group) {
+  if (view.is_provisional) return {.version = 0};
+  if (const auto* found = view.find_assignment(group, 0)) return *found;
+  return {.replicas = view.replicas_of(group, 0)};
+}
+
 grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point now) {
   if (requested.epoch < durable_.epoch) return grant_decision::rejected;
   if (requested.epoch == durable_.epoch && requested.holder != durable_.holder)
@@ -25,17 +31,18 @@ void lease_ledger::release(const lease_grant& grant) {
   if (grant == current_) expires_at_ = time_point{};
 }
 
-std::uint64_t lease_tally::start_round(time_point now) {
-  rounds_[++round_].started_at = now;
+std::uint64_t lease_tally::start_round(time_point now, const assignment& granters) {
+  auto& started = rounds_[++round_] = {now, granters.replicas.size(), {}};
+  for (const auto each : granters.replicas) started.missing.emplace(each, granters.since(each));
   if (rounds_.size() > rounds_max) rounds_.erase(rounds_.begin());
   return round_;
 }
 
-bool lease_tally::record_grant(std::uint64_t number, node_id granter) {
+bool lease_tally::record_grant(std::uint64_t number, node_id granter, std::uint64_t since) {
   const auto it = rounds_.find(number);
   if (it == rounds_.end()) return false;
-  it->second.granters.insert(granter);
-  if (it->second.granters.size() <= member_count_ / 2) return false;
+  it->second.missing.erase({granter, since});
+  if (2 * it->second.missing.size() >= it->second.granter_count) return false;
   held_until_ = std::max(held_until_, it->second.started_at + hold_time_);
   return true;
 }

@@ -2,7 +2,7 @@
 /// The rules of the majority lease, which guarantees at most one active node in an active-passive
 /// group. The rules use no actors, clocks or I/O.
 ///
-/// Each node grants the lease to at most one holder at a time. The granter counts the lease
+/// Each granter grants the lease to at most one holder at a time. The granter counts the lease
 /// duration on its own clock from the time of the grant. The holder counts on its own clock from
 /// the time of the request, and shortens the duration to allow for the drift of both clocks. The
 /// holder therefore steps down, even when isolated, before any granter can grant the lease to
@@ -16,11 +16,13 @@
 /// grants.
 
 #include "messages/ids.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string_view>
 
 namespace understudy::active_passive::rules {
 
@@ -31,6 +33,10 @@ constexpr std::int64_t million = 1'000'000;
 constexpr duration hold_time(duration lease, std::int64_t drift_ppm) {
   return duration{lease.count() / (million + drift_ppm) * (million - drift_ppm)};
 }
+
+/// Returns the assignment whose replicas grant the lease of `group`. Without a placement, all nodes
+/// are granters. A provisional view has no granters, because the group may have moved long ago.
+assignment granters_of(const cluster_view& view, std::string_view group);
 
 struct lease_grant {
   understudy::epoch epoch;
@@ -76,17 +82,15 @@ class lease_ledger {
 /// expiry of the lease.
 class lease_tally {
  public:
-  /// Creates a counter of lease grants for a group of `member_count` nodes. `first_round` starts
-  /// the numbering of the rounds of lease requests. The value should be random, so that late
-  /// replies to an earlier role actor match no round.
-  lease_tally(std::size_t member_count, duration hold, std::uint64_t first_round)
-      : member_count_(member_count), hold_time_(hold), round_(first_round) {}
+  /// `first_round` starts the numbering of the rounds of lease requests. The value should be
+  /// random, so that late replies to an earlier role actor match no round.
+  lease_tally(duration hold, std::uint64_t first_round) : hold_time_(hold), round_(first_round) {}
 
-  /// Starts a round of lease requests and returns the round number.
-  std::uint64_t start_round(time_point now);
-  /// Records a lease grant from the node `granter`. Returns true if a majority has granted the
-  /// lease in the request round `round`.
-  bool record_grant(std::uint64_t round, node_id granter);
+  /// Starts a round of lease requests to the replicas of `granters`, and returns the round number.
+  std::uint64_t start_round(time_point now, const assignment& granters);
+  /// Records a lease grant from the node `granter`, which the assignment version `since` has added.
+  /// Returns true if a majority has granted the lease in the request round `round`.
+  bool record_grant(std::uint64_t round, node_id granter, std::uint64_t since);
   /// Returns the expiry of the lease, or time_point{} if no majority has granted the lease yet.
   time_point held_until() const { return held_until_; }
 
@@ -94,10 +98,11 @@ class lease_tally {
   static constexpr std::size_t rounds_max = 64;
   struct round {
     time_point started_at;
-    std::set<node_id> granters;
+    std::size_t granter_count = 0;
+    /// The granters that have not granted yet, each with the version that has added the granter.
+    std::set<std::pair<node_id, std::uint64_t>> missing;
   };
 
-  std::size_t member_count_;
   duration hold_time_;
   std::uint64_t round_;
   std::map<std::uint64_t, round> rounds_;

@@ -32,7 +32,12 @@ std::size_t role_base::own_rank() {
 }
 
 node_id role_base::best_successor() {
-  const auto eligible = view().contenders(now(), timing().heartbeat_timeout());
+  auto eligible = view().contenders(now(), timing().heartbeat_timeout());
+  const auto is_draining = [cluster = node().view()](const rules::contender& each) {
+    const auto* found = cluster->find(each.node);
+    return found == nullptr || found->membership != node_membership::active;
+  };
+  if (!std::ranges::all_of(eligible, is_draining)) std::erase_if(eligible, is_draining);
   for (const auto& each : eligible)
     if (rules::rank(each, eligible) == 0) return each.node;
   return {};
@@ -57,22 +62,22 @@ void role_base::log_event(const std::string& text) {
 }
 
 rules::lease_tally role_base::make_lease_tally() const {
-  return {node().nodes().size(), rules::hold_time(timing().lease, timing().drift_ppm),
-          node().ports.random->next() >> 2};
+  return {rules::hold_time(timing().lease, timing().drift_ppm), node().ports.random->next() >> 2};
 }
 
 void role_base::request_lease(rules::lease_tally& tally) {
-  const auto round = tally.start_round(now());
+  const auto current = granters();
+  const auto round = tally.start_round(now(), current);
   const auto fill = [&](message::LeaseRequest::Builder request) {
     request.setRound(round);
     request.setLeaseMicros(static_cast<std::uint64_t>(timing().lease / microseconds{1}));
+    request.setAssignmentVersion(current.version);
   };
-  broadcast<message::LeaseRequest>(epoch_, fill, true);
+  send_to_each<message::LeaseRequest>(current.replicas, epoch_, fill);
 }
 
 void role_base::release_lease() {
-  broadcast<message::LeaseRelease>(
-      epoch_, [](auto) {}, true);
+  send_to_each<message::LeaseRelease>(granters().involved_nodes(), epoch_, [](auto) {});
 }
 
 void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving) {
@@ -105,14 +110,32 @@ void role_base::send_heartbeat(node_id to) {
                                       [this](auto heartbeat) { fill_heartbeat(heartbeat, false); });
 }
 
+/// Only the granters exchange heartbeats with each other, so that a large cluster needs no traffic
+/// between all pairs of nodes. The active node and a selected node inform all nodes.
+std::vector<node_id> role_base::heartbeat_recipients() const {
+  const bool is_selected = !group_->selector_name.empty() && view_->local.selection.selected;
+  std::vector<node_id> recipients;
+  if (advertised_role_ == message::FailoverRole::ACTIVE || is_selected) {
+    for (const auto cluster = node().view(); const auto& each : cluster->nodes)
+      recipients.push_back(each.id);
+  } else if (const auto current = granters(); current.involves(node().id)) {
+    recipients = current.involved_nodes();
+  }
+  std::erase(recipients, node().id);
+  return recipients;
+}
+
 void role_base::broadcast_heartbeat(bool leaving) {
-  broadcast<message::FailoverHeartbeat>(
-      heartbeat_epoch(), [&](auto heartbeat) { fill_heartbeat(heartbeat, leaving); });
+  send_to_each<message::FailoverHeartbeat>(
+      heartbeat_recipients(), heartbeat_epoch(),
+      [&](auto heartbeat) { fill_heartbeat(heartbeat, leaving); });
 }
 
 void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                                  const understudy::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
+  if (!view().peers.contains(from.node))
+    std::erase_if(view().peers, [this](const auto& each) { return !node().has_node(each.first); });
   auto& peer = view().peers[from.node];
   const bool was_active = peer.is_active();
   // Datagrams can be reordered. Ignore a heartbeat from an older epoch of the active peer.

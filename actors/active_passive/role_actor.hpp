@@ -67,28 +67,19 @@ class role_base : public supervised_role {
   /// Returns the number of eligible peers that precede this node in the takeover order.
   std::size_t own_rank();
   /// Returns the first eligible peer in the takeover order, or a null id if no eligible peer has
-  /// sent a recent heartbeat.
+  /// sent a recent heartbeat. Draining nodes come last.
   node_id best_successor();
 
   template <class Body, class Fill>
   void send_to(node_id to, understudy::epoch frame_epoch, Fill&& fill) {
     (void)send_frame<Body>({to, group_->supervisor_key}, frame_epoch, std::forward<Fill>(fill), 16);
   }
-  /// Sends a frame to every other node of the group, and also to the local role supervisor if
-  /// `include_self` is true.
-  template <class Body, class Fill>
-  void broadcast(understudy::epoch frame_epoch, Fill&& fill, bool include_self = false) {
-    const auto f =
-        make_frame<Body>({0, {node().id, key()}, group_->supervisor_key, frame_epoch}, fill, 16);
-    for (const auto& member : node().nodes())
-      if (include_self || member.id != node().id) (void)node().send(member.id, f);
-  }
 
   rules::lease_tally make_lease_tally() const;
-  /// Starts a lease round by sending LeaseRequest to every node of the group, including the local
-  /// node. The active role also uses this function to renew the lease.
+  /// Starts a lease round by sending LeaseRequest to every granter. The active role also uses this
+  /// function to renew the lease.
   void request_lease(rules::lease_tally& tally);
-  /// Sends LeaseRelease to every node of the group, including the local node.
+  /// Sends LeaseRelease to every granter.
   void release_lease();
 
   void send_heartbeat(node_id to);
@@ -116,6 +107,14 @@ class role_base : public supervised_role {
   caf::behavior serve_role(dispatch_table extra_handlers = {});
 
  private:
+  template <class Body, class Fill>
+  void send_to_each(const std::vector<node_id>& nodes, understudy::epoch frame_epoch, Fill&& fill) {
+    const auto f =
+        make_frame<Body>({0, {node().id, key()}, group_->supervisor_key, frame_epoch}, fill, 16);
+    for (const auto each : nodes) (void)node().send(each, f);
+  }
+  assignment granters() const { return rules::granters_of(*node().view(), group_->name); }
+  std::vector<node_id> heartbeat_recipients() const;
   void handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                         const understudy::sender& from);
   void on_late_message(const local_message& msg) override;

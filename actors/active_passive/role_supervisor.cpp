@@ -4,6 +4,8 @@
 #include "actors/active_passive/candidate.hpp"
 #include "actors/active_passive/ineligible.hpp"
 #include "actors/active_passive/passive.hpp"
+#include "actors/replica/replica_interface.hpp"
+#include "runtime/cluster/controller_client.hpp"
 #include "runtime/service/partition.hpp"
 
 #include <caf/actor_system.hpp>
@@ -33,6 +35,7 @@ void role_supervisor::on_exit() {
     group_->vip->watch({}, {});
     group_->vip->release({}, {});
   }
+  sync_.reset();
   granter_.reset();
 }
 
@@ -47,23 +50,20 @@ caf::behavior role_supervisor::make_behavior() {
     if (!group_->vip->is_link_up()) conditions_.link_error = "the network link is down";
   }
   load_lease_file();
-  dispatch_table table{
-      {on<message::LeaseRequest>(
-           [this](message::LeaseRequest::Reader request, const understudy::sender& from) {
-             if (granter_ && node().has_node(from.node)) granter_->handle_request(request, from);
-           }),
-       on<message::LeaseRelease>([this](auto, const understudy::sender& from) {
-         if (granter_ && node().has_node(from.node)) granter_->handle_release(from);
-       }),
-       on_frame<message::FailoverHeartbeat>([this](const frame& f, const understudy::sender&) {
-         track_heartbeat(f);
-         forward(local_message{f});
-       }),
-       on<message::StatusRequest>(
-           [this](auto, const understudy::sender& from) { send_status(from); })}};
+  post(node().registry->find(partition_manager_key()), watch_view{handle()});
+  auto table = granter_handlers();
+  table.add(on_frame<message::FailoverHeartbeat>([this](const frame& f, const understudy::sender&) {
+    track_heartbeat(f);
+    forward(local_message{f});
+  }));
+  table.add(on<message::StatusRequest>(
+      [this](auto, const understudy::sender& from) { send_status(from); }));
   return supervise(
       std::move(table),
-      {[this](const health_changed& health) {
+      {[this](const view_changed&) {
+         if (granter_) follow_view();
+       },
+       [this](const health_changed& health) {
          update_conditions([&](node_conditions& c) { c.health_error = health.health_error; });
        },
        [this](const maintenance_changed& update) {
@@ -74,6 +74,45 @@ caf::behavior role_supervisor::make_behavior() {
          if (update.current != conditions_.selection)
            update_conditions([&](node_conditions& c) { c.selection = update.current; });
        }});
+}
+
+dispatch_table role_supervisor::granter_handlers() {
+  const auto accepts = [this](const understudy::sender& from) {
+    return granter_ && node().has_node(from.node);
+  };
+  return dispatch_table{
+      {on<message::LeaseRequest>([this, accepts](auto request, const understudy::sender& from) {
+         if (accepts(from)) granter_->handle_request(request, from);
+       }),
+       on<message::LeaseRelease>([this, accepts](auto, const understudy::sender& from) {
+         if (accepts(from)) granter_->handle_release(from);
+       }),
+       on<message::PromiseQuery>([this, accepts](auto query, const understudy::sender& from) {
+         if (accepts(from)) granter_->handle_query(query, from);
+       }),
+       on<message::PromiseReply>([this](auto reply, const understudy::sender& from) {
+         if (sync_) sync_->handle_reply(reply, from);
+       })}};
+}
+
+void role_supervisor::follow_view() {
+  const auto view = node().view();
+  const bool has_changed = granter_->follow(*view);
+  std::string exclusion;
+  if (view->is_provisional)
+    exclusion = "the node waits for the cluster view";
+  else if (group_->selector_name.empty() && !granter_->granters().has_replica(node().id))
+    exclusion = "the node is not one of the granters";
+  if (exclusion != conditions_.exclusion)
+    update_conditions([&](node_conditions& c) { c.exclusion = exclusion; });
+  if (!has_changed || view->generation() == 0) return;
+  sync_.emplace(*this, group_, *granter_);
+  sync_granter(++sync_generation_);
+}
+
+void role_supervisor::sync_granter(std::uint64_t generation) {
+  if (generation == sync_generation_ && sync_->tick())
+    after(group_->timing.heartbeat, [this, generation] { sync_granter(generation); });
 }
 
 void role_supervisor::load_lease_file() {
@@ -92,6 +131,7 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
     return fail(record.error().text);
   }
   granter_.emplace(*this, group_, *record);
+  follow_view();
   if (group_->node_table) check_node_liveness();
   conditions_.maintenance = (*record).maintenance;
   auto view = std::make_unique<group_view>();
@@ -120,7 +160,7 @@ caf::actor role_supervisor::spawn_role(role_ended previous) {
       next = spawn_active(system(), std::move(args));
       break;
     case role::ineligible:
-      if (!group_->witness) log_event("is ineligible: " + reason);
+      if (!group_->witness && conditions_.exclusion.empty()) log_event("is ineligible: " + reason);
       next = spawn_ineligible(system(), std::move(args));
       break;
   }
@@ -160,6 +200,7 @@ void role_supervisor::track_heartbeat(const frame& f) {
   const auto heartbeat = opened.body<message::FailoverHeartbeat>();
   if (heartbeat.getRole() == message::FailoverRole::ACTIVE && f.head().epoch >= epoch_) {
     active_node_ = from;
+    active_heard_at_ = now();
     if (current_role() != role::active) epoch_ = f.head().epoch;
   } else if (active_node_ == from) {
     active_node_ = {};
@@ -186,6 +227,10 @@ void role_supervisor::check_node_liveness() {
 }
 
 void role_supervisor::send_status(const understudy::sender& from) {
+  // A node that is not a granter hears only the active node, and so misses that node's step down.
+  if (granter_ && !granter_->granters().involves(node().id) &&
+      now() - active_heard_at_ > group_->timing.heartbeat_timeout())
+    active_node_ = {};
   (void)send_frame<message::ServiceStatus>(
       from.reply_address(), epoch_,
       [this](message::ServiceStatus::Builder status) {
@@ -198,6 +243,8 @@ void role_supervisor::send_status(const understudy::sender& from) {
         status.setReason(conditions_.selection.reason.empty() || current_role() == role::ineligible
                              ? transition_reason_
                              : conditions_.selection.reason);
+        if (current_role() == role::ineligible && !conditions_.exclusion.empty())
+          status.setReason(conditions_.exclusion);
         if (!group_->vip || group_->vip->addresses().empty()) return;
         const auto& held = group_->vip->addresses();
         auto addresses = status.initAddresses(static_cast<unsigned>(held.size()));

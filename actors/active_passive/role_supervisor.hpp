@@ -5,9 +5,10 @@
 /// active or ineligible. When a role finishes, the supervisor starts the next role and passes on
 /// the node's view of the group (group_view). Between two roles, the supervisor keeps that view and
 /// queues incoming messages (basic_role_supervisor.hpp). The supervisor also owns the lease granter
-/// and the node's health, link and maintenance state.
+/// and the node's health, link and maintenance state, and follows the group's assignment in the
+/// cluster view. Only granters are candidates, unless another component selects the active node.
 ///
-/// The supervisor receives all messages for the group on this node. LeaseRequest, LeaseRelease and
+/// The supervisor receives all messages for the group on this node. The granter's messages and
 /// StatusRequest are handled here in every role; other network messages are forwarded to the role
 /// actor. Each role change is sent to group::listener as role_changed.
 ///
@@ -18,6 +19,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "actors/active_passive/granter_sync.hpp"
 #include "actors/active_passive/group.hpp"
 #include "actors/active_passive/lease_granter.hpp"
 #include "actors/active_passive/roles.hpp"
@@ -43,6 +45,9 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   caf::behavior make_behavior() override;
 
  private:
+  dispatch_table granter_handlers();
+  void follow_view();
+  void sync_granter(std::uint64_t generation);
   void load_lease_file();
   void on_lease_file_loaded(const result<lease_record>& record);
   caf::actor spawn_role(role_ended previous) override;
@@ -56,11 +61,15 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
 
   group_ptr group_;
   std::optional<lease_granter> granter_;
+  std::optional<granter_sync> sync_;
+  /// Incremented for each assignment, so that the timer of an earlier assignment is ignored.
+  std::uint64_t sync_generation_ = 0;
   node_conditions conditions_;
   /// The epoch of this node while active, otherwise the highest known epoch.
   understudy::epoch epoch_;
   /// The peer that holds the virtual IPs, according to the received heartbeats.
   node_id active_node_;
+  time_point active_heard_at_{};
   std::string transition_reason_;
   std::map<node_id, node_status> nodes_;
 };

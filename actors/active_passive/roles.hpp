@@ -10,7 +10,8 @@
 ///   candidate  -> active      the lease is granted and fencing has succeeded (if configured)
 ///   candidate  -> passive     another node is active, or the lease or the fencing failed
 ///   active     -> passive     a higher-ranked claim, an expired hold time, or a handover
-///   any role   -> ineligible  failed health check, link down, maintenance, or address conflict
+///   any role   -> ineligible  failed health check, link down, maintenance, address conflict, or
+///                             the node is not one of the group's granters
 ///   ineligible -> passive     the cause has cleared
 ///
 /// A component outside the group, such as the leader election of a service, may select the active
@@ -95,6 +96,8 @@ struct node_conditions {
   /// Whether a component outside the group, such as a service's leader election, has selected this
   /// node to be active. An unselected node stays eligible but does not try to take over.
   active_passive::selection selection;
+  /// Why the group's assignment excludes this node from the candidates. Empty if it does not.
+  std::string exclusion;
 
   /// Returns the first condition that prevents this node from being active, or an empty string if
   /// the node is eligible.

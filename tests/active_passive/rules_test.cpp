@@ -2,6 +2,7 @@
 // expected values.
 #include "actors/active_passive/election_rules.hpp"
 #include "actors/active_passive/lease_rules.hpp"
+#include "actors/active_passive/promise_merge.hpp"
 #include "actors/active_passive/roles.hpp"
 
 #include <gtest/gtest.h>
@@ -132,23 +133,56 @@ TEST(LeaseLedger, GrantsOnlyToLastHolderForOneLeaseAfterStart) {
 }
 
 TEST(LeaseTally, MeasuresFromRequestTimeAndCountsEachNodeOnce) {
-  lease_tally tally{3, 90ms, 1000};
-  const auto first = tally.start_round(at(0s));
-  const auto second = tally.start_round(at(20ms));
-  EXPECT_FALSE(tally.record_grant(first, a));
-  EXPECT_FALSE(tally.record_grant(first, a));
-  EXPECT_FALSE(tally.record_grant(second, b)) << "the grant belongs to another round";
-  EXPECT_TRUE(tally.record_grant(first, b));
+  lease_tally tally{90ms, 1000};
+  const assignment granters{.replicas = {a, b, c}};
+  const auto first = tally.start_round(at(0s), granters);
+  const auto second = tally.start_round(at(20ms), granters);
+  EXPECT_FALSE(tally.record_grant(first, a, 1));
+  EXPECT_FALSE(tally.record_grant(first, a, 1));
+  EXPECT_FALSE(tally.record_grant(second, b, 1)) << "the grant belongs to another round";
+  EXPECT_TRUE(tally.record_grant(first, b, 1));
   EXPECT_EQ(tally.held_until(), at(90ms));
-  EXPECT_TRUE(tally.record_grant(second, a));
+  EXPECT_TRUE(tally.record_grant(second, a, 1));
   EXPECT_EQ(tally.held_until(), at(110ms));
-  EXPECT_TRUE(tally.record_grant(first, c)) << "a late grant for the first round";
+  EXPECT_TRUE(tally.record_grant(first, c, 1)) << "a late grant for the first round";
   EXPECT_EQ(tally.held_until(), at(110ms)) << "a late grant must not shorten the lease";
 }
 
+TEST(LeaseTally, CountsOnlyTheGrantersOfTheRound) {
+  lease_tally tally{90ms, 1000};
+  const auto round = tally.start_round(at(0s), {.replicas = {a, b}, .added_at = {{b, 9}}});
+  EXPECT_FALSE(tally.record_grant(round, a, 1));
+  EXPECT_FALSE(tally.record_grant(round, c, 1));
+  EXPECT_FALSE(tally.record_grant(round, b, 1)) << "b does not know that it was added again";
+  EXPECT_TRUE(tally.record_grant(round, b, 9));
+}
+
 TEST(LeaseTally, IgnoresGrantsForUnknownRounds) {
-  lease_tally tally{1, 90ms, 1000};
-  EXPECT_FALSE(tally.record_grant(7, a)) << "the round was started by a previous actor";
+  lease_tally tally{90ms, 1000};
+  EXPECT_FALSE(tally.record_grant(7, a, 1)) << "the round was started by a previous actor";
+}
+
+TEST(PromiseMerge, WaitsOneLeaseAndAsksAgainIfTheSourcesDisagree) {
+  promise_merge merge{{{a, b, c}}, 100ms, 90ms};
+  merge.record(a, {at(0s), true, {{5}, a}}, at(1ms));
+  merge.record(b, {at(0s), true, {{5}, b}}, at(2ms));
+  EXPECT_FALSE(merge.agreed_promise(at(2ms)));
+  merge.record(a, {at(102ms), true, {{5}, a}}, at(103ms));
+  merge.record(b, {at(101ms), true, {{5}, b}}, at(103ms));
+  EXPECT_FALSE(merge.highest_promise({}, at(103ms))) << "b was asked before the wait ended";
+  merge.record(b, {at(102ms), true, {{5}, b}}, at(104ms));
+  EXPECT_EQ(merge.highest_promise({}, at(104ms)), (lease_grant{{5}, {}}));
+}
+
+TEST(PromiseMerge, AgreesOnlyOnRecentRepliesOfCountingGranters) {
+  promise_merge merge{{{a, b, c}}, 100ms, 90ms};
+  merge.record(a, {at(0s), true, for_a}, at(1ms));
+  merge.record(b, {at(0s), false, for_a}, at(1ms));
+  EXPECT_FALSE(merge.agreed_promise(at(1ms)));
+  EXPECT_FALSE(merge.has_started_wait()) << "b has lost its disk, so c is needed";
+  merge.record(c, {at(50ms), true, for_a}, at(51ms));
+  EXPECT_EQ(merge.agreed_promise(at(51ms)), for_a);
+  EXPECT_FALSE(merge.agreed_promise(at(91ms)));
 }
 
 TEST(Roles, AllowOnlyLegalTransitions) {

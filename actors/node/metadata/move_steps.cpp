@@ -82,12 +82,37 @@ std::optional<assignment> cancel_multi_writer(assignment row) {
 
 // -- Leases
 
-std::optional<assignment> advance_lease(assignment row, std::span<const move_report> reports) {
-  return advance_raft(std::move(row), reports);
+/// Returns true if a majority of the replicas has completed its part.
+bool is_completed_by_majority(const assignment& row, std::span<const move_report> reports) {
+  const auto has_completed = [&](node_id node) { return completion_by(reports, node) != nullptr; };
+  return 2 * std::ranges::count_if(row.replicas, has_completed) > std::ssize(row.replicas);
 }
 
-std::optional<assignment> cancel_lease(assignment) {
-  return std::nullopt;
+std::optional<assignment> advance_lease(assignment row, std::span<const move_report> reports) {
+  if (!row.is_moving()) return std::nullopt;
+  const auto* joined = row.joining.empty() ? nullptr : completion_by(reports, row.joining[0]);
+  if (row.joining.empty() ? !is_completed_by_majority(row, reports) : joined == nullptr)
+    return std::nullopt;
+  if (row.step == move_step::copying) {
+    row.joining_disk = joined->disk_id;
+    return switched(std::move(row));
+  }
+  row.retiring.clear();
+  return without_move(std::move(row));
+}
+
+/// The joining node may have granted leases after the switch, so the cancellation is then a move
+/// back, in which the former granter merges again. A removal cannot be reversed in this way,
+/// because the remaining granters alone may not know the highest promise yet.
+std::optional<assignment> cancel_lease(assignment row, std::uint64_t version) {
+  if (row.step == move_step::copying) return without_move(std::move(row));
+  if (row.joining.empty()) return std::nullopt;
+  std::swap(row.replicas, row.previous);
+  std::swap(row.joining, row.retiring);
+  row.leaving = row.retiring.front();
+  row.joining_disk = 0;
+  for (const auto each : row.joining) row.added_at[each] = version;
+  return row;
 }
 
 }  // namespace
@@ -104,7 +129,7 @@ std::optional<assignment> begin_move(group_kind kind, const assignment& current,
     next.added_at[add] = version;
   }
   next.step = move_step::copying;
-  if (kind != group_kind::multi_writer || add.is_none()) next = switched(std::move(next));
+  if (kind == group_kind::raft || add.is_none()) next = switched(std::move(next));
   return with_version(std::move(next), version);
 }
 
@@ -123,7 +148,7 @@ std::optional<assignment> cancel_move(group_kind kind, const assignment& current
   if (!current.is_moving()) return std::nullopt;
   auto next = kind == group_kind::raft           ? cancel_raft(current)
               : kind == group_kind::multi_writer ? cancel_multi_writer(current)
-                                                 : cancel_lease(current);
+                                                 : cancel_lease(current, version);
   if (!next) return std::nullopt;
   return with_version(std::move(*next), version);
 }

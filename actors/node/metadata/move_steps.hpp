@@ -10,7 +10,8 @@
 /// | multi_writer | copying   | a b c    | d has copied the records                              |
 /// |              | switching | b c d    | d has merged with a majority of a, b and c            |
 /// |              | none      | b c d    | a retires once a majority has all entries of a        |
-/// | lease        | switching | b c d    | d has the highest promise of a majority of a, b and c |
+/// | lease        | copying   | a b c    | d has reported the id of its lease file               |
+/// |              | switching | b c d    | d has the highest promise of a majority of a, b and c |
 
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/cluster/controller_client.hpp"

@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -17,8 +18,11 @@ struct node_address {
   std::string identity = {};
 };
 
+using node_ref = std::shared_ptr<const node_address>;
+
 struct cluster_access {
-  std::vector<node_address> nodes;  ///< Never empty.
+  std::vector<node_address>
+      nodes;  ///< The seeds, from which the client learns the other nodes. Never empty.
   client_credentials credentials;
   std::chrono::milliseconds timeout;
   std::chrono::milliseconds attempt_timeout;

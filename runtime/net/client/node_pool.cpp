@@ -3,6 +3,8 @@
 #include "runtime/net/http/kj_support.hpp"
 #include "runtime/net/http/tls_stream.hpp"
 
+#include <algorithm>
+
 namespace understudy::outside {
 
 namespace {
@@ -10,16 +12,43 @@ namespace {
 /// A node closes a connection after 75 s without a request. The client stops using a connection
 /// much earlier, because a request that crosses the node's close would be in doubt.
 constexpr auto idle_time_max = 30 * kj::SECONDS;
+constexpr auto directory_lifetime = 5 * kj::SECONDS;
 
 }  // namespace
 
 node_pool::node_pool(const cluster_access& access, kj::AsyncIoProvider& io)
-    : access_(access), io_(io) {}
+    : access_(access), io_(io) {
+  for (const auto& each : access.nodes)
+    nodes_.push_back(std::make_shared<const node_address>(each));
+  current_ = nodes_.front();
+}
 
-void node_pool::report_failure(std::size_t node) {
+node_ref node_pool::node_after(const node_ref& node) const {
+  const auto found = std::ranges::find(nodes_, node);
+  return found == nodes_.end() || found + 1 == nodes_.end() ? nodes_.front() : found[1];
+}
+
+void node_pool::report_failure(const node_ref& node) {
   if (node != current_) return;
   idle_.clear();
-  current_ = (current_ + 1) % access_.nodes.size();
+  current_ = node_after(node);
+}
+
+void node_pool::learn_nodes(const std::vector<node_address>& listed) {
+  const auto is_same = [](const node_address& known, const node_address& other) {
+    return known.admin == other.admin &&
+           (known.identity.empty() || known.identity == other.identity);
+  };
+  const auto is_listed = [&](const node_ref& known) {
+    return std::ranges::any_of(listed, [&](const auto& each) { return is_same(*known, each); });
+  };
+  uses_cluster_addresses_ |= std::ranges::any_of(nodes_, is_listed);
+  if (!uses_cluster_addresses_ || listed.empty()) return;
+  const auto learned = nodes_.begin() + std::ssize(access_.nodes);
+  nodes_.erase(std::remove_if(learned, nodes_.end(), std::not_fn(is_listed)), nodes_.end());
+  for (const auto& each : listed)
+    if (std::ranges::none_of(nodes_, [&](const node_ref& known) { return is_same(*known, each); }))
+      nodes_.push_back(std::make_shared<const node_address>(each));
 }
 
 kj::Duration node_pool::backoff(unsigned failures) {
@@ -30,13 +59,16 @@ kj::Duration node_pool::backoff(unsigned failures) {
 kj::Promise<std::variant<routed_call, attempt_result>> node_pool::route(attempt& at,
                                                                         const encoded_call& call) {
   using routing = std::variant<routed_call, attempt_result>;
-  if (auto cached = directory_.route(call)) return routing{std::move(*cached)};
+  if (auto cached = directory_.route(call); cached && timer().now() < directory_expires_at_)
+    return routing{std::move(*cached)};
+  directory_expires_at_ = timer().now() + directory_lifetime;  // The other calls use the cache.
   return send(at, {"GET", "/api/v1/services", ""})
       .then([this, &at](http_response head) { return read_body(at, std::move(head)); })
       .then([this, &call](const http_response& response) -> routing {
         auto parsed = service_directory::parse(response.body);
         if (response.status != 200 || !parsed) return interpret_failure(response);
         directory_ = std::move(*parsed);
+        learn_nodes(directory_.nodes());
         auto routed = directory_.route(call);
         if (routed) return std::move(*routed);
         return final_rejection(message::Reason::UNKNOWN_TYPE, routed.error().text);
@@ -59,11 +91,10 @@ kj::Promise<http_response> node_pool::send(attempt& at, http_request request) {
       if (at.is_sent) throw;
     }
   }
-  auto sent =
-      connect(access_.nodes[at.node]).then([this, &at, &unsent = *owned](kj::Own<connection> link) {
-        at.link = kj::mv(link);
-        return write_request(at, unsent);
-      });
+  auto sent = connect(*at.node).then([this, &at, &unsent = *owned](kj::Own<connection> link) {
+    at.link = kj::mv(link);
+    return write_request(at, unsent);
+  });
   return sent.attach(kj::mv(owned));
 }
 
@@ -86,7 +117,7 @@ kj::Promise<kj::Own<node_pool::connection>> node_pool::connect(const node_addres
 }
 
 kj::Promise<http_response> node_pool::write_request(attempt& at, http_request& request) {
-  const auto& node = access_.nodes[at.node];
+  const auto& node = *at.node;
   if (!node.identity.empty()) request.headers["Understudy-Node"] = node.identity;
   if (const auto& login = access_.credentials.authorization(); !login.empty())
     request.headers["Authorization"] = login;
@@ -119,9 +150,9 @@ kj::Promise<http_response> node_pool::read_body(attempt& at, http_response head)
 }
 
 // KJ's descriptions can quote the bytes of a message, so only TLS errors are passed on.
-std::string node_pool::describe(std::size_t node, const kj::Exception& error) const {
+std::string node_pool::describe(const node_ref& node, const kj::Exception& error) const {
   const std::string cause = error.getDescription().cStr();
-  const auto address = to_string(access_.nodes[node].admin);
+  const auto address = to_string(node->admin);
   if (cause.starts_with(tls_exception_prefix)) return address + ": " + cause;
   if (error.getType() == kj::Exception::Type::OVERLOADED)
     return address + " did not respond in time";

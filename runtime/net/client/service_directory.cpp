@@ -8,6 +8,8 @@ namespace understudy::outside {
 
 namespace {
 
+constexpr std::size_t learned_nodes_max = 256;
+
 capnp::List<capnp::JsonValue>::Reader array_at(capnp::JsonValue::Reader object, const char* name) {
   const auto value = member_of(object, name);
   return value.isArray() ? value.getArray() : capnp::List<capnp::JsonValue>::Reader{};
@@ -68,6 +70,11 @@ std::optional<service_directory> service_directory::parse(std::string_view json)
           strings_at(entity, "read_only")};
     }
   }
+  for (const auto node : array_at(root, "nodes"))
+    if (const auto admin = parse_endpoint(string_of(member_of(node, "admin")));
+        admin && directory.nodes_.size() < learned_nodes_max)
+      directory.nodes_.push_back({*admin, string_of(member_of(node, "certificate_name")),
+                                  string_of(member_of(node, "identity"))});
   return directory;
 }
 

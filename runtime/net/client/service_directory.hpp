@@ -3,6 +3,7 @@
 /// no I/O.
 
 #include "runtime/entity/call_transport.hpp"
+#include "runtime/net/client/cluster_access.hpp"
 #include "runtime/net/http/message.hpp"
 
 #include <map>
@@ -41,6 +42,9 @@ class service_directory {
   /// Returns the request for `call`, or the reason why an outside client cannot make the call.
   result<routed_call> route(const encoded_call& call) const;
 
+  /// Returns the nodes of the cluster view that have an admin address.
+  const std::vector<node_address>& nodes() const { return nodes_; }
+
  private:
   struct service_entry {
     std::string replication;
@@ -56,6 +60,7 @@ class service_directory {
 
   result<routed_call> route_to_entity(const encoded_call& call) const;
 
+  std::vector<node_address> nodes_;
   std::map<std::string, service_entry> services_;
   std::map<std::string, entity_entry> entities_;  ///< By mangled class name.
 };

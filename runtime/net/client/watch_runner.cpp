@@ -38,7 +38,7 @@ kj::Promise<void> watch_runner::reconnect_forever() {
       })
       .then([this] {
         at_.close();
-        at_.node = (at_.node + 1) % access_.nodes.size();
+        at_.node = pool_.node_after(at_.node);
         if (!is_stale_) deliver(true);
         return pool_.timer().afterDelay(pool_.backoff(failures_++));
       })

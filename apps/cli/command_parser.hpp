@@ -125,6 +125,8 @@ class command_parser {
     }
   }
 
+  /// Returns the subcommand `name`, which must exist.
+  CLI::App* find_command(const char* name) const { return parser_.get_subcommand(name); }
   /// Returns true if the arguments select the subcommand `name`.
   bool is_selected(const char* name) const { return parser_.got_subcommand(name); }
   const std::string& config_file() const { return config_file_; }

@@ -3,6 +3,7 @@
 #include "apps/cli/command_parser.hpp"
 #include "apps/cli/commands/backup_commands.hpp"
 #include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/discovery.hpp"
 #include "runtime/net/http/client_credentials.hpp"
 
 #include <utility>
@@ -17,6 +18,7 @@ struct cli_options {
   status_options status;
   losses_options losses;
   members_options members;
+  nodes_options nodes;
   recover_options recover;
   certs_options certs;
   users_options users;
@@ -26,6 +28,7 @@ struct cli_options {
   restore_command_options restore;
   call_options call;
   std::vector<std::string> call_args;
+  std::string admin;  ///< The admin address of a node, which replaces the nodes of the file.
 };
 
 config_schema config_language_of(const app& application) {
@@ -123,6 +126,22 @@ void add_members_command(command_parser& parser, cli_options& cli) {
       "1.");
 }
 
+void add_nodes_command(command_parser& parser, nodes_options& options) {
+  auto* command =
+      parser.add_command("nodes", "List the nodes and moves, or drain or remove a node");
+  command->add_option("ACTION", options.action, "list, drain, undrain or remove")
+      ->check(CLI::IsMember({"list", "drain", "undrain", "remove"}))
+      ->capture_default_str();
+  command->add_option("NAME", options.name, "The node to drain, undrain or remove");
+  command->add_flag("--json", options.json, "Print the list as JSON");
+  command->add_flag("--no-wait", options.no_wait, "Do not wait until the replicas have moved");
+  command->footer(
+      "drain moves all replicas off a node, and undrain makes the node usable again. remove "
+      "drains\n"
+      "a node, even a dead node, and then takes the node out of the cluster. Every action is safe\n"
+      "to repeat. To add a node, use run --join. With --admin, no configuration file is needed.");
+}
+
 void add_recover_command(command_parser& parser, recover_options& options) {
   auto* command =
       parser.add_command("recover", "Continue on one stopped node after the loss of a majority");
@@ -181,12 +200,13 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   auto* status = parser.add_command("status", "Show the status of every node");
   status->add_flag("--json", cli.status.json, "Print JSON");
   status->add_flag("--partitions", cli.status.partitions, "Print one row per partition");
-  status->footer("The exit code is 0 if every service has a leader or active node, otherwise 1.");
+  status->footer("The exit code is 0 if every service is available, otherwise 1.");
 
   parser.add_certs_command(cli.certs);
   parser.add_users_command(cli.users);
   add_losses_command(parser, cli);
   add_members_command(parser, cli);
+  add_nodes_command(parser, cli.nodes);
   add_recover_command(parser, cli.recover);
   add_dead_letters_command(parser, cli.dead_letters);
   add_backup_commands(parser, cli);
@@ -219,6 +239,11 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
       ->required()
       ->expected(2, 5);
   call->footer(call_help_text(application));
+  for (const auto* each : {"status", "nodes", "members", "lead", "call", "backup", "restore",
+                           "dead-letters", "losses"})
+    parser.find_command(each)->add_option(
+        "--admin", cli.admin,
+        "The admin address of any node, HOST:PORT (default: the nodes of the file)");
 }
 
 local_nodes local_nodes_of(const command_parser& parser, const cli_options& cli) {
@@ -228,10 +253,41 @@ local_nodes local_nodes_of(const command_parser& parser, const cli_options& cli)
   return runs_all ? local_nodes{} : local_nodes{cli.run.node};
 }
 
+/// Runs a command that calls the nodes of a running cluster.
+int call_cluster(const command_parser& parser, cli_options& cli, const app& application,
+                 const cluster_config& file) {
+  if (const auto credentials = client_credentials::from_environment(file); !credentials)
+    return usage_error(credentials.error().text);
+  // A single request needs only one of the file's nodes, and must not wait for the others.
+  if (parser.is_selected("call") && cli.admin.empty() &&
+      (cli.call.node.empty() || file.find_node(cli.call.node)))
+    return call_service(application, file, cli.call, cli.call_args);
+  const auto found =
+      cli.admin.empty() ? discover_cluster(file) : discover_cluster_at(cli.admin, file);
+  if (!found)
+    return report_failure(found.error().text,
+                          found.error().code == errc::invalid_config ? exit_usage : exit_failed);
+  const auto& [config, view] = *found;
+  if (parser.is_selected("nodes")) return run_nodes_command(config, *view, cli.nodes);
+  if (parser.is_selected("losses")) return replay_losses(application, config, cli.losses);
+  if (parser.is_selected("status")) return show_status(config, view, cli.status);
+  // A node that `members add` introduces is in the file, but not in the view yet.
+  if (const auto* added = file.find_node(cli.members.node);
+      added && cli.members.action == "add" && cli.members.address.empty())
+    cli.members.address = to_string(added->address);
+  if (parser.is_selected("members")) return run_members_command(config, cli.members);
+  if (parser.is_selected("backup")) return run_backup_command(config, cli.backup);
+  if (parser.is_selected("restore")) return run_restore_command(application, &config, cli.restore);
+  if (parser.is_selected("lead")) return transfer_leadership(config, cli.lead);
+  if (parser.is_selected("dead-letters"))
+    return run_dead_letters_command(application, config, cli.dead_letters);
+  return call_service(application, config, cli.call, cli.call_args);
+}
+
 int dispatch(const command_parser& parser, cli_options& cli, const app& application,
              const app_factory& make_app) {
-  const bool losses = parser.is_selected("losses");
-  if (losses && !cli.losses.replay) return list_losses(application, cli.losses);
+  if (parser.is_selected("losses") && !cli.losses.replay)
+    return list_losses(application, cli.losses);
   if (cli.restore.verify_only) return run_restore_command(application, nullptr, cli.restore);
   const auto load = [&] {
     return load_config(parser.config_file(), config_language_of(application),
@@ -239,6 +295,9 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   };
   if (parser.is_selected("certs")) return run_certs_command(cli.certs, load);
   if (parser.is_selected("users")) return run_users_command(cli.users, load);
+  if (parser.is_selected("nodes") && !cli.admin.empty() &&
+      parser.find_command("nodes")->count("--config") == 0)
+    return call_cluster(parser, cli, application, {});
   auto config = load();
   if (!config) return usage_error(config.error().text);
   validate_entities(application, *config);
@@ -248,18 +307,7 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   }
   if (parser.is_selected("cluster")) return run_cluster(*config, parser.logging(severity::warning));
   if (parser.is_selected("recover")) return run_recover_command(application, *config, cli.recover);
-  // The remaining commands call the nodes.
-  if (const auto credentials = client_credentials::from_environment(*config); !credentials)
-    return usage_error(credentials.error().text);
-  if (losses) return replay_losses(application, *config, cli.losses);
-  if (parser.is_selected("status")) return show_status(*config, cli.status);
-  if (parser.is_selected("members")) return run_members_command(*config, cli.members);
-  if (parser.is_selected("backup")) return run_backup_command(*config, cli.backup);
-  if (parser.is_selected("restore")) return run_restore_command(application, &*config, cli.restore);
-  if (parser.is_selected("lead")) return transfer_leadership(*config, cli.lead);
-  if (parser.is_selected("dead-letters"))
-    return run_dead_letters_command(application, *config, cli.dead_letters);
-  return call_service(application, *config, cli.call, cli.call_args);
+  return call_cluster(parser, cli, application, *config);
 }
 
 }  // namespace

@@ -18,7 +18,9 @@ using testing::Not;
 struct OutageLog : testing::Test {
   cluster_layout layout{{"a", "b", "c"},
                         {{.name = "raft", .partitions = 2},
-                         {.name = "quorum", .type = service_layout::kind::leaderless, .needed = 2},
+                         {.name = "quorum",
+                          .type = service_layout::kind::leaderless,
+                          .needs = service_layout::quorum::majority},
                          {.name = "singleton", .type = service_layout::kind::singleton}}};
   outage_log log{layout, *timing::profile("lan")};
   std::vector<node_liveness> nodes{{"a", true}, {"b", true}, {"c", true}};
@@ -123,6 +125,19 @@ TEST_F(OutageLog, StaysBoundedAndKeepsAnUnfinishedOutage) {
   EXPECT_EQ(outages().size(), outage_log::outages_max);
   EXPECT_THAT(outages().front(), HasSubstr("raft 10000-0"));
   EXPECT_EQ(log.timeline().size(), outage_log::phases_max);
+}
+
+TEST_F(OutageLog, SeesOnlyALostQuorumInAPartitionThatTheNodeDoesNotStore) {
+  cluster_view view;
+  for (const auto* name : {"a", "b", "c"}) view.nodes.push_back({node_id_of(name), name});
+  view.placements["raft"].partitions = {{.replicas = {node_id_of("b")}},
+                                        {.replicas = {node_id_of("b")}}};
+  log.update_view(std::make_shared<const cluster_view>(view), node_id_of("c"), now_ms);
+  advance_to(11'000, "bc", "a");
+  advance_to(12'000, "abc");
+  EXPECT_THAT(outages(), IsEmpty()) << "the former leader a stores nothing";
+  advance_to(13'000, "ac", "b");
+  EXPECT_THAT(outages(), ElementsAre("raft 12000-0 x2 no quorum: b unreachable"));
 }
 
 TEST(NodeReport, ListsTheFailedActorsAmongManyPartitions) {

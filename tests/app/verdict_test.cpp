@@ -1,4 +1,6 @@
 // Unit tests for the verdict that the dashboard and the `status` command share.
+#include "actors/node/status/node_list.hpp"
+#include "actors/node/status/readiness.hpp"
 #include "actors/node/status/verdict.hpp"
 #include "runtime/json/json.hpp"
 
@@ -18,6 +20,7 @@ using testing::StartsWith;
 struct Verdict : testing::Test {
   cluster_config config;
   cluster_layout layout;
+  cluster_view view;
   std::deque<capnp::MallocMessageBuilder> messages;
   std::vector<node_observation> observations{{"a"}, {"b"}, {"c"}};
 
@@ -61,8 +64,32 @@ struct Verdict : testing::Test {
     report("c", "abc", raft("follower", "a"));
   }
 
+  static std::vector<node_id> ids(std::string_view names) {
+    std::vector<node_id> all;
+    for (const char each : names) all.push_back(node_id_of(std::string(1, each)));
+    return all;
+  }
+  void use_view_of(std::string_view names) {
+    for (const char each : names) view.nodes.push_back({ids({&each, 1})[0], std::string(1, each)});
+  }
+  /// Adds the node d, and puts kv and the metadata group on a, b and c. Returns the assignment of
+  /// kv.
+  assignment& add_fourth_node() {
+    use_view_of("abcd");
+    observations.push_back({"d"});
+    view.placements["_metadata"].partitions = {{.replicas = ids("abc")}};
+    view.placements["kv"] = {.replication_factor = 3, .partitions = {{.replicas = ids("abc")}}};
+    return view.placements["kv"].partitions[0];
+  }
+  std::string node_list(const controller_report* controller) {
+    auto list = messages.emplace_back().initRoot<message::NodeList>();
+    write_node_list(list, view, health(), controller);
+    return to_json(list.asReader());
+  }
+
   cluster_health health() {
     layout = layout_of(config);
+    layout.adopt(std::make_shared<const cluster_view>(view));
     return assess_cluster(layout, observations);
   }
   std::string verdict() {
@@ -167,6 +194,9 @@ TEST_F(Verdict, DependsOnBothQuorumsWithoutALeader) {
 TEST_F(Verdict, CountsOnlyThePartitionsOnTheUnreachableNode) {
   kv() = {
       .name = "kv", .replication = replication_pattern::leaderless, .partitions = 3, .replicas = 1};
+  use_view_of("abc");
+  for (const auto* each : {"a", "b", "c"})
+    view.placements["kv"].partitions.push_back({.replicas = ids(each)});
   const auto stores = [](const std::string& node, const std::string& partition) {
     return R"("partitions":3,"per_partition":[{"partition":)" + partition + "," +
            replica("replica", node) + R"(},{"partition":4000000000}])";
@@ -203,6 +233,116 @@ TEST_F(Verdict, NamesTwoActiveNodes) {
   for (const auto* node : {"b", "c"})
     report(node, "bc", R"("name":"tickets",)" + replica(*node == 'b' ? "active" : "passive", "b"));
   EXPECT_THAT(verdict(), StartsWith("degraded: tickets is active on a and b at once"));
+}
+
+TEST_F(Verdict, SeesNoOutageInADeadNodeThatStoresNothing) {
+  add_fourth_node();
+  report_healthy_raft();
+  EXPECT_EQ(
+      verdict(),
+      "degraded: node d is unreachable; the other nodes serve all requests | start d, or repair "
+      "the network; if d is lost for good, add a node with run --join, and run nodes remove d");
+  view.nodes.back().membership = node_membership::draining;
+  EXPECT_THAT(verdict(), StartsWith("healthy: all 3 nodes")) << "a drained node may be stopped";
+  EXPECT_THAT(node_list(nullptr),
+              HasSubstr(R"("name":"d","state":"unreachable","membership":"drained")"));
+}
+
+TEST_F(Verdict, IsHealthyWhileAReplicaMoves) {
+  kv().replication = replication_pattern::leaderless;
+  add_fourth_node() = {.version = 7,
+                       .replicas = ids("bcd"),
+                       .step = move_step::switching,
+                       .joining = ids("d"),
+                       .leaving = node_id_of("a"),
+                       .retiring = ids("a")};
+  report("a", "abcd", replica("retiring", "b"));
+  for (const auto* node : {"b", "c"})
+    report(node, "abcd", replica("replica", node) + R"(,"replicas":[{"node":"d","lag_ms":9000}])");
+  report("d", "abcd", replica("joining", "b"));
+  EXPECT_EQ(verdict(),
+            "healthy: all 4 nodes are up, and every service is available; 1 replica is moving | ");
+  const controller_report controller{
+      {{.group = "kv", .assignment_version = 6, .percent = 90},
+       {.group = "kv", .assignment_version = 7, .percent = 40, .detail = "b"}}};
+  EXPECT_THAT(node_list(&controller),
+              HasSubstr(R"("from":"a","to":"d","step":"switching","percent":40,"waits_for":"b")"));
+}
+
+TEST_F(Verdict, IsDegradedWithoutTheMajorityOfTheMetadataGroup) {
+  add_fourth_node().replicas = ids("d");
+  report("c", "cd", replica("proxy", "a"));
+  report("d", "cd", raft("leader", "d", 1, "d"));
+  EXPECT_THAT(verdict(), StartsWith("degraded: nodes a and b are unreachable, so the metadata "
+                                    "group has no majority; joins and moves wait | start a or b"));
+  EXPECT_THAT(verdict(), HasSubstr("recover"));
+  EXPECT_THAT(node_list(nullptr),
+              HasSubstr(R"("controller":"","pause_reason":"joins and moves wait)"));
+}
+
+TEST_F(Verdict, ListsTheTimeUntilARebuildAndUnevenZones) {
+  add_fourth_node();
+  view.rebuild_after_ms = 600'000;
+  const controller_report controller{
+      .absent_ms = {{node_id_of("a"), 1000}, {node_id_of("d"), 2000}}};
+  EXPECT_THAT(node_list(&controller), HasSubstr(R"("rebuild_in_ms":599000)"));
+  EXPECT_THAT(node_list(&controller), HasSubstr(R"("rebuild_in_ms":-1}],"moves":[],"notes":[])"))
+      << "d stores nothing";
+  for (auto& each : view.nodes) each.zone = each.name == "a" ? "east" : "west";
+  EXPECT_THAT(node_list(&controller), HasSubstr("zone east is smaller than zone west"));
+}
+
+/// The readiness of a node that hears the nodes in `alive`.
+struct Readiness : Verdict {
+  node_view view_from(const std::string& node, std::string_view alive,
+                      std::chrono::seconds uptime) {
+    node_view seen{.peers = {},
+                   .services = {},
+                   .uptime = uptime,
+                   .node = node_id_of(node),
+                   .cluster = std::make_shared<const cluster_view>(view)};
+    for (const auto each : ids(alive))
+      seen.peers.push_back({each, "", node_state::alive, 0, "", {}});
+    return seen;
+  }
+};
+
+TEST_F(Readiness, NeedsOnlyReachableReplicasForAPartitionThatIsNotSettledHere) {
+  auto& row = add_fourth_node();
+  const auto reason_of = [&](const char* node, const char* alive) {
+    return node_unready_reason(view_from(node, alive, {}), {{"kv"}});
+  };
+  EXPECT_EQ(reason_of("d", "ab"), "");
+  EXPECT_EQ(reason_of("d", "a"), "kv: no majority of the replicas is reachable");
+  row = {.replicas = ids("bcd"),
+         .step = move_step::switching,
+         .joining = ids("d"),
+         .retiring = ids("a")};
+  EXPECT_EQ(reason_of("d", "abc"), "");
+  EXPECT_EQ(reason_of("b", "acd"), "kv: the local replica does not respond");
+  EXPECT_THAT(reason_of("e", "abcd"), HasSubstr("removed"));
+}
+
+TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {
+  using std::chrono::seconds;
+  add_fourth_node();
+  const auto waits = [](const node_view& seen) {
+    return !metadata_unready_reason(seen, *timing::profile("lan")).empty();
+  };
+  EXPECT_TRUE(waits(view_from("a", "", seconds{0})));
+  EXPECT_TRUE(waits(view_from("a", "b", seconds{10})));
+  EXPECT_FALSE(waits(view_from("d", "abc", seconds{10})));
+  EXPECT_FALSE(waits(view_from("a", "d", seconds{10})));
+  EXPECT_TRUE(lacks_metadata_majority(view_from("a", "d", seconds{10})));
+  auto late = view_from("a", "b", seconds{60});
+  EXPECT_FALSE(waits(late)) << "the group elects no leader";
+  for (const bool is_caught_up : {false, true}) {
+    late.metadata = make_frame<message::ServiceStatus>({}, [&](auto status) {
+      status.setLeader("b");
+      status.setCaughtUp(is_caught_up);
+    });
+    EXPECT_EQ(waits(late), !is_caught_up);
+  }
 }
 
 TEST_F(Verdict, BoundsTheNodesThatAReportInvents) {

@@ -73,6 +73,9 @@ class admin_actor final : public node_actor {
     for (const auto& service : services_)
       for (std::uint32_t i = 0; i < service.partitions; ++i)
         unqueried_replicas_.push_back(replica_key(service.name, {i, service.partitions}));
+    unqueried_replicas_.push_back(replica_key(metadata_group_name));
+    std::erase_if(unqueried_replicas_,
+                  [this](actor_key each) { return !node().registry->find(each); });
     outstanding_ = unqueried_replicas_.size();
     if (outstanding_ == 0) return publish_view();
     send_status_requests();
@@ -98,15 +101,25 @@ class admin_actor final : public node_actor {
     const auto status = opened.body<message::ServiceStatus>();
     const std::string name = status.getName();
     const auto it = std::ranges::find(services_, name, &reported_service::name);
-    if (it == services_.end() || status.getPartition() >= it->partitions) return;
+    const auto partitions = it != services_.end()         ? it->partitions
+                            : name == metadata_group_name ? 1u
+                                                          : 0u;
+    if (status.getPartition() >= partitions) return;
     if (!statuses_[name].insert_or_assign(status.getPartition(), f).second) return;
     if (--outstanding_ == 0) publish_view();
   }
 
   void publish_view() {
     ++round_;
-    const auto view = std::make_shared<const node_view>(node_view{
-        node_table_->snapshot(), std::exchange(statuses_, {}), now(), now() - started_at_});
+    node_view next{node_table_->snapshot(),
+                   std::exchange(statuses_, {}),
+                   now(),
+                   now() - started_at_,
+                   node().id,
+                   node().view()};
+    if (const auto group = next.services.extract(std::string{metadata_group_name}))
+      next.metadata = group.mapped().begin()->second;
+    const auto view = std::make_shared<const node_view>(std::move(next));
     for (const auto& callback : std::exchange(view_callbacks_, {})) callback(view);
   }
 

@@ -23,6 +23,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,10 @@ struct node_view {
   std::map<std::string, service_view> services;
   time_point now{};
   duration uptime{};
+  node_id node = {};  ///< The node that the snapshot describes.
+  view_ptr cluster = std::make_shared<const cluster_view>();  ///< The node's cluster view.
+  /// The message::ServiceStatus of the local replica of the metadata group, if there is one.
+  std::optional<frame> metadata = {};
 };
 
 /// Requests a snapshot of the node's status.

@@ -7,10 +7,12 @@
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
+#include "actors/node/admin/nodes_api.hpp"
 #include "actors/node/backup/backup_api.hpp"
 #include "actors/node/status/group_requests.hpp"
 #include "actors/node/status/node_metrics.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "actors/node/status/readiness.hpp"
 #include "actors/node/status/resource_status.hpp"
 #include "actors/singleton/keys.hpp"
 #include "runtime/json/json.hpp"
@@ -159,7 +161,8 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
   if (!(is_description || is_page) || access.rights()->role < user_role::read)
     if (const auto refusal = access.check_by_default(request)) return reply.send(*refusal);
   if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
-  if (is_description) return reply.send({200, describe_services(services_, service_configs_)});
+  if (is_description)
+    return reply.send({200, describe_services(*node_, services_, service_configs_)});
   // Dead letters contain private messages.
   if (request.path.starts_with(dead_letters_path) && !access.allows(user_role::operate))
     return reply.send(access.refuse("the role operate"));
@@ -184,14 +187,19 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
   }
   if (path == "/readyz")
     return with_node_view(reply, [this, reply](const node_view& view) {
-      const auto reason = node_unready_reason(view, reported_);
-      reply.send(reason.empty() ? http_response{200, ready_body(*node_, services_with_full_disk(view))}
-                                : error_response(503, reason + dial_errors_text(*node_, view)));
+      auto reason = node_unready_reason(view, reported_);
+      if (reason.empty()) reason = metadata_unready_reason(view, node_->timing);
+      reply.send(reason.empty()
+                     ? http_response{200, ready_body(*node_, services_with_full_disk(view),
+                                                     lacks_metadata_majority(view))}
+                     : error_response(503, reason + dial_errors_text(*node_, view)));
     });
   if (path == "/metrics") return send_metrics(*node_, reported_, reply);
-  if (path == "/api/v1/cluster") {
+  if (path == view_path) return reply.send(describe_view(*node_));
+  if (path == "/api/v1/cluster" || path == nodes_path) {
     if (const auto error = validate_query(request, {}); !error.empty())
       return reply.send(error_response(400, error));
+    if (path == nodes_path) return send_node_list(*node_, reply);
     return cluster_.handle(*node_, http_access{*node_, request}.allows(user_role::operate), reply);
   }
   if (auto file = dashboard_file(path)) return reply.send(std::move(*file));
@@ -213,6 +221,7 @@ void admin_api::handle_post(const http_request& request, const http_reply& reply
       return reply.send(error_response(404, "there is no service " + name));
     return handle_members_change(name, request, reply);
   }
+  if (path.starts_with(nodes_path)) return handle_node_command(*node_, request, reply);
   if (path == "/api/v1/tasks/resume") {
     understudy::post(node_->registry->find(entities::crash_reporter_key()),
                      entities::resume_parked_tasks{});
@@ -414,8 +423,6 @@ void admin_api::handle_leader_transfer(const std::string& service, const http_re
 void admin_api::handle_leader_transfer(const std::string& service, const peer& target,
                                        std::optional<std::uint32_t> partition,
                                        const node_view& view, const http_reply& reply) const {
-  // The target may have joined a group later. The configuration file lists only the initial
-  // members.
   if (!node_->has_node(target.id) && !has_member(view, service, target.name))
     return reply.send(error_response(400, "there is no node " + target.name +
                                               ", and no member of " + service + " has that name"));

@@ -31,6 +31,15 @@ std::optional<http_response> reject_if_misdirected(const node_context& node,
                         "this is node " + node.name + " of cluster " + node.cluster);
 }
 
+node_config contact_of(const peer& node) {
+  node_config contact;
+  contact.name = node.name;
+  contact.certificate_name = node.certificate_name;
+  if (const auto address = parse_endpoint(node.address)) contact.address = *address;
+  if (const auto admin = parse_endpoint(node.admin)) contact.admin = *admin;
+  return contact;
+}
+
 std::vector<const node_config*> admin_nodes(const cluster_config& config,
                                             const std::string& only_node) {
   std::vector<const node_config*> nodes;
@@ -47,11 +56,12 @@ std::string dashboard_url(const cluster_config& config, const node_config& node)
 result<http_response> call_node(const cluster_config& config, const node_config& node,
                                 http_request request, std::chrono::milliseconds timeout) {
   const auto address = admin_endpoint(node);
-  request.headers.insert_or_assign(target_node_header, config.name + "/" + node.name);
+  if (!node.name.empty())
+    request.headers.insert_or_assign(target_node_header, config.name + "/" + node.name);
   const auto credentials = client_credentials::from_environment(config);
   if (!credentials) return failure{errc::unreachable, credentials.error().text};
-  auto response =
-      http_call(address, request, timeout, *credentials, node_certificate_name(config, node));
+  auto response = http_call(address, request, timeout, *credentials,
+                            node.name.empty() ? "" : node_certificate_name(config, node));
   if (response && response->status == http_misdirected_request)
     return failure{errc::unreachable,
                    "another node responds at " + to_string(address) + ": " + response->body};

@@ -23,6 +23,9 @@ inline constexpr const char* capnp_content_type = "application/x-capnp";
 std::optional<http_response> reject_if_misdirected(const node_context& node,
                                                    const http_request& request);
 
+/// Returns the name, the addresses and the certificate name of a node of the cluster view.
+node_config contact_of(const peer& node);
+
 /// Returns the nodes that have an admin address. A non-empty `only_node` restricts the result to
 /// the node with that name.
 std::vector<const node_config*> admin_nodes(const cluster_config& config,
@@ -30,7 +33,7 @@ std::vector<const node_config*> admin_nodes(const cluster_config& config,
 
 /// Sends `request` to the admin address of `node`. The error errc::unreachable means that the node
 /// definitely did not receive the request. After any other error, the node may have received the
-/// request.
+/// request. A `node` without a name stands for any node at that address.
 result<http_response> call_node(const cluster_config& config, const node_config& node,
                                 http_request request, std::chrono::milliseconds timeout);
 

@@ -2,11 +2,14 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/subscription.hpp"
+#include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
 #include "runtime/caf/post.hpp"
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/net/tls/tls_credentials.hpp"
 
 #include <fmt/format.h>
 
@@ -233,7 +236,7 @@ void stream_entity(const node_context& node, const std::string& service,
     post(hub, start_watch{service, target.entity->name, target.key, stream});
 }
 
-std::string describe_services(const std::vector<service>& services,
+std::string describe_services(const node_context& node, const std::vector<service>& services,
                               const std::vector<service_config>& configs) {
   std::vector<std::string> described;
   for (const auto& each : services) {
@@ -251,7 +254,16 @@ std::string describe_services(const std::vector<service>& services,
         R"({{"name":{},"replication":"{}","requests":[{}],"entities":[{}]}})", to_json(each.name()),
         traits_of(pattern).name, fmt::join(requests, ","), fmt::join(entity_types, ",")));
   }
-  return fmt::format(R"({{"services":[{}]}})", fmt::join(described, ","));
+  std::vector<std::string> nodes;
+  for (const auto& each : node.nodes())
+    if (const auto settings = contact_of(each); settings.admin.port != 0)
+      nodes.push_back(fmt::format(
+          R"({{"identity":{},"admin":{},"certificate_name":{}}})",
+          to_json(node.cluster + "/" + each.name), to_json(to_string(admin_endpoint(settings))),
+          to_json(each.certificate_name.empty() ? node_certificate_name(node.cluster, each.name)
+                                                : each.certificate_name)));
+  return fmt::format(R"({{"services":[{}],"nodes":[{}]}})", fmt::join(described, ","),
+                     fmt::join(nodes, ","));
 }
 
 void handle_dead_letters(const node_ptr& node, std::string_view rest, const http_request& request,

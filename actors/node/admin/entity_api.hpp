@@ -33,7 +33,7 @@ void stream_entity(const node_context& node, const std::string& service,
 
 /// Returns the JSON for GET /api/v1/services: each service with its replication pattern, its public
 /// requests and its entity types.
-std::string describe_services(const std::vector<service>& services,
+std::string describe_services(const node_context& node, const std::vector<service>& services,
                               const std::vector<service_config>& configs);
 
 /// Handles a request whose path continues with `rest` after /api/v1/dead-letters/: GET SERVICE, or

@@ -1,8 +1,11 @@
 #include "actors/node/dashboard/cluster_json.hpp"
 
+#include "actors/node/admin/admin_client.hpp"
 #include "actors/node/dashboard/dashboard_actor.hpp"
 #include "actors/node/status/verdict.hpp"
 #include "actors/replica/reporting.hpp"
+#include "runtime/config/node_endpoints.hpp"
+#include "runtime/json/json.hpp"
 
 #include <capnp/dynamic.h>
 #include <nlohmann/json.hpp>
@@ -171,7 +174,8 @@ void add_report_json(json_value& out, report_reader report, bool for_operator) {
 class cluster_renderer {
  public:
   cluster_renderer(const cluster_snapshot& snapshot, report_copies& reports, bool for_operator)
-      : snapshot_(snapshot), for_operator_(for_operator) {
+      : snapshot_(snapshot), for_operator_(for_operator), layout_(snapshot.settings->layout) {
+    layout_.adopt(snapshot.view);
     for (auto& [name, copy] : reports) reports_[name] = copy.getRoot<message::NodeReport>();
     std::vector<node_observation> observations;
     for (const auto& name : snapshot.nodes) {
@@ -179,7 +183,7 @@ class cluster_renderer {
       if (reports_.contains(name) && std::ranges::count(snapshot.current, name) > 0)
         observations.back().status = reports_[name].getStatus();
     }
-    health_ = assess_cluster(snapshot.settings->layout, observations);
+    health_ = assess_cluster(layout_, observations);
   }
 
   std::string render() const {
@@ -192,20 +196,40 @@ class cluster_renderer {
     out["verdict"] = out["findings"][0];
     for (const auto& each : health_.nodes) out["nodes"].push_back(node_json(each));
     for (const auto& each : health_.services) out["services"].push_back(service_json(each));
+    if (is_elastic(*layout_.view))
+      out["membership"] = json_value::parse(render_node_list(), nullptr, false);
     add_request_json(out, snapshot_);
     add_history_json(out, snapshot_, for_operator_);
     return out.dump(-1, ' ', false, json_value::error_handler_t::replace);
   }
 
+  std::string render_node_list() const {
+    capnp::MallocMessageBuilder arena;
+    auto list = arena.initRoot<message::NodeList>();
+    list.setCluster(snapshot_.cluster);
+    list.setNode(snapshot_.node);
+    write_node_list(list, *layout_.view, health_, snapshot_.controller.get());
+    return to_json(list.asReader());
+  }
+
  private:
+  /// Returns the address of the node's dashboard, or an empty string.
+  std::string url_of(const std::string& name) const {
+    const auto& settings = *snapshot_.settings;
+    const auto* known = layout_.view->find(node_id_of(name));
+    if (const auto contact = known ? contact_of(*known) : node_config{}; contact.admin.port != 0)
+      return (settings.uses_tls ? "https://" : "http://") + to_string(admin_endpoint(contact)) +
+             "/";
+    const auto url = settings.urls.find(name);
+    return url == settings.urls.end() ? "" : url->second;
+  }
+
   json_value node_json(const node_health& node) const {
-    constexpr const char* states[] = {"up", "silent", "unreachable"};
     json_value out{{"name", node.name},
-                   {"state", states[static_cast<std::size_t>(node.presence)]},
+                   {"state", name_of(node.presence)},
                    {"member", node.is_member},
                    {"stale", !node.status}};
-    const auto& urls = snapshot_.settings->urls;
-    if (const auto url = urls.find(node.name); url != urls.end()) out["url"] = url->second;
+    if (const auto url = url_of(node.name); !url.empty()) out["url"] = url;
     if (const auto report = reports_.find(node.name); report != reports_.end()) {
       out["report_age_ms"] = snapshot_.time_ms - snapshot_.record.find(node.name)->received_ms;
       add_report_json(out, report->second, for_operator_);
@@ -244,16 +268,21 @@ class cluster_renderer {
     json_value::array_t roles;
     std::vector<std::uint64_t> lag;
     std::vector<std::uint32_t> behind;
+    std::vector<std::uint32_t> moving;
     for (const auto& partition : service.partitions) {
       const auto& replica = partition.replicas[position];
       if (replica.is_behind) behind.push_back(static_cast<std::uint32_t>(roles.size()));
-      roles.emplace_back(!replica.is_member                            ? "none"
+      if (replica.is_moving) moving.push_back(static_cast<std::uint32_t>(roles.size()));
+      roles.emplace_back(!replica.is_member && !replica.is_moving      ? "none"
                          : node.presence == node_presence::unreachable ? "unreachable"
                                                                        : role_name(replica.role));
       lag.push_back(replica.lag_entries);
     }
-    return {
-        {"node", node.name}, {"roles", std::move(roles)}, {"lag_entries", lag}, {"behind", behind}};
+    return {{"node", node.name},
+            {"roles", std::move(roles)},
+            {"lag_entries", lag},
+            {"behind", behind},
+            {"moving", moving}};
   }
 
   /// Adds the facts that the nodes report for the service as a whole. The lost writes and the
@@ -290,6 +319,7 @@ class cluster_renderer {
 
   const cluster_snapshot& snapshot_;
   bool for_operator_;
+  cluster_layout layout_;
   std::map<std::string, report_reader> reports_;
   cluster_health health_;
 };
@@ -320,16 +350,25 @@ report_copies copy_reports(const cluster_snapshot& snapshot, bool validates) {
   return copies;
 }
 
+std::string render_snapshot(const cluster_snapshot& snapshot, bool for_operator,
+                            std::string (cluster_renderer::*render)() const) {
+  try {
+    auto reports = copy_reports(snapshot, false);
+    return (cluster_renderer{snapshot, reports, for_operator}.*render)();
+  } catch (const kj::Exception&) {  // Validation costs more than rendering, and is rarely needed.
+    auto reports = copy_reports(snapshot, true);
+    return (cluster_renderer{snapshot, reports, for_operator}.*render)();
+  }
+}
+
 }  // namespace
 
 std::string cluster_json(const cluster_snapshot& snapshot, bool for_operator) {
-  try {
-    auto reports = copy_reports(snapshot, false);
-    return cluster_renderer{snapshot, reports, for_operator}.render();
-  } catch (const kj::Exception&) {  // Validation costs more than rendering, and is rarely needed.
-    auto reports = copy_reports(snapshot, true);
-    return cluster_renderer{snapshot, reports, for_operator}.render();
-  }
+  return render_snapshot(snapshot, for_operator, &cluster_renderer::render);
+}
+
+std::string node_list_json(const cluster_snapshot& snapshot) {
+  return render_snapshot(snapshot, false, &cluster_renderer::render_node_list);
 }
 
 }  // namespace understudy

@@ -13,4 +13,7 @@ struct cluster_snapshot;
 /// private messages or the audit log.
 std::string cluster_json(const cluster_snapshot& snapshot, bool for_operator);
 
+/// Returns the nodes and the moves of `snapshot` as the JSON of a message::NodeList.
+std::string node_list_json(const cluster_snapshot& snapshot);
+
 }  // namespace understudy

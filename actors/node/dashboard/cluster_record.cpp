@@ -145,6 +145,14 @@ bool cluster_record::add(const std::string& node, const frame& report, std::int6
   return true;
 }
 
+void cluster_record::forget_removed_nodes(const cluster_view& view) {
+  for (auto it = nodes_.begin(); it != nodes_.end();) {
+    const bool is_removed = view.find(node_id_of(it->first)) == nullptr;
+    if (is_removed) retire(it->first, it->second);
+    it = is_removed ? nodes_.erase(it) : std::next(it);
+  }
+}
+
 const cluster_record::node_record* cluster_record::find(const std::string& node) const {
   const auto it = nodes_.find(node);
   return it == nodes_.end() ? nullptr : &it->second;

@@ -43,6 +43,9 @@ class cluster_record {
   /// @throws kj::Exception if the report is malformed. Nothing has changed then.
   bool add(const std::string& node, const frame& report, std::int64_t now_ms);
 
+  /// Drops the reports of the nodes that are not in `view`. Keeps their requests and outages.
+  void forget_removed_nodes(const cluster_view& view);
+
   /// Returns null if `node` has never reported.
   const node_record* find(const std::string& node) const;
   /// Returns the requests of all nodes by second, for about `dashboard_window_seconds`.

@@ -18,6 +18,9 @@ constexpr std::chrono::milliseconds report_interval_min{200};
 /// the admin actor.
 constexpr std::chrono::seconds report_lifetime{3};
 
+/// Stands for the controller among the sources of a collection.
+constexpr node_id controller_source{};
+
 /// Answers the ReportRequest messages of all nodes, including the local node.
 class report_provider {
  public:
@@ -131,10 +134,13 @@ class dashboard_actor final : public node_actor {
   }
 
  private:
-  /// Returns the local node, the configured nodes, and the nodes that have joined later.
+  /// Returns the state of all nodes, including the local node.
   std::vector<node_status> known_nodes() const {
     auto nodes = settings_->node_table->snapshot();
-    for (const auto& each : node().nodes())
+    const auto view = node().view();
+    if (is_elastic(*view))
+      std::erase_if(nodes, [&](const auto& each) { return !view->find(each.node); });
+    for (const auto& each : view->nodes)
       if (std::ranges::count(nodes, each.id, &node_status::node) == 0)
         nodes.push_back({each.id, each.name,
                          each.id == node().id ? node_state::alive : node_state::unknown, 0, "",
@@ -151,9 +157,32 @@ class dashboard_actor final : public node_actor {
     for (const auto& each : known_nodes())
       if (each.state == node_state::alive && request_report(each) == errc::none)
         awaited_.insert(each.node);
+    request_controller_report();
     after(collection_timeout, [this, nonce = nonce_] {
       if (nonce == nonce_) publish();
     });
+  }
+
+  /// Asks the controller about the moves. Without a controller, the command lasts until the request
+  /// timeout, and only the first collection in that time waits for the command.
+  void request_controller_report() {
+    if (!is_elastic(*node().view()) || std::exchange(is_asking_controller_, true)) return;
+    awaited_.insert(controller_source);
+    send_cluster_command(
+        node(), [](auto command) { command.setDescribe(); },
+        [this, actor = handle()](const auto& reply) {
+          const auto report =
+              reply ? std::make_shared<const controller_report>(controller_report::read(*reply))
+                    : nullptr;
+          post(actor, task{[this, report] { on_controller_report(report); }});
+        });
+  }
+
+  void on_controller_report(std::shared_ptr<const controller_report> report) {
+    is_asking_controller_ = false;
+    controller_ = std::move(report);
+    stale_at_[controller_source] = now() + report_lifetime;
+    stop_awaiting(controller_source);
   }
 
   errc request_report(const node_status& target) {
@@ -197,7 +226,10 @@ class dashboard_actor final : public node_actor {
                           .node = node().name,
                           .time_ms = node().ports.clock->wall_ms(),
                           .record = record_,
-                          .timeline = monitor_.log().timeline()};
+                          .timeline = monitor_.log().timeline(),
+                          .view = node().view()};
+    if (now() < stale_at_[controller_source]) next.controller = controller_;
+    if (is_elastic(*next.view)) record_.forget_removed_nodes(*next.view);
     for (const auto& each : known_nodes()) {
       next.nodes.push_back(each.name);
       if (each.state == node_state::alive && now() < stale_at_[each.node])
@@ -218,6 +250,8 @@ class dashboard_actor final : public node_actor {
   const std::uint64_t first_nonce_ = node().ports.random->next() / 2;
   std::uint64_t nonce_ = first_nonce_;  ///< Identifies the last collection.
   std::set<node_id> awaited_;
+  std::shared_ptr<const controller_report> controller_;
+  bool is_asking_controller_ = false;
   std::vector<cluster_query> queries_;  ///< Not empty while a collection runs.
   std::shared_ptr<const cluster_snapshot> snapshot_;
   time_point snapshot_expires_at_{};
@@ -227,6 +261,7 @@ class dashboard_actor final : public node_actor {
 
 dashboard_settings dashboard_settings_of(const cluster_config& config) {
   dashboard_settings settings{layout_of(config)};
+  settings.uses_tls = config.uses_tls();
   for (const auto* each : admin_nodes(config, {}))
     settings.urls[each->name] = dashboard_url(config, *each);
   return settings;

@@ -8,16 +8,20 @@
 /// most five times per second, however many nodes ask.
 ///
 /// Receives: cluster_query, node_status_changed, ReportRequest, NodeReport, and the messages of
-/// outage_monitor. Sends: ReportRequest, NodeReport, and node_view_query to the admin actor.
+/// outage_monitor. Sends: ReportRequest, NodeReport, node_view_query to the admin actor, and the
+/// command `describe` to the controller.
 
 #include "actors/node/dashboard/cluster_record.hpp"
+#include "actors/node/status/node_list.hpp"
 
 namespace understudy {
 
 struct dashboard_settings {
   cluster_layout layout;
-  /// The address of each node's dashboard, such as "https://a.example:8101/", by node name.
+  /// The address of each configured node's dashboard, such as "https://a.example:8101/", by node
+  /// name. An address in the cluster view takes precedence.
   std::map<std::string, std::string> urls = {};
+  bool uses_tls = false;
   std::string application_version = {};
   std::shared_ptr<const node_status_table> node_table = {};
   std::shared_ptr<const child_registry> root_supervisor = {};
@@ -36,6 +40,8 @@ struct cluster_snapshot {
   std::vector<std::string> current = {};  ///< The nodes whose last report is not stale.
   cluster_record record = {};
   std::deque<timeline_phase> timeline = {};
+  view_ptr view = std::make_shared<const cluster_view>();    ///< The view of the collecting node.
+  std::shared_ptr<const controller_report> controller = {};  ///< Null without a current report.
 };
 
 /// Requests a snapshot. The callback runs in the actor's context. If the actor exits first, the

@@ -48,6 +48,14 @@ std::optional<http_response> dashboard_file(std::string_view path) {
   return std::nullopt;
 }
 
+void send_node_list(const node_context& node, const http_reply& reply) {
+  reply.set_fallback(cluster_query_timeout, error_response(503, "the node does not respond"));
+  const auto respond = [reply](const auto& snapshot) {
+    reply.run_on_worker([reply, snapshot] { reply.send({200, node_list_json(*snapshot)}); });
+  };
+  post(node.registry->find(dashboard_key()), cluster_query{respond});
+}
+
 void cluster_api::handle(const node_context& node, bool for_operator, const http_reply& reply) {
   reply.set_fallback(cluster_query_timeout, error_response(503, "the node does not respond"));
   const auto respond = [this, for_operator, reply](const auto& snapshot) {

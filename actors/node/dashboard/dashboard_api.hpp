@@ -32,4 +32,7 @@ class cluster_api {
   std::array<rendering, 2> cache_;
 };
 
+/// Responds to GET /api/v1/nodes with a message::NodeList as JSON.
+void send_node_list(const node_context& node, const http_reply& reply);
+
 }  // namespace understudy

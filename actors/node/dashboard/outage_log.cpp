@@ -14,11 +14,26 @@ constexpr std::int64_t phase_ms_min = 50;
 
 }  // namespace
 
-outage_log::outage_log(const cluster_layout& layout, const timing& timeouts)
-    : layout_(layout),
+outage_log::outage_log(cluster_layout layout, const timing& timeouts)
+    : layout_(std::move(layout)),
       silence_ms_(3 * timeouts.heartbeat / std::chrono::milliseconds{1}),
       backdate_ms_(2 * timeouts.heartbeat_timeout / std::chrono::milliseconds{1}) {
-  for (const auto& each : layout.services) partitions_.emplace_back(each.partitions);
+  for (const auto& each : layout_.services) partitions_.emplace_back(each.partitions);
+}
+
+void outage_log::update_view(view_ptr view, node_id local, std::int64_t now_ms) {
+  layout_.adopt(std::move(view));
+  for (std::size_t service = 0; service < partitions_.size(); ++service)
+    for (std::uint32_t i = 0; i < partitions_[service].size(); ++i) {
+      const auto* row = layout_.view->find_assignment(layout_.services[service].name, i);
+      const bool is_local = row == nullptr || is_settled_replica(*row, local);
+      auto& current = partitions_[service][i];
+      if (current.is_local == is_local) continue;
+      if (current.state == service_state::interrupted) resume(service, now_ms);
+      set_leader(service, current, {});
+      current = {.is_local = is_local};
+    }
+  reassess_all(now_ms);
 }
 
 void outage_log::update_nodes(const std::vector<node_liveness>& nodes, std::int64_t now_ms) {
@@ -28,30 +43,42 @@ void outage_log::update_nodes(const std::vector<node_liveness>& nodes, std::int6
     has_changed |= is_new || known->second.is_alive != each.is_alive;
     known->second = each;
   }
+  if (nodes_.size() > nodes.size())
+    has_changed |= std::erase_if(nodes_, [&](const auto& each) {
+                     return std::ranges::count(nodes, each.second.name, &node_liveness::name) == 0;
+                   }) > 0;
   if (!has_changed) return;
   for (const auto& [service, change] : holder_changes_) add_missed_failover(service, change);
   std::erase_if(holder_changes_, [this](const auto& each) { return !is_alive(each.second.from); });
+  reassess_all(now_ms);
+}
+
+void outage_log::reassess_all(std::int64_t now_ms) {
   for (std::size_t service = 0; service < partitions_.size(); ++service)
     for (std::uint32_t i = 0; i < partitions_[service].size(); ++i) reassess(service, i, now_ms);
   extend_timeline(now_ms);
 }
 
-void outage_log::update_leader(std::size_t service, std::uint32_t partition, node_id leader,
-                               std::int64_t now_ms) {
-  auto& current = partitions_[service][partition];
-  if (current.leader == leader) return;
-  // A follower may learn of the new leader before suspecting the old leader.
-  if (current.state == service_state::served && is_silent(current.leader, now_ms))
-    interrupt(service, partition, now_ms);
+void outage_log::set_leader(std::size_t service, partition_state& partition, node_id leader) {
   const auto& settings = layout_.services[service];
   if (settings.type == service_layout::kind::leader_follower || settings.has_holder()) {
     auto& counts = settings.has_holder() ? holds_ : leads_;
-    if (!current.leader.is_none()) --counts[current.leader];
+    if (!partition.leader.is_none()) --counts[partition.leader];
     if (!leader.is_none()) ++counts[leader];
   }
-  if (settings.has_holder() && !leader.is_none() && !current.last_leader.is_none())
+  partition.leader = leader;
+}
+
+void outage_log::update_leader(std::size_t service, std::uint32_t partition, node_id leader,
+                               std::int64_t now_ms) {
+  auto& current = partitions_[service][partition];
+  if (current.leader == leader || !current.is_local) return;
+  // A follower may learn of the new leader before suspecting the old leader.
+  if (current.state == service_state::served && is_silent(current.leader, now_ms))
+    interrupt(service, partition, now_ms);
+  if (layout_.services[service].has_holder() && !leader.is_none() && !current.last_leader.is_none())
     holder_changes_[service] = {current.last_leader, now_ms};
-  current.leader = leader;
+  set_leader(service, current, leader);
   if (!leader.is_none()) current.last_leader = leader;
   reassess(service, partition, now_ms);
   extend_timeline(now_ms);
@@ -88,8 +115,8 @@ bool outage_log::is_silent(node_id node, std::int64_t now_ms) const {
 }
 
 std::vector<node_id> outage_log::replicas_of(std::size_t service, std::uint32_t partition) const {
-  const auto& placement = layout_.services[service].placement;
-  if (!placement.empty()) return placement[partition];
+  if (const auto* row = layout_.view->find_assignment(layout_.services[service].name, partition))
+    return row->replicas;
   std::vector<node_id> all;
   for (const auto& each : nodes_) all.push_back(each.first);
   return all;
@@ -105,12 +132,19 @@ std::vector<node_id> outage_log::missing_quorum(std::size_t service, std::uint32
 }
 
 bool outage_log::can_serve(std::size_t service, std::uint32_t partition) const {
-  const auto leader = partitions_[service][partition].leader;
-  if (leader.is_none() || (nodes_.contains(leader) && !is_alive(leader))) return false;
-  // An elected leader steps down without a quorum, so `needed` is 1 for such a service.
-  const auto alive = std::ranges::count_if(replicas_of(service, partition),
-                                           [this](node_id each) { return is_alive(each); });
-  return static_cast<std::size_t>(alive) >= layout_.services[service].needed;
+  const auto& current = partitions_[service][partition];
+  const auto& settings = layout_.services[service];
+  if (current.is_local) {
+    const auto leader = current.leader;
+    if (leader.is_none() || (nodes_.contains(leader) && !is_alive(leader))) return false;
+    // An elected leader steps down without a quorum.
+    if (settings.type == service_layout::kind::leader_follower || settings.has_holder())
+      return true;
+  }
+  const auto replicas = replicas_of(service, partition);
+  const auto alive =
+      std::ranges::count_if(replicas, [this](node_id each) { return is_alive(each); });
+  return static_cast<std::size_t>(alive) >= settings.quorum_of(replicas.size());
 }
 
 void outage_log::reassess(std::size_t service, std::uint32_t partition, std::int64_t now_ms) {

@@ -6,7 +6,8 @@
 /// An outage is a period in which this node cannot serve some partition of a service, because the
 /// partition has no reachable leader or too few reachable replicas. An outage that a failed node
 /// has caused starts at that node's last heartbeat, so the length includes the detection time. The
-/// time before a partition serves for the first time is not an outage.
+/// time before a partition serves for the first time is not an outage. A node does not follow the
+/// leader of a partition that the node does not store, and sees only a lost quorum there.
 
 #include "actors/node/status/cluster_health.hpp"
 #include "runtime/node/timing.hpp"
@@ -52,9 +53,11 @@ class outage_log {
   static constexpr std::size_t outages_max = 50;
   static constexpr std::size_t phases_max = 200;
 
-  /// `layout` must outlive this object.
-  outage_log(const cluster_layout& layout, const timing& timeouts);
+  outage_log(cluster_layout layout, const timing& timeouts);
 
+  /// Takes the assignments from `view`. `local` is the node that keeps the log.
+  void update_view(view_ptr view, node_id local, std::int64_t now_ms);
+  const cluster_layout& layout() const { return layout_; }
   /// Replaces the state of all nodes, which include the local node.
   void update_nodes(const std::vector<node_liveness>& nodes, std::int64_t now_ms);
   /// Records the node that executes the requests of a partition, or none. `service` is a position
@@ -75,6 +78,7 @@ class outage_log {
     service_state state = service_state::starting;
     node_id leader = {};
     node_id last_leader = {};  ///< The last leader other than none.
+    bool is_local = true;      ///< False if the local node is no replica of the partition.
   };
   struct tracked_outage {
     std::size_t service = 0;
@@ -98,6 +102,8 @@ class outage_log {
   std::vector<node_id> missing_quorum(std::size_t service, std::uint32_t partition,
                                       std::int64_t now_ms) const;
   bool can_serve(std::size_t service, std::uint32_t partition) const;
+  void reassess_all(std::int64_t now_ms);
+  void set_leader(std::size_t service, partition_state& partition, node_id leader);
   void reassess(std::size_t service, std::uint32_t partition, std::int64_t now_ms);
   void interrupt(std::size_t service, std::uint32_t partition, std::int64_t now_ms);
   /// Adds an outage if `change` was a failover that ended before the old holder was suspected.
@@ -107,7 +113,7 @@ class outage_log {
   tracked_outage* newest_outage(std::size_t service);
   void extend_timeline(std::int64_t now_ms);
 
-  const cluster_layout& layout_;
+  cluster_layout layout_;
   std::int64_t silence_ms_;   ///< The age at which a node's last heartbeat is overdue.
   std::int64_t backdate_ms_;  ///< The maximum time between the start and the detection.
   std::map<node_id, node_liveness> nodes_;

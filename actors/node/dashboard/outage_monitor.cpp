@@ -16,7 +16,7 @@ constexpr std::chrono::milliseconds holder_poll_interval{250};
 
 outage_monitor::outage_monitor(node_actor& self, const cluster_layout& layout,
                                const node_status_table& node_table)
-    : self_(self), layout_(layout), node_table_(node_table), log_(layout, self.node().timing) {
+    : self_(self), node_table_(node_table), log_(layout, self.node().timing) {
   for (std::size_t position = 0; position < layout.services.size(); ++position) {
     const auto& service = layout.services[position];
     if (service.type == service_layout::kind::stateless) continue;  // The local worker serves.
@@ -41,22 +41,27 @@ void outage_monitor::start(dispatch_table& table) {
 
 void outage_monitor::update_nodes() {
   const auto now_ms = self_.node().ports.clock->wall_ms();
-  const auto peers = node_table_.snapshot();
+  const auto view = self_.node().view();
+  // The view comes first, so that a removed node is no longer a replica when the node disappears.
+  if (view != log_.layout().view) log_.update_view(view, self_.node().id, now_ms);
+  auto peers = node_table_.snapshot();
+  if (is_elastic(*view))
+    std::erase_if(peers, [&](const auto& each) { return !view->find(each.node); });
   std::vector<node_liveness> nodes;
-  for (const auto& name : layout_.nodes)
+  for (const auto& name : log_.layout().nodes)
     if (name != self_.node().name && std::ranges::count(peers, name, &node_status::name) == 0)
       nodes.push_back({name});
   nodes.push_back({self_.node().name, true, now_ms});
   for (const auto& each : peers)
-    nodes.push_back(
-        {each.name, each.state == node_state::alive,
-         each.last_contact
-             ? now_ms - (self_.now() - *each.last_contact) / std::chrono::milliseconds{1}
-             : 0});
+    nodes.push_back({each.name, each.state == node_state::alive,
+                     each.last_contact ? now_ms - (self_.now() - *each.last_contact) /
+                                                      std::chrono::milliseconds{1}
+                                       : 0});
   log_.update_nodes(nodes, now_ms);
 }
 
 void outage_monitor::subscribe(unsigned round) {
+  if (self_.node().view() != log_.layout().view) update_nodes();
   for (const auto& [key, partition] : replicated_)
     if ((round == 0 || !log_.is_served(partition.service, partition.index)) &&
         self_.node().registry->find(key))

@@ -3,8 +3,8 @@
 /// dashboard that works while no client asks.
 ///
 /// The monitor subscribes to the leader changes of the local replicas, and repeats the subscription
-/// every 10 s, because a restarted replica has forgotten its subscribers. Active-passive groups have
-/// no such subscription, so the monitor polls these groups.
+/// every 10 s, because a restarted replica has forgotten its subscribers. Active-passive groups
+/// have no such subscription, so the monitor polls these groups.
 ///
 /// Sends: WatchLeader, StatusRequest. Receives: LeaderChanged, ServiceStatus.
 
@@ -17,13 +17,13 @@ namespace understudy {
 
 class outage_monitor {
  public:
-  /// `self`, `layout` and `node_table` must outlive this object.
+  /// `self` and `node_table` must outlive this object.
   outage_monitor(node_actor& self, const cluster_layout& layout,
                  const node_status_table& node_table);
 
   /// Adds the monitor's handlers to `table`, and starts the timers.
   void start(dispatch_table& table);
-  /// Passes the current state of the failure detector to the log.
+  /// Passes the current state of the failure detector and the cluster view to the log.
   void update_nodes();
   const outage_log& log() const { return log_; }
 
@@ -38,7 +38,6 @@ class outage_monitor {
   void on_leader(const sender& from, node_id leader);
 
   node_actor& self_;
-  const cluster_layout& layout_;
   const node_status_table& node_table_;
   outage_log log_;
   std::map<actor_key, watched_partition> replicated_;  ///< Keyed by the local replica.

@@ -1,7 +1,6 @@
 #include "actors/node/status/cluster_health.hpp"
 
 #include "actors/active_passive/address_follows_leader.hpp"
-#include "actors/leaderless/preference_list.hpp"
 
 #include <algorithm>
 
@@ -21,37 +20,38 @@ using partition_reports = std::vector<std::optional<replica_report>>;
 /// A replica counts as lagging if the oldest entry that the replica lacks has this age.
 constexpr std::uint64_t lagging_ms = 5000;
 
-/// Returns the number of replicas that a request with the service's default levels needs.
-std::size_t replicas_needed(const service_config& service, std::size_t replicas) {
+/// Returns the replicas that a request with the service's default levels needs.
+service_layout::quorum replicas_needed(const service_config& service) {
   using reads = read_policy::kind;
-  const auto majority = replicas / 2 + 1;
-  const auto writes = service.acknowledge == acknowledgement::async ? 1 : majority;
+  using quorum = service_layout::quorum;
+  const auto writes =
+      service.acknowledge == acknowledgement::async ? quorum::one : quorum::majority;
   // With leader-leader, `all` waits only for the reachable nodes, and reads are local.
   if (service.replication == replication_pattern::leader_leader) return writes;
   if (service.acknowledge == acknowledgement::all || service.reads.mode == reads::all)
-    return replicas;
+    return quorum::all;
   const bool reads_locally = service.reads.mode == reads::local ||
-                             (service.reads.mode == reads::configured && writes == 1);
-  return reads_locally ? writes : majority;
+                             (service.reads.mode == reads::configured && writes == quorum::one);
+  return reads_locally ? writes : quorum::majority;
 }
 
-service_layout layout_of_service(const service_config& service, const std::vector<node_id>& nodes) {
+service_layout layout_of_service(const service_config& service) {
   service_layout layout{.name = service.name, .partitions = service.partitions};
   switch (service.replication) {
-    case replication_pattern::leader_follower: break;
-    case replication_pattern::none: layout.type = layout_kind::stateless; break;
-    case replication_pattern::leader_leader:
-      layout.type = layout_kind::leader_leader;
-      layout.needed = replicas_needed(service, nodes.size());
-      break;
-    case replication_pattern::leaderless:
-      layout.type = layout_kind::leaderless;
-      for (std::uint32_t i = 0; i < service.partitions; ++i)
-        layout.placement.push_back(
-            leaderless::replicas_of({i, service.partitions}, nodes, service.replicas));
-      layout.needed = replicas_needed(service, layout.placement.front().size());
+    case replication_pattern::leader_follower: return layout;
+    case replication_pattern::none: layout.type = layout_kind::stateless; return layout;
+    case replication_pattern::leader_leader: layout.type = layout_kind::leader_leader; break;
+    case replication_pattern::leaderless: layout.type = layout_kind::leaderless;
   }
+  layout.needs = replicas_needed(service);
   return layout;
+}
+
+/// Returns true if `name` is a node of `layout` that is neither draining nor leaving.
+bool is_active_node(const cluster_layout& layout, const std::string& name) {
+  const auto* known = layout.view->find(node_id_of(name));
+  return known != nullptr ? known->membership == node_membership::active
+                          : std::ranges::count(layout.nodes, name) > 0;
 }
 
 std::optional<std::size_t> position_of(const std::vector<node_health>& nodes,
@@ -74,7 +74,9 @@ std::vector<node_health> assess_nodes(const cluster_layout& layout,
   for (const auto& each : observations) {
     if (!each.status) continue;
     for (auto other : each.status->getNodes()) {
-      add(other.getName());
+      // A node with an older view may still list a removed node.
+      if (!is_elastic(*layout.view) || each.status->getViewVersion() > layout.view->version)
+        add(other.getName());
       const auto at = position_of(nodes, other.getName());
       if (at && !nodes[*at].status && other.getState() == "alive")
         nodes[*at].presence = *at < observations.size() ? node_presence::silent : node_presence::up;
@@ -112,19 +114,24 @@ bool is_working_role(message::Role role) {
 /// Applies the rules of one service's pattern to the reports about one partition.
 class partition_assessor {
  public:
-  partition_assessor(const service_layout& service, const std::vector<node_health>& nodes,
-                     const partition_reports& reports)
-      : service_(service), nodes_(nodes), reports_(reports), is_voter_(nodes.size()) {
+  partition_assessor(const cluster_layout& layout, const service_layout& service,
+                     const std::vector<node_health>& nodes, const partition_reports& reports)
+      : layout_(layout),
+        service_(service),
+        nodes_(nodes),
+        reports_(reports),
+        is_voter_(nodes.size()) {
     health_.replicas.resize(nodes.size());
     for (std::size_t i = 0; i < nodes.size(); ++i)
       if (reports[i]) health_.replicas[i].role = reports[i]->getRole();
   }
 
-  /// `configured` holds the names of the nodes in the configuration file.
-  partition_health assess(std::uint32_t partition, const std::vector<std::string>& configured) {
+  partition_health assess(std::uint32_t partition) {
+    const auto* row = layout_.view->find_assignment(service_.name, partition);
     const bool is_raft = service_.type == layout_kind::leader_follower;
     if (is_raft || service_.has_holder()) health_.leader = find_leader();
-    if (!is_raft || !add_raft_members()) add_configured_members(partition, configured);
+    if (!is_raft || !add_raft_members()) add_assigned_members(row);
+    if (row != nullptr) mark_moving_replicas(*row);
     add_lag();
     count_replicas();
     health_.needed = service_.quorum_of(health_.voters);
@@ -148,7 +155,8 @@ class partition_assessor {
     std::optional<std::size_t> leader;
     std::uint64_t leader_epoch = 0;
     for (const auto& report : reports_) {
-      const auto named = report ? position_of(nodes_, report->getLeader()) : std::nullopt;
+      if (!report || report->getRole() == message::Role::PROXY) continue;
+      const auto named = position_of(nodes_, report->getLeader());
       if (!named || !is_reachable(*named) || (leader && report->getEpoch() <= leader_epoch))
         continue;
       const auto role = health_.replicas[*named].role;
@@ -166,7 +174,7 @@ class partition_assessor {
   bool add_raft_members() {
     std::optional<replica_report> source;
     for (const auto& report : reports_)
-      if (report && report->members.size() > 0 &&
+      if (report && report->getRole() != message::Role::PROXY && report->members.size() > 0 &&
           (!source || report->getLastIndex() > source->getLastIndex()))
         source = report;
     if (health_.leader)
@@ -183,15 +191,30 @@ class partition_assessor {
     return true;
   }
 
-  void add_configured_members(std::uint32_t partition, const std::vector<std::string>& configured) {
+  /// Takes the members from `row`. Without an assignment, all active nodes are members.
+  void add_assigned_members(const assignment* row) {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       const auto& name = nodes_[i].name;
-      if (service_.placement.empty()
-              ? std::ranges::count(configured, name) == 0
-              : std::ranges::count(service_.placement[partition], node_id_of(name)) == 0)
-        continue;
+      if (row ? !row->has_replica(node_id_of(name)) : !is_active_node(layout_, name)) continue;
       is_voter_[i] = health_.replicas[i].is_member = true;
       ++health_.voters;
+    }
+  }
+
+  /// The reports are not simultaneous with the view. A node with a newer view may already take part
+  /// in the next move, and a node with an older view may not have started its new replica yet.
+  void mark_moving_replicas(const assignment& row) {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      auto& replica = health_.replicas[i];
+      if (!replica.is_member && !row.is_moving() && row.retiring.empty()) continue;
+      const auto id = node_id_of(nodes_[i].name);
+      const auto version = nodes_[i].status ? nodes_[i].status->getViewVersion() : 0;
+      const bool is_settled = is_settled_replica(row, id);
+      const bool is_ahead =
+          version > layout_.view->version && (!is_settled || !is_working_role(replica.role));
+      const bool lags = version > 0 && version < row.since(id);
+      replica.is_moving =
+          (row.involves(id) && !is_settled) || (replica.is_member && (is_ahead || lags));
     }
   }
 
@@ -214,8 +237,10 @@ class partition_assessor {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       auto& replica = health_.replicas[i];
       const bool works = is_working_role(replica.role);
-      replica.is_behind = replica.is_member && nodes_[i].status && (replica.is_behind || !works);
-      if (is_voter_[i] && is_reachable(i) && (works || replica.role == message::Role::UNKNOWN))
+      replica.is_behind = replica.is_member && !replica.is_moving && nodes_[i].status &&
+                          (replica.is_behind || !works);
+      if (is_voter_[i] && is_reachable(i) &&
+          (works || replica.is_moving || replica.role == message::Role::UNKNOWN))
         ++health_.serving;
       if (replica.is_member && (replica.is_behind || !is_reachable(i)))
         health_.level = health_level::degraded;
@@ -241,6 +266,7 @@ class partition_assessor {
     return {};
   }
 
+  const cluster_layout& layout_;
   const service_layout& service_;
   const std::vector<node_health>& nodes_;
   const partition_reports& reports_;
@@ -248,15 +274,68 @@ class partition_assessor {
   partition_health health_;
 };
 
+metadata_health assess_metadata(const cluster_view& view, const std::vector<node_health>& nodes) {
+  metadata_health health;
+  const auto* row = view.find_assignment(metadata_group_name, 0);
+  if (row == nullptr) return health;
+  health.replicas = row->replicas.size();
+  for (const auto& node : nodes) {
+    if (node.presence == node_presence::unreachable && row->has_replica(node_id_of(node.name)))
+      health.unreachable.push_back(node.name);
+    const auto at = node.status ? position_of(nodes, node.status->getController()) : std::nullopt;
+    if (!at || nodes[*at].presence == node_presence::unreachable) continue;
+    if (health.controller.empty() || nodes[*at].name == node.name)
+      health.controller = nodes[*at].name;
+  }
+  return health;
+}
+
+/// Marks the nodes that store no partition of a service, and are members nevertheless.
+void add_members_without_replicas(const cluster_layout& layout, std::vector<node_health>& nodes) {
+  // The command `members` decides the members of a Raft group without a replication factor.
+  const auto has_own_members = [&](const service_layout& each) {
+    const auto found = layout.view->placements.find(each.name);
+    return each.type == layout_kind::leader_follower &&
+           (found == layout.view->placements.end() || found->second.replication_factor == 0);
+  };
+  const bool uses_all_nodes =
+      layout.services.empty() || !std::ranges::all_of(layout.services, has_own_members);
+  const auto* row = layout.view->find_assignment(metadata_group_name, 0);
+  for (auto& node : nodes)
+    node.is_member |= (uses_all_nodes && is_active_node(layout, node.name)) ||
+                      (row != nullptr && row->has_replica(node_id_of(node.name)));
+}
+
 }  // namespace
+
+void cluster_layout::adopt(view_ptr next) {
+  if (next->nodes.empty()) return;
+  view = std::move(next);
+  nodes.clear();
+  for (const auto& each : view->nodes) nodes.push_back(each.name);
+}
+
+bool is_settled_replica(const assignment& row, node_id node) {
+  return row.has_replica(node) && std::ranges::count(row.joining, node) == 0;
+}
+
+bool is_elastic(const cluster_view& view) {
+  return view.placements.contains(metadata_group_name);
+}
+
+std::size_t count_moves(const cluster_view& view) {
+  std::size_t count = 0;
+  for (const auto& [name, group] : view.placements)
+    count +=
+        static_cast<std::size_t>(std::ranges::count_if(group.partitions, &assignment::is_moving));
+  return count;
+}
 
 cluster_layout layout_of(const cluster_config& config) {
   cluster_layout layout;
   for (const auto& each : config.nodes) layout.nodes.push_back(each.name);
   std::ranges::sort(layout.nodes);
-  std::vector<node_id> ids;
-  for (const auto& name : layout.nodes) ids.push_back(node_id_of(name));
-  for (const auto& each : config.services) layout.services.push_back(layout_of_service(each, ids));
+  for (const auto& each : config.services) layout.services.push_back(layout_of_service(each));
   for (const auto& each : config.singletons)
     layout.services.push_back(
         {.name = each.name, .type = layout_kind::singleton, .uses_lease = each.uses_lease});
@@ -273,6 +352,11 @@ const char* name_of(health_level level) {
   return names[static_cast<std::size_t>(level)];
 }
 
+const char* name_of(node_presence presence) {
+  constexpr const char* names[] = {"up", "silent", "unreachable"};
+  return names[static_cast<std::size_t>(presence)];
+}
+
 cluster_health assess_cluster(const cluster_layout& layout,
                               const std::vector<node_observation>& observations) {
   cluster_health health{assess_nodes(layout, observations)};
@@ -280,17 +364,14 @@ cluster_health assess_cluster(const cluster_layout& layout,
     auto& partitions = health.services.emplace_back(service_health{&service}).partitions;
     const auto reports = reports_about(service, health.nodes);
     for (std::uint32_t i = 0; i < service.partitions; ++i) {
-      partitions.push_back(
-          partition_assessor{service, health.nodes, reports[i]}.assess(i, layout.nodes));
+      partitions.push_back(partition_assessor{layout, service, health.nodes, reports[i]}.assess(i));
       for (std::size_t node = 0; node < health.nodes.size(); ++node)
         health.nodes[node].is_member |= partitions.back().replicas[node].is_member;
     }
   }
-  // Unless membership is dynamic, every configured node is a member, even without a replica.
-  const auto is_raft = [](const auto& each) { return each.type == layout_kind::leader_follower; };
-  if (layout.services.empty() || !std::ranges::all_of(layout.services, is_raft))
-    for (auto& node : health.nodes)
-      node.is_member |= std::ranges::count(layout.nodes, node.name) > 0;
+  add_members_without_replicas(layout, health.nodes);
+  health.metadata = assess_metadata(*layout.view, health.nodes);
+  health.moves = count_moves(*layout.view);
   return health;
 }
 

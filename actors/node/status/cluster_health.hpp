@@ -8,6 +8,8 @@
 
 #include <understudy/config.hpp>
 
+#include "runtime/cluster/cluster_view.hpp"
+
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -18,19 +20,18 @@
 namespace understudy {
 
 /// The maximum number of nodes that an assessment lists.
-inline constexpr std::size_t assessed_nodes_max = 128;
+inline constexpr std::size_t assessed_nodes_max = 256;
 
 /// The configured properties of a service that determine when the service is available.
 struct service_layout {
   enum class kind { leader_follower, leader_leader, leaderless, stateless, singleton, address };
+  enum class quorum { one, majority, all };
 
   std::string name;
   kind type = kind::leader_follower;
   std::uint32_t partitions = 1;
   /// Leader-leader and leaderless: the replicas that a request with the default levels needs.
-  std::size_t needed = 1;
-  /// Leaderless: for each partition, the nodes that store the partition.
-  std::vector<std::vector<node_id>> placement = {};
+  quorum needs = quorum::one;
   /// Singletons and virtual addresses: true if the holder needs a lease from a majority.
   bool uses_lease = true;
 
@@ -38,18 +39,35 @@ struct service_layout {
   bool has_holder() const { return type == kind::singleton || type == kind::address; }
   /// Returns the number of the `voters` of a partition that must work for lasting service.
   std::size_t quorum_of(std::size_t voters) const {
-    return type == kind::leader_follower || (has_holder() && uses_lease) ? voters / 2 + 1 : needed;
+    if (type == kind::leader_follower || (has_holder() && uses_lease)) return voters / 2 + 1;
+    return needs == quorum::one ? 1 : needs == quorum::majority ? voters / 2 + 1 : voters;
   }
 };
 
-/// The nodes and services of a configuration file.
+/// The nodes and services of a cluster.
 struct cluster_layout {
   std::vector<std::string> nodes = {};
   std::vector<service_layout> services = {};
+  /// The assignments of the partitions. A service without assignments runs on all nodes.
+  view_ptr view = std::make_shared<const cluster_view>();
+
+  /// Takes the nodes and the assignments from `next`, unless `next` has no nodes.
+  void adopt(view_ptr next);
 };
 
 /// Returns the nodes, services, singletons and groups of virtual addresses of `config`.
 cluster_layout layout_of(const cluster_config& config);
+
+/// Returns true if `node` is a replica of `row`, and no move is still adding the node.
+bool is_settled_replica(const assignment& row, node_id node);
+/// Returns true if the cluster of `view` has a metadata group, so that nodes can join and leave.
+bool is_elastic(const cluster_view& view);
+/// Returns a view's version without the generation, which is the number that operators see.
+constexpr std::uint64_t version_in_generation(std::uint64_t version) {
+  return version % (first_view_version(1) - 1);
+}
+/// Returns the number of moves in progress in `view`.
+std::size_t count_moves(const cluster_view& view);
 
 /// The result of asking one node for its status.
 struct node_observation {
@@ -68,12 +86,14 @@ enum class node_presence {
   silent,  ///< The node has not reported, but sends heartbeats to a reporting node.
   unreachable  ///< No reporting node receives the node's heartbeats.
 };
+/// Returns "up", "silent" or "unreachable".
+const char* name_of(node_presence presence);
 
 struct node_health {
   std::string name;
   node_presence presence = node_presence::unreachable;
   std::optional<message::NodeStatus::Reader> status = {};
-  bool is_member = false;  ///< False if no service uses the node, for example after its removal.
+  bool is_member = false;  ///< False if no service uses the node, for example after a drain.
 };
 
 struct replica_health {
@@ -82,6 +102,8 @@ struct replica_health {
   std::uint64_t lag_entries = 0;
   /// True if the replica's node has reported, and the replica is starting, recovering or lagging.
   bool is_behind = false;
+  /// True if a move adds or removes the replica. Such a replica never counts as behind.
+  bool is_moving = false;
 };
 
 struct partition_health {
@@ -100,9 +122,19 @@ struct service_health {
   std::vector<partition_health> partitions = {};
 };
 
+struct metadata_health {
+  std::size_t replicas = 0;                   ///< 0 if the cluster has no metadata group.
+  std::vector<std::string> unreachable = {};  ///< The names of the unreachable replicas.
+  std::string controller = {};                ///< Empty if no reachable node leads the group.
+
+  bool has_lost_majority() const { return replicas > 0 && 2 * unreachable.size() >= replicas; }
+};
+
 struct cluster_health {
   std::vector<node_health> nodes = {};
   std::vector<service_health> services = {};
+  metadata_health metadata = {};
+  std::size_t moves = 0;  ///< The number of moves in progress.
 };
 
 /// Assesses every partition of `layout`. The result lists the nodes of `observations` first and in

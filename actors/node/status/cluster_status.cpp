@@ -22,6 +22,7 @@ constexpr std::chrono::milliseconds node_query_timeout{2500};
 bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Reader node,
                       message::ServiceStatus::Reader group) {
   if (group.getRole() == message::Role::ACTIVE || is_led_by(group, node.getNode())) return true;
+  if (group.getRole() == message::Role::PROXY) return false;  // A proxy may name a former leader.
   return group.getLeader().size() > 0 && !was_queried(cluster, group.getLeader());
 }
 

@@ -2,8 +2,8 @@
 /// Collects the status of all nodes over HTTP, and provides queries on the result for the CLI
 /// commands. Collection blocks.
 ///
-/// Only the nodes in the configuration file are queried. Nodes that joined later cannot be queried,
-/// because a replication group's member list does not contain the HTTP addresses of the members.
+/// The nodes of `config` are queried. A command first replaces the nodes of the configuration file
+/// by the nodes of the cluster view (apps/cli/commands/discovery.hpp).
 
 #include <understudy/config.hpp>
 

@@ -3,7 +3,9 @@
 #include <understudy/version.hpp>
 
 #include "actors/client/gateway.hpp"
+#include "actors/node/status/cluster_health.hpp"
 #include "actors/node/status/node_status.hpp"
+#include "actors/node/status/readiness.hpp"
 #include "actors/node/status/resource_status.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/receiver_info.hpp"
@@ -61,6 +63,37 @@ void add_replication_lag(metrics& registry, const std::string& local_node,
   }
 }
 
+/// Adds the metrics about the cluster view and the metadata group.
+void add_view_metrics(metrics& registry, const std::string& local_node, const node_view& view) {
+  const auto& cluster = *view.cluster;
+  if (!is_elastic(cluster)) return;
+  const auto set = [&](const char* name, const char* help, std::uint64_t value,
+                       const metrics::labels& labels = {}) {
+    registry.make_gauge(name, help, labels).set(static_cast<double>(value));
+  };
+  std::uint64_t oldest_step = 0;
+  for (const auto& [name, group] : cluster.placements) {
+    std::uint64_t stored = 0;
+    for (const auto& row : group.partitions) {
+      stored += row.involves(view.node) ? 1 : 0;
+      if (row.is_moving() && (oldest_step == 0 || row.version < oldest_step))
+        oldest_step = row.version;
+    }
+    if (group.kind != group_kind::lease && name != metadata_group_name)
+      set("understudy_replicas", "Partitions of the service that this node stores", stored,
+          {{"service", name}});
+  }
+  set("understudy_view_version", "Version of this node's cluster view within its generation",
+      version_in_generation(cluster.version));
+  set("understudy_moves_in_progress", "Moves in progress in the whole cluster",
+      count_moves(cluster));
+  set("understudy_oldest_move_version",
+      "View version at which the oldest unfinished step of a move began, or 0",
+      version_in_generation(oldest_step));
+  set("understudy_metadata_leader", "1 while this node leads the metadata group, else 0",
+      controller_of(view) == local_node ? 1 : 0);
+}
+
 http_response metrics_response(std::string text, const std::string& local_node,
                                const std::vector<reported_service>& services,
                                const node_view& view) {
@@ -72,6 +105,7 @@ http_response metrics_response(std::string text, const std::string& local_node,
         .set(node_unready_reason(view, {each}).empty() ? 1 : 0);
   for (const auto& [name, replicas] : view.services)
     add_replication_lag(registry, local_node, name, replicas);
+  add_view_metrics(registry, local_node, view);
   return {200, std::move(text) + registry.text(), "text/plain; version=0.0.4; charset=utf-8"};
 }
 

@@ -2,6 +2,7 @@
 
 #include "actors/node/admin/admin_api.hpp"
 #include "actors/node/entity_setup.hpp"
+#include "actors/node/status/cluster_health.hpp"
 #include "actors/node/status/partition_status.hpp"
 #include "actors/node/status/resource_status.hpp"
 #include "runtime/json/json.hpp"
@@ -43,6 +44,7 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, co
 
 std::vector<peer> configured_and_added_nodes(const node_context& node, const node_view& view) {
   auto peers = node.nodes();
+  if (is_elastic(*view.cluster)) return peers;
   for (const auto& peer_status : view.peers)
     if (!node.has_node(peer_status.node)) peers.push_back({peer_status.node, peer_status.name});
   return peers;
@@ -65,38 +67,21 @@ void fill_services(message::NodeStatus::Builder out, const node_view& view,
   auto list = out.initServices(static_cast<unsigned>(services.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& service = services[i];
-    const auto it = view.services.find(service.name);
-    const auto statuses = it == view.services.end() ? service_view{} : it->second;
     if (service.partitions > 1) {
-      fill_partitioned(list[i], service, statuses, node, per_partition);
+      fill_partitioned(list[i], service, view, node, per_partition);
       continue;
     }
-    if (statuses.empty()) {
+    const bool is_stored = stores_partition(view, service.name, 0);
+    if (const auto it = view.services.find(service.name); it == view.services.end()) {
       list[i].setName(service.name);
-      list[i].setRole(message::Role::UNKNOWN);
+      list[i].setRole(is_stored ? message::Role::UNKNOWN : message::Role::PROXY);
     } else {
-      opened_frame opened{statuses.begin()->second};
+      opened_frame opened{it->second.begin()->second};
       list.setWithCaveats(i, opened.body<message::ServiceStatus>());
     }
+    list[i].setStoredPartitions(is_stored ? 1 : 0);
     fill_defaults(list[i]);
   }
-}
-
-// Returns the reason why a local replica of `service` cannot serve requests, or an empty string if
-// all are ready.
-std::string service_unready_reason(const node_view& view, const std::string& service,
-                                   std::uint32_t partitions) {
-  const auto it = view.services.find(service);
-  for (std::uint32_t i = 0; i < partitions; ++i) {
-    const auto name = group_name(service, {i, partitions});
-    if (it == view.services.end() || !it->second.contains(i))
-      return name + ": the local replica does not respond";
-    opened_frame opened{it->second.at(i)};
-    if (auto reason = replica_unready_reason(name, opened.body<message::ServiceStatus>());
-        !reason.empty())
-      return reason;
-  }
-  return {};
 }
 
 }  // namespace
@@ -111,6 +96,9 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
     status.setClusterId(format_cluster_id(id));
   status.setUptimeMillis(
       static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
+  status.setViewVersion(view.cluster->version);
+  if (const auto controller = controller_of(view); !controller.empty())
+    status.setController(controller);
   const auto peers = configured_and_added_nodes(node, view);
   auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
@@ -133,13 +121,11 @@ std::string node_status_json(const node_context& node, const node_view& view,
   return to_json(status.asReader());
 }
 
-std::string node_unready_reason(const node_view& view,
-                                const std::vector<reported_service>& services) {
-  for (const auto& service : services)
-    if (auto reason = service_unready_reason(view, service.name, service.partitions);
-        !reason.empty())
-      return reason;
-  return {};
+std::string controller_of(const node_view& view) {
+  if (!view.metadata) return {};
+  opened_frame opened{*view.metadata};
+  const auto status = opened.body<message::ServiceStatus>();
+  return status.getRole() == message::Role::PROXY ? "" : status.getLeader().cStr();
 }
 
 std::string dial_errors_text(const node_context& node, const node_view& view) {

@@ -1,5 +1,5 @@
 #pragma once
-/// Derives the HTTP status and readiness responses of a node from a node_view, the collected status
+/// Derives the HTTP status response of a node from a node_view, the collected status
 /// of the node's replicas.
 
 #include "actors/node/admin/admin_actor.hpp"
@@ -28,10 +28,8 @@ std::string node_status_json(const node_context& node, const node_view& view,
                              const std::vector<reported_service>& services, bool per_partition,
                              const status_extension& extension);
 
-/// Returns the reason why a local replica cannot serve requests, or an empty string if all replicas
-/// are ready.
-std::string node_unready_reason(const node_view& view,
-                                const std::vector<reported_service>& services);
+/// Returns the leader that the node's replica of the metadata group knows, or an empty string.
+std::string controller_of(const node_view& view);
 
 /// Returns the comma-separated names of the services that reject writes on this node for lack of
 /// disk space, or an empty string if no service does.

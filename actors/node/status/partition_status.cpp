@@ -48,8 +48,8 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
   summary.setDiskFull(summary.getDiskFull() || status.getDiskFull());
   summary.setPeerDisksFull(summary.getPeerDisksFull() || status.getPeerDisksFull());
   if (is_led_by(status, node)) summary.setLeaderPartitions(summary.getLeaderPartitions() + 1);
-  if (status.getLeader().size() > 0)
-    summary.setLeaderlessPartitions(summary.getLeaderlessPartitions() - 1);
+  if (status.getLeader().size() == 0)
+    summary.setLeaderlessPartitions(summary.getLeaderlessPartitions() + 1);
   if (!summary.hasReason() && status.getReason().size() > 0) summary.setReason(status.getReason());
 }
 
@@ -82,30 +82,42 @@ bool is_led_by(service_status::Reader status, const std::string& node) {
   return !node.empty() && status.getLeader() == node;
 }
 
+bool stores_partition(const node_view& view, const std::string& service, std::uint32_t partition) {
+  const auto* row = view.cluster->find_assignment(service, partition);
+  return row == nullptr || row->involves(view.node);
+}
+
 void fill_partitioned(service_status::Builder out, const reported_service& service,
-                      const service_view& view, const std::string& node, bool per_partition) {
+                      const node_view& view, const std::string& node, bool per_partition) {
+  const auto found = view.services.find(service.name);
+  const service_view none;
+  const auto& statuses = found == view.services.end() ? none : found->second;
   out.setName(service.name);
   out.setRole(message::Role::PARTITIONED);
   out.setPartitions(service.partitions);
-  out.setLeaderlessPartitions(service.partitions);
   out.setMembersCommitted(true);
-  out.setCaughtUp(view.size() == service.partitions);
+  for (std::uint32_t i = 0; i < service.partitions; ++i) {
+    if (!stores_partition(view, service.name, i)) continue;
+    out.setStoredPartitions(out.getStoredPartitions() + 1);
+    if (!statuses.contains(i)) out.setLeaderlessPartitions(out.getLeaderlessPartitions() + 1);
+  }
+  out.setCaughtUp(out.getLeaderlessPartitions() == 0);
   std::map<std::string, follower_summary> followers;
-  auto list = per_partition ? out.initPerPartition(static_cast<unsigned>(view.size()))
+  auto list = per_partition ? out.initPerPartition(static_cast<unsigned>(statuses.size()))
                             : capnp::List<service_status>::Builder{};
   unsigned index = 0;
-  for (const auto& [partition, status_frame] : view) {
+  for (const auto& [partition, status_frame] : statuses) {
     opened_frame opened{status_frame};
     auto status = opened.body<service_status>();
-    if (index == 0) copy_common_fields(out, status);
+    if (per_partition) {
+      list.setWithCaveats(index, status);
+      fill_defaults(list[index++]);
+    }
+    if (status.getRole() == message::Role::PROXY) continue;
+    if (!out.hasAcknowledge()) copy_common_fields(out, status);
     add_to_summary(out, status, node);
     for (auto follower : status.getReplicas())
       followers[follower.getNode()].add_to_summary(follower);
-    if (per_partition) {
-      list.setWithCaveats(index, status);
-      fill_defaults(list[index]);
-    }
-    ++index;
   }
   fill_followers(out, followers);
   fill_defaults(out);

@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::size_t findings_max = 20;
 constexpr std::size_t finding_bytes_max = 500;
+constexpr std::uint64_t first_election_ms_max = 5000;
 
 /// Returns the names of the nodes at whose position `selects` returns true.
 template <class Predicate>
@@ -35,6 +36,14 @@ std::string start_text(const std::vector<std::string>& names, std::size_t count)
                      : count == 1          ? join_names(names, "or")
                                            : fmt::format("{} of {}", count, join_names(names));
   return "start " + which + ", or repair the network";
+}
+
+/// Returns the advice for the unreachable nodes `names` in case they do not return.
+std::string replacement_text(const cluster_health& health, const std::vector<std::string>& names) {
+  if (health.metadata.replicas == 0) return {};
+  return fmt::format(
+      "; if {} is lost for good, add a node with run --join, and run nodes remove {}",
+      names.size() == 1 ? names.front() : "a node", names.size() == 1 ? names.front() : "NAME");
 }
 
 /// Explains why `partition` is unavailable. `subject` is the start of a sentence, such as "kv has".
@@ -114,7 +123,32 @@ void add_unreachable_nodes(const cluster_health& health, std::vector<finding>& f
                    unreachable_text(missing) +
                        (at_risk.empty() ? "; the other nodes serve all requests"
                                         : "; one more failure can stop " + join_names(at_risk)),
-                   start_text(missing, missing.size())});
+                   start_text(missing, missing.size()) + replacement_text(health, missing)});
+}
+
+void add_metadata_majority(const cluster_health& health, std::vector<finding>& found) {
+  const auto& group = health.metadata;
+  if (!group.has_lost_majority()) return;
+  const auto lacking = group.replicas / 2 + 1 + group.unreachable.size() - group.replicas;
+  found.push_back({health_level::degraded,
+                   unreachable_text(group.unreachable) +
+                       ", so the metadata group has no majority; joins and moves wait",
+                   start_text(group.unreachable, lacking) +
+                       "; if the majority is lost for good, use the command recover"});
+}
+
+/// Reports a metadata group that elects no leader although its replicas run, as after lost disks.
+void add_missing_controller(const cluster_health& health, std::vector<finding>& found) {
+  const auto& group = health.metadata;
+  if (group.replicas == 0 || group.has_lost_majority() || !group.controller.empty()) return;
+  const auto is_starting_or_unknown = [](const node_health& each) {
+    return each.status ? each.status->getUptimeMillis() < first_election_ms_max
+                       : each.presence != node_presence::unreachable;
+  };
+  if (std::ranges::any_of(health.nodes, is_starting_or_unknown)) return;
+  found.push_back({health_level::degraded, "the metadata group has no leader; joins and moves wait",
+                   "wait a few seconds; if a majority of the group has lost its disks, use the "
+                   "command recover"});
 }
 
 void add_split_brains(const cluster_health& health, std::vector<finding>& found) {
@@ -205,7 +239,10 @@ finding healthy_finding(const cluster_health& health) {
   const auto count = std::ranges::count(health.nodes, true, &node_health::is_member);
   return {health_level::healthy,
           (count == 1 ? "the only node is up" : fmt::format("all {} nodes are up", count)) +
-              ", and every service is available"};
+              ", and every service is available" +
+              (health.moves == 0   ? ""
+               : health.moves == 1 ? "; 1 replica is moving"
+                                   : fmt::format("; {} replicas are moving", health.moves))};
 }
 
 }  // namespace
@@ -226,7 +263,9 @@ std::vector<finding> findings_of(const cluster_health& health) {
   std::vector<finding> found;
   add_outages(health, found);
   add_unfinished_restore(health, found);
+  add_metadata_majority(health, found);
   add_unreachable_nodes(health, found);
+  add_missing_controller(health, found);
   add_split_brains(health, found);
   for (const auto& node : health.nodes)
     if (node.status) add_resource_findings(node, found);

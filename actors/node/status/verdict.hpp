@@ -4,7 +4,8 @@
 ///
 /// A cluster is unavailable if some partition cannot serve a request with the service's default
 /// levels, or if no node holds a singleton or a virtual address. A cluster is degraded if all
-/// partitions serve, but a node or a replica needs attention.
+/// partitions serve, but a node, a replica or the metadata group needs attention. A move in
+/// progress is healthy.
 
 #include "actors/node/status/cluster_health.hpp"
 

@@ -5,6 +5,7 @@
 #include <understudy/app.hpp>
 
 #include "apps/cli/commands/common.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/net/http/message.hpp"
 
 #include <cstdint>
@@ -78,6 +79,13 @@ struct members_options {
   std::optional<std::uint32_t> partition = {};  ///< nullopt selects all partitions.
 };
 
+struct nodes_options {
+  std::string action = "list";  ///< One of list, drain, undrain and remove.
+  std::string name;             ///< The node to change.
+  bool json = false;
+  bool no_wait = false;  ///< Returns once the controller has accepted a drain or a removal.
+};
+
 struct recover_options {
   std::string node;  ///< The stopped node whose data the cluster continues with.
   bool yes = false;  ///< Skips the confirmation.
@@ -97,9 +105,14 @@ int run_nodes(const app_factory& make_app, const cluster_config& config,
 /// arrives.
 int run_cluster(const cluster_config& config, const logging_options& log);
 
-/// Prints the status of every node. Returns exit_failed if no node is reachable or a service has no
-/// leader.
-int show_status(const cluster_config& config, const status_options& options);
+/// Prints the status of every node. Returns exit_failed if no node is reachable or a service is
+/// unavailable. `view` has no nodes if no node has returned its cluster view.
+int show_status(const cluster_config& config, const view_ptr& view, const status_options& options);
+
+/// Lists the nodes and moves, or drains, undrains or removes a node. Returns exit_failed if the
+/// controller has rejected the command or has not replied.
+int run_nodes_command(const cluster_config& config, const cluster_view& view,
+                      const nodes_options& options);
 
 /// Lists the lost writes in the loss journals of the data directories. Safe to call while the nodes
 /// are running.

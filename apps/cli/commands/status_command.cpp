@@ -64,7 +64,9 @@ void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::
              message::ServiceStatus::Reader status) {
   rows.push_back({node.getNode(), "up", name_of(status), std::string{role_name(status.getRole())},
                   epoch_of(status),
-                  status.getLeader().size() == 0 ? "none" : std::string{status.getLeader()},
+                  status.getLeader().size() > 0              ? status.getLeader().cStr()
+                  : status.getRole() == message::Role::PROXY ? "-"
+                                                             : "none",
                   std::to_string(status.getCommitIndex()), std::to_string(status.getAppliedIndex()),
                   std::to_string(status.getRecords()), lag_of(cluster, status, node.getNode())});
 }
@@ -78,12 +80,14 @@ void add_summary_row(table& rows, cluster_status::Reader cluster, cluster_status
     if (auto leader = leader_of(cluster, summary.getName().cStr(), status.getPartition()))
       for (auto replica : leader->getReplicas())
         if (replica.getNode() == node.getNode()) lag = std::max(lag, replica.getLagEntries());
-  rows.push_back(
-      {node.getNode(), "up", summary.getName(),
-       fmt::format("{} {} of {}", verb, summary.getLeaderPartitions(), summary.getPartitions()),
-       epoch_of(summary), "-", std::to_string(summary.getCommitIndex()),
-       std::to_string(summary.getAppliedIndex()), std::to_string(summary.getRecords()),
-       std::to_string(lag)});
+  auto role =
+      fmt::format("{} {} of {}", verb, summary.getLeaderPartitions(), summary.getPartitions());
+  if (summary.getStoredPartitions() < summary.getPartitions())
+    role += fmt::format(", stores {}", summary.getStoredPartitions());
+  rows.push_back({node.getNode(), "up", summary.getName(), role, epoch_of(summary), "-",
+                  std::to_string(summary.getCommitIndex()),
+                  std::to_string(summary.getAppliedIndex()), std::to_string(summary.getRecords()),
+                  std::to_string(lag)});
 }
 
 bool has_denied_access(cluster_status::Node::Reader node) {
@@ -293,26 +297,28 @@ std::string leader_column_title(const cluster_config& config) {
   return text.empty() ? "LEADER" : text;
 }
 
-/// Prints the verdict that the dashboard also shows.
-void print_verdict(const cluster_config& config, cluster_status::Reader cluster) {
+/// Returns the verdict that the dashboard also shows.
+finding verdict_of(const cluster_config& config, const view_ptr& view,
+                   cluster_status::Reader cluster) {
   std::vector<node_observation> observations;
   for (auto node : cluster.getNodes()) {
     if (config.find_node(node.getNode().cStr())->admin.port == 0) continue;  // Was not asked.
     observations.push_back({node.getNode()});
     if (node.getReachable()) observations.back().status = node.getStatus();
   }
-  const auto layout = layout_of(config);
-  const auto verdict = findings_of(assess_cluster(layout, observations)).front();
-  fmt::print("{}: {}\n", name_of(verdict.level), verdict.reason);
-  if (!verdict.next_step.empty()) fmt::print("next step: {}\n", verdict.next_step);
+  auto layout = layout_of(config);
+  layout.adopt(view);
+  return findings_of(assess_cluster(layout, observations)).front();
 }
 
-void print_table(const cluster_config& config, cluster_status::Reader cluster, bool partitions) {
+void print_table(const cluster_config& config, cluster_status::Reader cluster,
+                 const finding& verdict, bool partitions) {
   table rows{{"NODE", "STATE", "SERVICE", "ROLE", "EPOCH", leader_column_title(config), "COMMITTED",
               "APPLIED", "RECORDS", "LAG"}};
   for (auto node : cluster.getNodes()) add_rows(rows, config, cluster, node, partitions);
   fmt::print("cluster {}\n", cluster.getCluster().cStr());
-  print_verdict(config, cluster);
+  fmt::print("{}: {}\n", name_of(verdict.level), verdict.reason);
+  if (!verdict.next_step.empty()) fmt::print("next step: {}\n", verdict.next_step);
   print(rows);
   print_application_versions(cluster);
   print_leaderless_partitions(config, cluster);
@@ -331,7 +337,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
 
 }  // namespace
 
-int show_status(const cluster_config& config, const status_options& options) {
+int show_status(const cluster_config& config, const view_ptr& view, const status_options& options) {
   capnp::MallocMessageBuilder arena;
   auto cluster = arena.initRoot<cluster_status>();
   collect_cluster_status(config, cluster);
@@ -341,13 +347,14 @@ int show_status(const cluster_config& config, const status_options& options) {
     any_reached = any_reached || node.getReachable();
     if (has_denied_access(node)) refusal = node.getError().cStr();
   }
+  const auto verdict = verdict_of(config, view, cluster.asReader());
   if (options.json)
     fmt::print("{}\n", to_json(cluster.asReader()));
   else if (!any_reached && !refusal.empty())
     fmt::print(stderr, "{}\n", refusal);
   else
-    print_table(config, cluster.asReader(), options.partitions);
-  if (!any_reached) return exit_failed;
+    print_table(config, cluster.asReader(), verdict, options.partitions);
+  if (verdict.level == health_level::unavailable) return exit_failed;
   const auto has_leader = [&](const std::string& name, std::uint32_t partition = 0) {
     return leader_of(cluster.asReader(), name, partition).has_value();
   };

@@ -7,11 +7,13 @@ import {prepareLookup, showDeadLetters} from "./tools.js";
 
 const POLL_INTERVAL_MS = 1000;
 const POLL_TIMEOUT_MS = 2800;
+const OTHER_DASHBOARDS_MAX = 8;
 const SYMBOLS = {healthy: "✓", degraded: "▲", unavailable: "✕", stale: "?"};
 let shown;
 let shownAt;
 
-const otherDashboards = () => shown?.nodes.filter(node => node.name !== shown.node && node.url) ?? [];
+const otherDashboards = () => shown?.nodes.filter(node => node.name !== shown.node && node.url)
+  .sort((x, y) => x.stale - y.stale).slice(0, OTHER_DASHBOARDS_MAX) ?? [];
 
 function showBanner(level, title, reason, ...details) {
   byId("verdict").dataset.level = level;
@@ -68,19 +70,42 @@ function usage(resource, format) {
     h("span.meter", h("i", {style: `width: ${Math.min(100, 100 * resource.used / resource.limit).toFixed(1)}%`})));
 }
 
-function nodeState(node) {
+function nodeState(node, membership) {
   const chip = {up: h("span.chip.good", "up"), silent: h("span.chip.warn", "no report"), unreachable: h("span.chip.down", "unreachable")}[node.state];
   const age = node.report_age_ms == null ? "This node has not reported." : `The values are stale: ${duration(node.report_age_ms)} old.`;
-  return [chip, !node.member && " not a member", node.stale && h("small", age), node.dial_error && h("small", node.dial_error)];
+  return [chip, !node.member && !membership && " not a member", node.stale && h("small", age), node.dial_error && h("small", node.dial_error)];
+}
+
+/** Returns the cells about a node's place in the cluster view. `listed` is the node's entry in `membership.nodes`. */
+function placeCells(listed, hasZones) {
+  if (!listed) return hasZones ? ["–", "–", "–"] : ["–", "–"];
+  const rebuild = listed.rebuild_in_ms > 0 ? `rebuilt elsewhere in ${duration(listed.rebuild_in_ms)}` : listed.rebuild_in_ms === 0 && "a rebuild is due";
+  return [[listed.membership === "active" ? "active" : h("span.chip.warn", listed.membership), listed.in_metadata_group && h("small", "metadata group")],
+    ...hasZones ? [listed.zone || "–"] : [],
+    [number(listed.replicas), listed.leaders > 0 && h("small", `leads ${number(listed.leaders)}`), rebuild && h("small", rebuild)]];
 }
 
 function showNodes(cluster) {
-  show(byId("nodes"), table(["Node", "State", "Version", "Uptime", "Memory", "Disk", "Open files", "Clock offset"], cluster.nodes.map(node => ({
+  const {membership} = cluster;
+  const hasZones = membership?.nodes.some(each => each.zone !== "");
+  const place = !membership ? [] : hasZones ? ["Membership", "Zone", "Replicas"] : ["Membership", "Replicas"];
+  byId("controller").textContent = !membership ? "" : membership.controller ? `controller: node ${membership.controller}` : "no controller";
+  show(byId("nodes"), table(["Node", "State", ...place, "Version", "Uptime", "Memory", "Disk", "Open files", "Clock offset"], cluster.nodes.map(node => ({
     kind: node.stale ? "old" : "",
-    cells: [node.url && node.name !== cluster.node ? h("a", {href: node.url}, node.name) : node.name, nodeState(node),
+    cells: [node.url && node.name !== cluster.node ? h("a", {href: node.url}, node.name) : node.name, nodeState(node, membership),
+      ...membership ? placeCells(membership.nodes.find(each => each.name === node.name), hasZones) : [],
       node.application_version ? [node.application_version, h("small", `Understudy ${node.version}`)] : node.version ?? "–",
       duration(node.uptime_ms), usage(node.memory, bytes), usage(node.disk, bytes), usage(node.descriptors, number),
-      node.clock_offset_ms == null ? "–" : `${node.clock_offset_ms > 0 ? "+" : ""}${number(node.clock_offset_ms)} ms`]}))));
+      node.clock_offset_ms == null ? "–" : `${node.clock_offset_ms > 0 ? "+" : ""}${number(node.clock_offset_ms)} ms`]}))),
+  membership?.notes.map(note => h("p.soft", `${sentence(note)}.`)));
+}
+
+function showMoves({membership: {moves = [], pause_reason: pause = ""} = {}}) {
+  byId("moves-card").hidden = moves.length === 0 && pause === "";
+  show(byId("moves"), pause !== "" && h("p.warn", `Paused: ${pause}.`), moves.length > 0 && table(
+    ["Partition", "From", "To", "Step", "Copied", "Waits for"], moves.map(each => ({cells: [
+      each.group === "_metadata" ? "metadata group" : `${each.group}/${each.partition}`, each.from || "–", each.to || "–", each.step,
+      [`${each.percent} %`, h("span.meter", h("i", {style: `width: ${each.percent}%`}))], each.waits_for || "–"]}))));
 }
 
 function showData({services}) {
@@ -115,7 +140,7 @@ function draw(cluster) {
   shown = cluster;
   shownAt = Date.now();
   document.querySelector("main").hidden = false;
-  for (const part of [showVerdict, showFigures, showGrid, showNodes, showData, showTree, showHistory, showDeadLetters]) part(cluster);
+  for (const part of [showVerdict, showFigures, showGrid, showMoves, showNodes, showData, showTree, showHistory, showDeadLetters]) part(cluster);
   // Tests and benchmarks read this measure, which includes the browser's layout and painting.
   requestAnimationFrame(() => setTimeout(() => {
     if (performance.getEntriesByName("draw").length >= 100) performance.clearMeasures("draw");

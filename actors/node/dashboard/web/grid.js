@@ -5,6 +5,8 @@ import {transferLeadership} from "./tools.js";
 
 /** A service with more partitions gets one small cell per replica, and a table for one chosen partition. */
 const TABLE_PARTITIONS_MAX = 8;
+/** With more nodes, the grid shows only the replicas that exist, instead of a column for each node. */
+const COLUMNS_MAX = 5;
 const KINDS = {
   "leader-follower": "a leader and its followers",
   "leader-leader": "every node is a leader",
@@ -25,24 +27,34 @@ let shown;
 /** A leader or replica of an unavailable partition serves no requests, and must not look healthy. */
 function colorOf(service, replicas, partition, behind = new Set(replicas.behind)) {
   const color = COLORS[replicas.roles[partition]] ?? "waits";
+  if (color !== "down" && replicas.moving.includes(partition)) return "moves";
   const works = color === "leads" || color === "follows";
   return works && (behind.has(partition) || service.levels[partition] === "unavailable") ? "waits" : color;
 }
 
-function replicaCell(service, replicas, partition) {
+function replicaCell(service, replicas, partition, tag = "td") {
   const role = replicas.roles[partition];
   const lag = replicas.lag_entries[partition];
   const chip = `chip.${colorOf(service, replicas, partition)}`;
   const movable = shown.can_operate && role === "follower" && service.leaders[partition] !== "";
-  return h("td", {"data-node": replicas.node, "data-role": role},
+  return h(tag, {"data-node": replicas.node, "data-role": role},
+    tag !== "td" && h("small", `node ${replicas.node}`),
     movable
       ? h(`button.${chip}`, {"data-service": service.name, "data-partition": partition, "data-target": replicas.node,
         "title": `Make ${replicas.node} the leader`, "aria-label": `follower; make ${replicas.node} the leader`}, role)
       : h(`span.${chip}`, WORDS[role] ?? role),
-    service.kind.startsWith("leader") && h("small", lag > 0 ? `lag: ${number(lag)} ${lag === 1 ? "entry" : "entries"}` : "\u00a0"));
+    service.kind.startsWith("leader") && (tag === "td" || lag > 0) && h("small", lag > 0 ? `lag: ${number(lag)} ${lag === 1 ? "entry" : "entries"}` : "\u00a0"));
+}
+
+/** Lists the replicas of each partition with their nodes' names. */
+function partitionList(service, partitions) {
+  return h("div", partitions.map(partition => h("div.replicas",
+    service.levels.length > 1 && h(service.levels[partition] === "unavailable" ? "span.bad" : "span.soft", partition),
+    service.replicas.filter(each => each.roles[partition] !== "none").map(replicas => replicaCell(service, replicas, partition, "div")))));
 }
 
 function partitionTable(service, partitions) {
+  if (service.replicas.length > COLUMNS_MAX) return partitionList(service, partitions);
   const numbered = service.levels.length > 1;
   return h("div.wide", h("table", {style: `--nodes: ${service.replicas.length + (numbered ? 1 : 0)}`},
     h("thead", h("tr", numbered && h("th.partition", "partition"), service.replicas.map(each => h("th", {scope: "col"}, `node ${each.node}`)))),
@@ -58,18 +70,24 @@ function cellMap(service, replicas, selected) {
   const lag = Math.max(...replicas.lag_entries);
   const behind = new Set(replicas.behind);
   const size = replicas.roles.length <= 128 ? 13 : replicas.roles.length <= 512 ? 8 : 5;
+  const cell = i => h(`i.${colorOf(service, replicas, i, behind)}.${i === selected ? "chosen" : ""}`, {"data-partition": i});
+  const cells = partitions => h("div.cells", {"style": `--cell: ${size}px`, "data-service": service.name, "aria-hidden": true}, partitions.map(cell));
+  const all = [...replicas.roles.keys()];
+  if (service.replicas.length > COLUMNS_MAX) {
+    const stored = all.filter(i => replicas.roles[i] !== "none");
+    return h("div.row", {title: summary}, h("span", replicas.node), h("small", number(stored.length)), cells(stored));
+  }
   return [
     h("p", `node ${replicas.node} `, h("small", summary, lag > 0 && `; lag in entries: up to ${number(lag)}`)),
-    h("div.cells", {"style": `--cell: ${size}px`, "data-service": service.name, "aria-hidden": true},
-      replicas.roles.map((_, i) => h(`i.${colorOf(service, replicas, i, behind)}.${i === selected ? "chosen" : ""}`)))];
+    cells(all)];
 }
 
 function largeService(service) {
   const selected = chosen.get(service.name) ?? Math.max(0, service.levels.indexOf("unavailable"));
-  const key = [["leads", "executes requests"], ["follows", "follows"], ["waits", "waits or lags"], ["down", "unreachable"]];
+  const key = [["leads", "executes requests"], ["follows", "follows"], ["waits", "waits or lags"], ["moves", "moves"], ["down", "unreachable"]];
   return [
     h("p.key", key.map(([color, text]) => h("span", h(`i.${color}`), text))),
-    ...service.replicas.map(replicas => cellMap(service, replicas, selected)),
+    h(service.replicas.length > 12 ? "div.rows" : "div", service.replicas.map(replicas => cellMap(service, replicas, selected))),
     h("label", "Each square is a partition. Show partition ",
       h("input", {"type": "number", "min": 0, "max": service.levels.length - 1, "value": selected, "data-service": service.name})),
     partitionTable(service, [selected])];
@@ -103,7 +121,7 @@ function choose(service, partition) {
 byId("grid").addEventListener("input", ({target}) => choose(target.dataset.service, target.valueAsNumber));
 byId("grid").addEventListener("click", ({target}) => {
   if (target.matches(".cells i")) {
-    const partition = [...target.parentElement.children].indexOf(target);
+    const partition = Number(target.dataset.partition);
     target.closest(".service").querySelector("input").value = partition;
     choose(target.parentElement.dataset.service, partition);
   } else if (target.matches("button")) {

@@ -2,6 +2,7 @@
 
 import {byId, clock, count, duration, h, number, offer, percent, show, table} from "./dom.js";
 
+const LANES_MAX = 12;
 const OUTCOMES = {unknown: "timed out", unavailable: "not executed", rejected: "rejected", done: "done"};
 const AXIS_WIDTH = 64;  // Equals the width of the timeline's labels.
 const PERIOD_SECONDS_MIN = 20;
@@ -91,7 +92,7 @@ function nodeSpans(cluster, name) {
     const {reachable, leads, holds} = phase.nodes[name] ?? {};
     wasSeen ||= reachable;
     const end = cluster.timeline[i + 1]?.start_ms ?? Infinity;
-    const [kind, text] = !reachable ? (wasSeen || end === Infinity ? ["down", "unreachable"] : ["absent", "not seen yet"])
+    const [kind, text] = !reachable ? (wasSeen || (end === Infinity && reachable === false) ? ["down", "unreachable"] : ["absent", "not seen yet"])
       : leads > 0 ? ["leads", led === 1 ? "leader" : `leads ${count(leads, "partition")}`]
         : holds > 0 ? ["leads", "active"] : ["follows", "up"];
     if (spans.at(-1)?.text === text) spans.at(-1).end = end;
@@ -143,8 +144,12 @@ export function showHistory(cluster) {
   shown = cluster;
   const period = periodOf(cluster);
   showCharts(cluster, period);
-  show(byId("timeline"), cluster.nodes.map(({name}) => lane(`node ${name}`, nodeSpans(cluster, name), period)),
-    lane("outages", outageSpans(cluster, period), period));
+  const lanes = cluster.nodes.map(({name}) => ({name, spans: nodeSpans(cluster, name)}));
+  const hasFailed = ({spans}) => spans.some(each => each.kind === "down" && each.end > period.start);
+  const listed = lanes.length <= LANES_MAX ? lanes : lanes.filter(hasFailed).slice(0, LANES_MAX);
+  show(byId("timeline"), listed.map(({name, spans}) => lane(`node ${name}`, spans, period)),
+    lane("outages", outageSpans(cluster, period), period),
+    listed.length < lanes.length && h("small", "In a large cluster, only the nodes that were unreachable have a lane."));
   showOutages(cluster);
   showEvents(cluster);
 }

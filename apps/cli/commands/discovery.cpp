@@ -1,0 +1,138 @@
+#include "apps/cli/commands/discovery.hpp"
+
+#include "actors/node/admin/admin_client.hpp"
+#include "actors/node/admin/nodes_api.hpp"
+#include "actors/node/status/cluster_health.hpp"
+#include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/node_endpoints.hpp"
+
+#include <capnp/serialize.h>
+
+#include <algorithm>
+#include <future>
+#include <unistd.h>
+
+#include "actors/node/cluster_status.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+constexpr std::chrono::milliseconds view_query_timeout{2000};
+
+/// The response of one seed.
+struct seed_view {
+  std::string cluster;
+  cluster_id id;
+  node_config seed;
+  cluster_view view;
+};
+
+result<seed_view> query_view(const cluster_config& config, node_config seed) try {
+  const auto response =
+      call_node(config, seed, {"GET", std::string{view_path}, ""}, view_query_timeout);
+  if (!response) return response.error();
+  const auto& body = (*response).body;
+  if ((*response).status != 200)
+    return failure{errc::unreachable, "the node responded with " + body};
+  auto words = kj::heapArray<capnp::word>(body.size() / sizeof(capnp::word));
+  std::copy_n(body.begin(), words.asChars().size(), words.asChars().begin());
+  capnp::FlatArrayMessageReader reader{words};
+  const auto described = reader.getRoot<message::ViewDescription>();
+  const auto bytes = described.getView().asChars();
+  auto view = decode_view({bytes.begin(), bytes.size()});
+  if (!view) return view.error();
+  seed.name = described.getNode();
+  return seed_view{
+      described.getCluster(), {described.getClusterId()}, std::move(seed), std::move(*view)};
+} catch (const kj::Exception&) {
+  return failure{errc::corrupted, "the node's response is malformed"};
+}
+
+/// Returns the newest view of the cluster to which the most seeds belong. Returns null if there is
+/// no view, or if two clusters tie. A forced recovery supersedes the former members.
+const seed_view* choose_view(const std::vector<seed_view>& answers) {
+  const auto support = [&](const seed_view& each) -> std::ptrdiff_t {
+    const auto is_successor = [&](const seed_view& other) {
+      return rules::supersedes(other.id, each.id);
+    };
+    if (each.id.is_none() || std::ranges::any_of(answers, is_successor)) return 0;
+    return std::ranges::count(answers, each.id, &seed_view::id);
+  };
+  const auto best = std::ranges::max_element(answers, {}, [&](const seed_view& each) {
+    return std::pair{support(each), each.view.version};
+  });
+  if (best == answers.end()) return nullptr;
+  const bool is_tied = std::ranges::any_of(answers, [&](const seed_view& each) {
+    return each.id != best->id && support(each) == support(*best);
+  });
+  return is_tied ? nullptr : &*best;
+}
+
+/// Replaces the nodes of `config` by the nodes of `view`. A seed keeps the address at which the
+/// seed has responded, because the operator's machine may reach a node only through a tunnel.
+discovered_cluster with_nodes_of(const cluster_view& view, cluster_config config,
+                                 const std::vector<seed_view>& answers) {
+  const auto tls = config.uses_tls() ? config.nodes.front().tls : "";
+  std::vector<node_config> nodes;
+  for (const auto& each : view.nodes) {
+    auto& node = nodes.emplace_back(contact_of(each));
+    const auto* listed = config.find_node(each.name);
+    const auto answer =
+        std::ranges::find(answers, each.name, [](const seed_view& x) { return x.seed.name; });
+    if (answer != answers.end()) node.admin = admin_endpoint(answer->seed);
+    if (listed != nullptr && node.admin.port == 0) node.admin = listed->admin;
+    if (listed != nullptr && node.certificate_name.empty())
+      node.certificate_name = listed->certificate_name;
+    node.tls = tls;
+  }
+  // The credentials need a directory with ca.crt, which may belong to a removed node.
+  const auto readable = std::ranges::find_if(config.nodes, [](const node_config& each) {
+    return !each.tls.empty() && ::access((each.tls + "/ca.crt").c_str(), R_OK) == 0;
+  });
+  if (readable != config.nodes.end())
+    for (auto& node : nodes) node.tls = readable->tls;
+  // The nodes of the file come first, in the order in which the commands try them.
+  std::ranges::stable_sort(nodes, {}, [&](const node_config& each) {
+    return std::ranges::find(config.nodes, each.name, &node_config::name) - config.nodes.begin();
+  });
+  if (!nodes.empty()) config.nodes = std::move(nodes);
+  return {std::move(config), std::make_shared<const cluster_view>(view)};
+}
+
+}  // namespace
+
+discovered_cluster discover_cluster(cluster_config config) {
+  std::vector<std::future<result<seed_view>>> queries;
+  for (const auto* each : admin_nodes(config))
+    queries.push_back(std::async(std::launch::async, query_view, std::cref(config), *each));
+  std::vector<seed_view> answers;
+  for (auto& each : queries)
+    if (auto answer = each.get()) answers.push_back(std::move(*answer));
+  const auto* chosen = choose_view(answers);
+  if (chosen == nullptr) return {std::move(config)};
+  if (!is_elastic(chosen->view))
+    return {std::move(config), std::make_shared<const cluster_view>(chosen->view)};
+  return with_nodes_of(chosen->view, std::move(config), answers);
+}
+
+result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config) {
+  const auto address = parse_endpoint(admin);
+  if (!address) return failure{errc::invalid_config, "--admin: " + address.error().text};
+  node_config seed;
+  seed.address = seed.admin = *address;
+  const auto answer = query_view(config, seed);
+  if (!answer)
+    return failure{errc::unreachable,
+                   answer.error().text + "; pass the admin address of a running node to --admin"};
+  const auto& found = *answer;
+  if (!config.name.empty() && config.name != found.cluster)
+    return failure{errc::invalid_config, admin + " belongs to the cluster " + found.cluster +
+                                             ", not to " + config.name +
+                                             "; check --admin and --config"};
+  config.name = found.cluster;
+  return with_nodes_of(found.view, std::move(config), {found});
+}
+
+}  // namespace understudy

@@ -1,0 +1,27 @@
+#pragma once
+/// Finds the current nodes of a running cluster for the commands. The nodes of the configuration
+/// file are only seeds: the commands use the nodes of the newest cluster view that a seed returns.
+
+#include <understudy/config.hpp>
+
+#include "runtime/cluster/cluster_view.hpp"
+
+namespace understudy {
+
+struct discovered_cluster {
+  /// The configuration, in which the nodes of `view` have replaced the nodes of the file.
+  cluster_config config;
+  /// Has no nodes if no seed has returned a view. `config` then has the nodes of the file.
+  view_ptr view = std::make_shared<const cluster_view>();
+};
+
+/// Asks all nodes of `config` for their views in parallel, and blocks for at most 2 s. Ignores the
+/// nodes of another cluster with the same name.
+discovered_cluster discover_cluster(cluster_config config);
+
+/// Asks only the node with the admin address `admin` (HOST:PORT). `config` may be empty, and then
+/// gets the cluster's name. Errors: invalid_config for a malformed address or a node of another
+/// cluster, and unreachable.
+result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config);
+
+}  // namespace understudy

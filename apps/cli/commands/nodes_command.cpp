@@ -1,0 +1,260 @@
+#include "actors/node/admin/admin_client.hpp"
+#include "actors/node/admin/nodes_api.hpp"
+#include "actors/node/status/cluster_health.hpp"
+#include "actors/node/status/verdict.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/table.hpp"
+#include "runtime/json/json.hpp"
+
+#include <capnp/message.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <thread>
+
+#include "actors/node/cluster_status.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+using node_list = message::NodeList;
+
+constexpr std::chrono::milliseconds node_list_timeout{3000};
+constexpr std::chrono::milliseconds progress_interval{500};
+/// The number of failed polls in a row after which a command stops waiting.
+constexpr unsigned failed_polls_max = 60;
+
+/// Returns the nodes to contact. The node `last` may be about to leave, and is contacted last.
+std::vector<const node_config*> contacts_of(const cluster_config& config, const std::string& last) {
+  auto nodes = admin_nodes(config);
+  std::stable_partition(nodes.begin(), nodes.end(),
+                        [&](const node_config* each) { return each->name != last; });
+  return nodes;
+}
+
+/// Returns the explanation in the JSON body of an error response.
+std::string explanation_in(const http_response& response) {
+  if (response.status == 401)
+    return "the login is missing or wrong; set UNDERSTUDY_SECRET_FILE to a file with a user's "
+           "secret";
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::NodeCommandReply>();
+  const bool has_text = from_json(response.body, reply, unknown_fields::skip) && reply.hasText();
+  return has_text ? reply.getText().cStr() : "the node responded with " + response.body;
+}
+
+failure no_node_responds(const failure& cause) {
+  return {cause.code,
+          "no node responds (" + cause.text +
+              "); start a node, or pass the admin address of a running node to --admin"};
+}
+
+/// Fetches the list from the first of `nodes` that responds, and moves that node to the front.
+status fetch_node_list(const cluster_config& config, std::vector<const node_config*>& nodes,
+                       node_list::Builder out) {
+  failure last{errc::unreachable, config.file + ": no node has an admin address"};
+  for (auto it = nodes.begin(); it != nodes.end(); ++it) {
+    auto response =
+        call_node(config, **it, {"GET", std::string{nodes_path}, ""}, node_list_timeout);
+    if (response && response->status == 200) {
+      std::rotate(nodes.begin(), it, it + 1);
+      return from_json(response->body, out, unknown_fields::skip);
+    }
+    last = response ? failure{errc::unreachable, explanation_in(*response)}
+                    : no_node_responds(response.error());
+  }
+  return last;
+}
+
+std::string or_dash(capnp::Text::Reader text) {
+  return text.size() == 0 ? "-" : text.cStr();
+}
+
+std::string moved_group_name(node_list::Move::Reader move) {
+  const std::string group = move.getGroup();
+  return group == metadata_group_name ? "metadata"
+                                      : fmt::format("{}/{}", group, move.getPartition());
+}
+
+void print_moves(node_list::Reader list) {
+  if (list.getMoves().size() == 0) return fmt::print("no move is in progress\n");
+  text_table rows{{"MOVE", "FROM", "TO", "STEP", "COPIED", "WAITS FOR"}};
+  for (const auto each : list.getMoves())
+    rows.push_back({moved_group_name(each), or_dash(each.getFrom()), or_dash(each.getTo()),
+                    each.getStep(), fmt::format("{} %", each.getPercent()),
+                    or_dash(each.getWaitsFor())});
+  fmt::print("\n");
+  print(rows);
+}
+
+void print_rebuilds(node_list::Reader list) {
+  for (const auto each : list.getNodes()) {
+    const auto seconds = (each.getRebuildInMillis() + 999) / 1000;
+    if (each.getRebuildInMillis() == 0)
+      fmt::print("the replicas of {} are due to be rebuilt on other nodes\n",
+                 each.getName().cStr());
+    else if (seconds > 0)
+      fmt::print(
+          "the replicas of {0} are rebuilt on other nodes in {1} s, or at once after: nodes remove "
+          "{0}\n",
+          each.getName().cStr(), seconds);
+  }
+}
+
+void print_node_list(node_list::Reader list) {
+  fmt::print("cluster {}, view {} of node {}, controller {}\n", list.getCluster().cStr(),
+             version_in_generation(list.getViewVersion()), list.getNode().cStr(),
+             list.getController().size() == 0 ? "none" : list.getController().cStr());
+  text_table rows{
+      {"NODE", "STATE", "MEMBERSHIP", "ZONE", "ADDRESS", "REPLICAS", "LEADERS", "METADATA"}};
+  for (const auto each : list.getNodes())
+    rows.push_back({each.getName(), each.getState(), each.getMembership(), or_dash(each.getZone()),
+                    or_dash(each.getAddress()), std::to_string(each.getReplicas()),
+                    std::to_string(each.getLeaders()), each.getInMetadataGroup() ? "yes" : "-"});
+  print(rows);
+  print_moves(list);
+  if (list.getPauseReason().size() > 0) fmt::print("paused: {}\n", list.getPauseReason().cStr());
+  print_rebuilds(list);
+  for (const auto each : list.getNotes()) fmt::print("note: {}\n", each.cStr());
+}
+
+int list_nodes(const cluster_config& config, bool json) {
+  capnp::MallocMessageBuilder arena;
+  auto list = arena.initRoot<node_list>();
+  auto nodes = admin_nodes(config);
+  if (const auto fetched = fetch_node_list(config, nodes, list); !fetched)
+    return report_failure(fetched.error().text);
+  json ? fmt::print("{}\n", to_json(list.asReader())) : print_node_list(list);
+  return exit_ok;
+}
+
+/// Returns one line about the replicas that `node` still stores.
+std::string progress_line(node_list::Reader list, node_list::Node::Reader node) {
+  auto line = fmt::format("{} has {} {} left", node.getName().cStr(), node.getReplicas(),
+                          node.getReplicas() == 1 ? "replica" : "replicas");
+  for (const auto each : list.getMoves()) {
+    if (each.getFrom() != node.getName()) continue;
+    line += fmt::format("; {}{}{}: {}, {} %", moved_group_name(each),
+                        each.getTo().size() == 0 ? "" : " to ", each.getTo().cStr(),
+                        each.getStep().cStr(), each.getPercent());
+    if (each.getWaitsFor().size() > 0) line += fmt::format(" ({})", each.getWaitsFor().cStr());
+    break;
+  }
+  if (list.getPauseReason().size() > 0)
+    line += fmt::format("; paused: {}", list.getPauseReason().cStr());
+  return line;
+}
+
+/// Follows a drain or a removal, and prints a line whenever the progress changes.
+class departure_watcher {
+ public:
+  /// `version` is the first view that reflects the command.
+  departure_watcher(const cluster_config& config, const nodes_options& options,
+                    std::uint64_t version)
+      : config_(config),
+        name_(options.name),
+        is_removal_(options.action == "remove"),
+        version_(version),
+        nodes_(contacts_of(config, options.name)) {}
+
+  /// Blocks until the node is drained or removed. Returns the exit code.
+  int wait() {
+    for (unsigned failures = 0;; std::this_thread::sleep_for(progress_interval)) {
+      std::fflush(stdout);
+      capnp::MallocMessageBuilder arena;
+      auto list = arena.initRoot<node_list>();
+      const auto fetched = fetch_node_list(config_, nodes_, list);
+      if (fetched && list.getViewVersion() >= version_) {
+        failures = 0;
+        if (const auto code = examine(list)) return *code;
+        continue;
+      }
+      std::rotate(nodes_.begin(), nodes_.begin() + 1, nodes_.end());
+      if (++failures == failed_polls_max)
+        return report_failure("no node reports the progress of " + name_ +
+                              ", but the cluster continues by itself; check it with: nodes list");
+    }
+  }
+
+ private:
+  /// Prints the progress. Returns the exit code once there is nothing left to wait for.
+  std::optional<int> examine(node_list::Reader list) {
+    for (const auto each : list.getNodes()) {
+      if (each.getName() != name_) continue;
+      if (each.getMembership() == "active")
+        return report_failure(name_ +
+                              " is active again, because somebody ran nodes undrain; repeat the "
+                              "command if that was a mistake");
+      if (each.getMembership() == "drained" && !is_removal_) {
+        fmt::print(
+            "{0} is drained and can be stopped; next, run nodes remove {0}, or nodes undrain {0} "
+            "to use the node again\n",
+            name_);
+        return exit_ok;
+      }
+      const auto line = progress_line(list, each);
+      if (std::exchange(last_line_, line) != line) fmt::print("{}\n", line);
+      return std::nullopt;
+    }
+    fmt::print(
+        "{0} is removed; next, stop {0}, delete its data directory, and take {0} out of the "
+        "configuration files\n",
+        name_);
+    return exit_ok;
+  }
+
+  const cluster_config& config_;
+  std::string name_;
+  bool is_removal_;
+  std::uint64_t version_;
+  std::vector<const node_config*> nodes_;
+  std::string last_line_;
+};
+
+int change_membership(const cluster_config& config, const nodes_options& options) {
+  const http_request request{"POST",
+                             fmt::format("{}/{}/{}", nodes_path, options.name, options.action), ""};
+  auto response = call_first_reachable(config, contacts_of(config, options.name), request,
+                                       call_timeout(config));
+  if (!response && response.error().code == errc::unreachable)
+    return report_failure(no_node_responds(response.error()).text);
+  if (!response)
+    return report_failure(response.error().text + "; repeat the command, which is safe");
+  if (response->status != 200) return report_failure(explanation_in(*response));
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::NodeCommandReply>();
+  if (const auto parsed = from_json(response->body, reply, unknown_fields::skip); !parsed)
+    return report_failure(parsed.error().text);
+  if (options.action == "undrain") {
+    fmt::print("{} is active, and receives replicas again; follow the moves with: nodes list\n",
+               options.name);
+    return exit_ok;
+  }
+  fmt::print("{} is {}; {}\n", options.name, options.action == "drain" ? "draining" : "leaving",
+             options.no_wait ? "follow the moves with: nodes list"
+                             : "the moves continue if you interrupt this command");
+  return options.no_wait ? exit_ok
+                         : departure_watcher{config, options, reply.getViewVersion()}.wait();
+}
+
+}  // namespace
+
+int run_nodes_command(const cluster_config& config, const cluster_view& view,
+                      const nodes_options& options) {
+  if (options.action == "list")
+    return options.name.empty() ? list_nodes(config, options.json)
+                                : usage_error("nodes list takes no name; omit " + options.name);
+  if (options.name.empty()) return usage_error("name the node: nodes " + options.action + " NAME");
+  if (options.json) return usage_error("--json is valid only with nodes list; omit the option");
+  const bool was_removed = std::ranges::count(view.removed_nodes, options.name) > 0;
+  if (!view.nodes.empty() && view.find(node_id_of(options.name)) == nullptr && !was_removed) {
+    std::vector<std::string> names;
+    for (const auto& each : view.nodes) names.push_back(each.name);
+    return usage_error("the cluster has no node " + options.name + "; choose " +
+                       join_names(names, "or"));
+  }
+  return change_membership(config, options);
+}
+
+}  // namespace understudy

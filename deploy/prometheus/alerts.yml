@@ -43,6 +43,24 @@ groups:
           summary: "{{ $labels.instance }} is not ready to serve {{ $labels.service }}."
           description: "The response of /readyz gives the reason."
 
+      - alert: UnderstudyMoveStuck
+        expr: |
+          max by (job) (understudy_oldest_move_version) > 0
+            and max by (job) (understudy_oldest_move_version) == max by (job) (understudy_oldest_move_version offset 1h)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A move in {{ $labels.job }} has been in the same step for an hour."
+          description: "The command `nodes list` shows the move's progress and what the move waits for."
+
+      - alert: UnderstudyControllerMissing
+        expr: max by (job) (understudy_metadata_leader) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The metadata group of {{ $labels.job }} has no leader, so joins and moves wait."
+          description: "The command `status` names the nodes to start. See docs/scaling.md."
+
       - alert: UnderstudyRequestsUnanswered
         expr: |
           sum by (job, service) (rate(understudy_requests_total{outcome=~"unavailable|unknown"}[5m]))

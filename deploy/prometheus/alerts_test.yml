@@ -379,3 +379,34 @@ tests:
             exp_annotations:
               summary: "Several nodes hold the virtual address of web."
               description: "Check the network between the nodes. See docs/active-passive.md."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_oldest_move_version{job="understudy",instance="a:8101"}'
+        values: 0x70 5+1x70 90x70
+    alert_rule_test:
+      - {eval_time: 70m, alertname: UnderstudyMoveStuck}
+      - {eval_time: 140m, alertname: UnderstudyMoveStuck}
+      - eval_time: 205m
+        alertname: UnderstudyMoveStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy}
+            exp_annotations:
+              summary: "A move in understudy has been in the same step for an hour."
+              description: "The command `nodes list` shows the move's progress and what the move waits for."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_metadata_leader{job="understudy",instance="a:8101"}'
+        values: 1x9 0x20
+      - series: 'understudy_metadata_leader{job="understudy",instance="b:8101"}'
+        values: 0x30
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyControllerMissing}
+      - eval_time: 16m
+        alertname: UnderstudyControllerMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy}
+            exp_annotations:
+              summary: "The metadata group of understudy has no leader, so joins and moves wait."
+              description: "The command `status` names the nodes to start. See docs/scaling.md."

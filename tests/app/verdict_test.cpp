@@ -320,7 +320,6 @@ TEST_F(Readiness, NeedsOnlyReachableReplicasForAPartitionThatIsNotSettledHere) {
          .retiring = ids("a")};
   EXPECT_EQ(reason_of("d", "abc"), "");
   EXPECT_EQ(reason_of("b", "acd"), "kv: the local replica does not respond");
-  EXPECT_THAT(reason_of("e", "abcd"), HasSubstr("removed"));
 }
 
 TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {

@@ -56,8 +56,6 @@ std::string partition_unready_reason(const node_view& view, const reported_servi
 
 std::string node_unready_reason(const node_view& view,
                                 const std::vector<reported_service>& services) {
-  if (is_elastic(*view.cluster) && view.cluster->find(view.node) == nullptr)
-    return "this node was removed from the cluster; stop the node";
   for (const auto& service : services)
     for (std::uint32_t i = 0; i < service.partitions; ++i)
       if (auto reason = partition_unready_reason(view, service, i); !reason.empty()) return reason;

@@ -198,8 +198,8 @@ class departure_watcher {
       return std::nullopt;
     }
     fmt::print(
-        "{0} is removed; next, stop {0}, delete its data directory, and take {0} out of the "
-        "configuration files\n",
+        "{0} is removed, and stops by itself; next, delete its data directory, and take {0} out of "
+        "the configuration files\n",
         name_);
     return exit_ok;
   }

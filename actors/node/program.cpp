@@ -193,7 +193,7 @@ cluster_config with_all_groups(cluster_config config, const app& application,
     if (!config.find_service(each.name())) config.services.push_back({.name = each.name()});
   for (const auto& each : application.singletons)
     if (!config.find_singleton(each.name))
-      config.singletons.push_back(default_singleton(each.name, node.nodes().size(), node.timing));
+      config.singletons.push_back(default_singleton(each.name, node.timing));
   return config;
 }
 

@@ -30,6 +30,12 @@ struct LeaderTransferReply {        # The response to a LeaderTransferRequest.
   text @2 :Text;             # A human-readable description of the outcome.
 }
 
+struct MembersChangeReply {
+  # The fields of POST /api/v1/services/SERVICE/members that the command line prints.
+  text @0 :Text;             # A human-readable description of the outcome.
+  error @1 :Text;            # Set instead of `text` if the request is invalid.
+}
+
 struct DeadLetterList {
   # The fields of GET /api/v1/dead-letters/SERVICE that the command line prints.
   total @0 :UInt64;

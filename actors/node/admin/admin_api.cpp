@@ -383,7 +383,7 @@ void admin_api::handle_members_change(const std::string& name, const http_reques
     if (!*selected || **selected == i) groups.push_back({i, partitions_of(name)});
   const members_client::change_request change{
       name, {}, change_body.getAction(), change_body.getNode(), address, change_body.getWitness()};
-  change_group_members(*node_, change, groups, reply);
+  change_group_members(node_, change, groups, reply);
 }
 
 http_response admin_api::handle_singleton_handover(std::string_view target) const {

@@ -2,6 +2,7 @@
 
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_responses.hpp"
+#include "runtime/cluster/controller_client.hpp"
 #include "runtime/json/json.hpp"
 
 #include <algorithm>
@@ -81,15 +82,69 @@ void request_all(const node_context& node, const std::string& service,
          }));
 }
 
-}  // namespace
-
-void change_group_members(const node_context& node, const members_client::change_request& change,
-                          const std::vector<partition_id>& groups, const http_reply& reply) {
+void submit_to_groups(const node_context& node, const members_client::change_request& change,
+                      const std::vector<partition_id>& groups, const http_reply& reply) {
   request_all(node, change.service, groups, reply, [&](const partition_id& group, auto callback) {
     auto group_change = change;
     group_change.partition = group;
     return members_change_command{group_change, node.timing.request_timeout, std::move(callback)};
   });
+}
+
+std::string placed_by_planner_text(const std::string& service) {
+  return "the cluster chooses the members of " + service +
+         ", because the service has the key `replicas`: add a node with `run --join`, and remove a "
+         "node with `nodes drain` or `nodes remove` (docs/scaling.md)";
+}
+
+/// Returns true if `change` adds a node that `view` does not list for the service yet, or lists
+/// with another address.
+bool needs_registration(const cluster_view& view, const members_client::change_request& change) {
+  const auto placement = view.placements.find(change.service);
+  if (change.action != message::ConfChangeAction::ADD ||
+      !view.placements.contains(metadata_group_name) || placement == view.placements.end() ||
+      placement->second.kind != group_kind::raft)
+    return false;
+  const auto* known = view.find(node_id_of(change.node));
+  if (known == nullptr) return !change.address.empty();  // Otherwise the leader asks for it.
+  const auto lists_node = [&](const assignment& row) { return row.involves(known->id); };
+  return view.is_provisional || !std::ranges::all_of(placement->second.partitions, lists_node) ||
+         (!change.address.empty() && change.address != known->address);
+}
+
+void register_and_submit(const node_ptr& node, const members_client::change_request& change,
+                         const std::vector<partition_id>& groups, const http_reply& reply) {
+  const auto fill = [&](message::ClusterCommand::Builder command) {
+    auto join = command.initJoin();
+    join.setIsManual(true);
+    auto added = join.initNode();
+    added.setName(change.node);
+    added.setAddress(change.address);
+  };
+  send_cluster_command(*node, fill, [node, change, groups, reply](const auto& outcome) {
+    if (outcome) return submit_to_groups(*node, change, groups, reply);
+    if (outcome.error().code != errc::unreachable)
+      return reply.send(change_response(change_outcome::kind::rejected, outcome.error().text));
+    reply.send(failure_response(
+        503, "rejected", "unreachable",
+        "the members are unchanged, because the cluster must register " + change.node +
+            " first, and the metadata group has no leader: start the nodes that are down, and "
+            "retry the request"));
+  });
+}
+
+}  // namespace
+
+void change_group_members(const node_ptr& node, const members_client::change_request& change,
+                          const std::vector<partition_id>& groups, const http_reply& reply) {
+  const auto view = node->view();
+  const auto placement = view->placements.find(change.service);
+  if (placement != view->placements.end() && placement->second.kind == group_kind::raft &&
+      placement->second.replication_factor != 0)
+    return reply.send(
+        change_response(change_outcome::kind::rejected, placed_by_planner_text(change.service)));
+  if (needs_registration(*view, change)) return register_and_submit(node, change, groups, reply);
+  submit_to_groups(*node, change, groups, reply);
 }
 
 void transfer_group_leaders(const node_context& node, const std::string& service,

@@ -17,8 +17,9 @@
 namespace understudy {
 
 /// Applies the membership change `change` to the Raft group of each partition in `groups`. The
-/// value of `change.partition` is ignored.
-void change_group_members(const node_context& node, const members_client::change_request& change,
+/// value of `change.partition` is ignored. Before an addition, registers the node in the cluster
+/// view unless the view already lists the node, which is the only step that needs the controller.
+void change_group_members(const node_ptr& node, const members_client::change_request& change,
                           const std::vector<partition_id>& groups, const http_reply& reply);
 
 /// Transfers the leadership of `groups`, which this node must lead, to `target`.

@@ -249,6 +249,18 @@ std::string describe_lost_majority(message::ClusterStatus::Reader cluster,
   return {};
 }
 
+/// Prints the sentence in a node's response to a change, and returns the exit code.
+int print_outcome(const http_response& response) {
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::MembersChangeReply>();
+  if (!from_json(response.body, reply, unknown_fields::skip)) return print_response(response);
+  const std::string text = (reply.hasText() ? reply.getText() : reply.getError()).cStr();
+  if (response.status == 400 || response.status == 404) return usage_error(text);
+  if (response.status != 200) return report_failure(text);
+  std::puts(text.c_str());
+  return exit_ok;
+}
+
 /// Sends `request` to one node after the other, until a node responds with a status below 500. This
 /// is safe because a change is idempotent.
 int submit_change(const cluster_config& config, const std::vector<const node_config*>& nodes,
@@ -265,7 +277,7 @@ int submit_change(const cluster_config& config, const std::vector<const node_con
     return report_failure(
         response.error().text +
         (maybe_applied ? "; the change may or may not have been applied: retry the request" : ""));
-  return print_response(*response);
+  return print_outcome(*response);
 }
 
 }  // namespace
@@ -307,6 +319,9 @@ int run_members_command(const cluster_config& config, const members_options& opt
   http_request request{"POST", "/api/v1/services/" + service + "/members", body + "}"};
   if (options.partition) request.query.emplace("partition", std::to_string(*options.partition));
   const auto code = submit_change(config, nodes, request);
+  if (code == exit_ok && options.action == "remove")
+    std::printf("%s is still a node of the cluster: to remove the node, run `nodes remove %s`\n",
+                options.node.c_str(), options.node.c_str());
   if (code != exit_failed) return code;
   // The leader may have stepped down only during the request.
   collect_cluster_status(config, cluster);

@@ -77,6 +77,8 @@ struct AppendReply {
   incarnation @11 :UInt64;  # A random id that changes each time the follower's store is opened.
   lastVoteIntact @12 :Bool;
   # True if the follower quarantined its log but kept its last vote, despite a new disk id.
+  addedAt @13 :UInt64;
+  # Set by a follower that is not a voter: the assignment version that has added the replica.
 }
 
 struct TimeoutNow {
@@ -149,6 +151,8 @@ struct LogEntry {
   members @8 :List(GroupMember);
   # The group configuration from this entry onward. Empty if the membership is unchanged.
   durableMarks @9 :List(DurableMark);  # Durable log positions of members, for rollback detection.
+  assignmentVersion @10 :UInt64;
+  # With `members`: the newest version of the partition's assignment that the group has followed.
 }
 
 struct DurableMark {
@@ -164,7 +168,7 @@ struct GroupMember {
   node @0 :UInt64;
   name @1 :Text;
   address @2 :Text;
-  # The address for links between nodes. If empty, the address in the configuration file applies.
+  # The address for links between nodes, or empty. An address in the cluster view takes precedence.
   kind @3 :UInt8;            # 1 voter, 2 learner, 3 witness, 4 learner that will become a witness.
 }
 

@@ -17,8 +17,8 @@ struct ConfChangeRequest {
   action @1 :ConfChangeAction;
   node @2 :Text;             # The name of the node to add, promote or remove.
   address @3 :Text;
-  # For `add`: the address for links between nodes. If empty, the address in the configuration file
-  # applies.
+  # For `add`: the address for links between nodes. The address in the cluster view takes
+  # precedence.
   witness @4 :Bool;          # For `add`: true if the node will become a witness.
 }
 

@@ -223,8 +223,8 @@ typed_handler forwarding_handler(follower_actor* self) {
   });
 }
 
-/// Serves or forwards a batch of client requests. A replica that was removed from the group rejects
-/// all local requests, because a removed replica no longer learns of leader changes.
+/// Serves or forwards a batch of client requests. A replica that an operator has removed from the
+/// group rejects all local requests, because such a replica no longer learns of leader changes.
 void serve_or_forward(follower_actor* self, const frame& f, const sender& from) {
   if (try_proxy(*self, f, from)) return;
   if (from.node == self->node().id && self->is_removed())
@@ -278,7 +278,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
   persist_recovery_state(self, std::move(next), [self] {
     coverage_mark(coverage_point::admitted);
     self->node().ports.log->write(
-        self->group().partition_event_severity(),
+        self->is_joining() ? severity::info : self->group().partition_event_severity(),
         self->node().name + " has caught up and counts toward the quorum again");
   });
 }

@@ -94,8 +94,11 @@ struct group {
   engine_ptr engine = memory_engine();  ///< The storage engine that holds the records.
   /// The initial members that are witnesses: voters that store no records.
   std::vector<node_id> witnesses = {};
-  /// The node's cluster view, which provides the election priorities.
+  /// The node's cluster view, which provides the assignment and the election priorities.
   std::shared_ptr<const view_cell> views = std::make_shared<view_cell>();
+  /// The assignment version that has added this replica, or 0 if the replica has started under a
+  /// provisional view. Tells the replica apart from a former replica on the same node.
+  std::uint64_t added_at = 0;
   /// If true, the group is expected to have data and never bootstraps as an empty group.
   bool existing = false;
   bool is_only_service = true;  ///< True if the program runs no other service.
@@ -107,6 +110,17 @@ struct group {
   /// Returns the metric labels of the group, merged with `extra`.
   metrics::labels labels(metrics::labels extra = {}) const {
     return group_labels(service.name(), partition, std::move(extra));
+  }
+  /// Returns the partition's assignment in the node's current view, or null if there is none.
+  std::shared_ptr<const assignment> current_assignment() const {
+    auto view = views->current();
+    const auto* found = view->find_assignment(service.name(), partition.index);
+    return {std::move(view), found};
+  }
+  /// Returns the partition's assignment, or an assignment to all nodes if the view has none.
+  assignment assignment_or_all_nodes() const {
+    if (const auto found = current_assignment()) return *found;
+    return {.replicas = views->current()->replicas_of(service.name(), partition.index)};
   }
   /// Returns the election priorities, which do not apply to the metadata group.
   rules::priority_map priorities() const {

@@ -1,6 +1,7 @@
 #include "actors/leader_follower/leader.hpp"
 
 #include "actors/leader_follower/election/vote_messages.hpp"
+#include "actors/leader_follower/membership/replica_mover.hpp"
 #include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
@@ -148,6 +149,7 @@ void schedule_heartbeat(leader_actor* self) {
     s.quorum_loss.set_recovering(*self, recovering_voters(s));
     snapshot_sender::tick(self, quorum_timeout);
     s.conf_changes.resume();
+    replica_mover::advance(self);
     if (in_sync::update_set(self)) s.pipeline.release_replies();
     rollback_detector::tick(self);
     if (s.quiescence.try_quiesce()) return;
@@ -181,6 +183,12 @@ void handle_transfer_request(leader_actor* self, message::TransferRequest::Reade
   const bool pins_self = target == self->node().id && self->state.balancer.pin_leader();
   const auto reason = pins_self ? std::string{} : self->state.transfer.start_to(target, true);
   send_transfer_reply(self, request.getNonce(), reason, from);
+}
+
+/// Wakes a quiescent group, whose heartbeats then apply the new assignment and leader order.
+void on_view_changed(leader_actor* self) {
+  self->state.conf_changes.apply_configuration();
+  self->state.quiescence.unquiesce();
 }
 
 std::vector<typed_handler> leader_handlers(leader_actor* self) {
@@ -294,7 +302,7 @@ caf::behavior leader(leader_actor* self) {
              s.transfer.start_to_any();
            },
        .on_status = [self](auto status) { replicator::fill_status(self, status); },
-       .on_view_changed = [self] { self->state.quiescence.unquiesce(); }});
+       .on_view_changed = [self] { on_view_changed(self); }});
 }
 
 void start_heartbeats(leader_actor* self) {

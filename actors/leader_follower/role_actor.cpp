@@ -1,6 +1,7 @@
 #include "actors/leader_follower/role_actor.hpp"
 
 #include "actors/leader_follower/election/leadership_transfer.hpp"
+#include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/replica/replica_position.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/ensure.hpp"
@@ -25,7 +26,7 @@ constexpr int vote_latency_factor =
     4;  ///< The election timeout is extended by this multiple of the time needed to persist a vote.
 
 /// Returns the group's initial members as recorded at bootstrap. Without such a record, returns the
-/// nodes that the cluster view assigns to the group.
+/// initial replicas of the assignment.
 group_configuration initial_configuration(const node_context& node, const group& spec,
                                           const recovery_state& recovery) {
   std::vector<group_member> members;
@@ -35,8 +36,7 @@ group_configuration initial_configuration(const node_context& node, const group&
         {id, node.name_of(id), {}, witness ? member_kind::witness : member_kind::voter});
   };
   if (recovery.initial_members.empty())
-    for (const auto each : node.view()->replicas_of(spec.service.name(), spec.partition.index))
-      add(each);
+    for (const auto each : rules::initial_replicas(spec.assignment_or_all_nodes())) add(each);
   else
     for (const auto& each : recovery.initial_members) add(each.node);
   return {{}, std::move(members)};
@@ -85,8 +85,23 @@ void role_base::on_exit() {
 }
 
 bool role_base::is_removed() const {
+  const auto& history = store_->configurations;
+  if (!store_->recovery.counts_for_quorum() || !history.is_removed(node().id, store_->commit))
+    return false;
+  const auto assigned = group_->current_assignment();
+  return !assigned ||
+         rules::is_removed_by_operator(*assigned, history.at(store_->commit), node().id);
+}
+
+bool role_base::is_retired() const {
   return store_->recovery.counts_for_quorum() &&
-         store_->configurations.is_removed(node().id, store_->commit);
+         store_->configurations.is_removed(node().id, store_->commit) && !is_removed();
+}
+
+bool role_base::is_joining() const {
+  if (store_->recovery.counts_for_quorum() && configuration().is_voter(node().id)) return false;
+  const auto assigned = group_->current_assignment();
+  return assigned && rules::is_joining(*assigned, node().id);
 }
 
 std::string role_base::removed_text() const {
@@ -238,7 +253,9 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
 }
 
 void role_base::run_export_step(const export_snapshot& request) {
-  if (store_->recovery.counts_for_quorum() && !store_->recovery.witness && !is_removed())
+  // A removed replica starts no export, but finishes the export that has begun before the removal.
+  if (store_->recovery.counts_for_quorum() && !store_->recovery.witness &&
+      (!(is_removed() || is_retired()) || store_->feed->is_exporting()))
     return request.completion->finish(request.step(*store_->feed, {store_->applied}));
   request.completion->finish(
       failure{errc::unreachable, "the replica has no complete copy of the records"});
@@ -297,8 +314,11 @@ void role_base::publish_member_addresses() {
   const auto& current = configuration();
   if (current.index() == std::exchange(published_conf_index_, current.index())) return;
   const auto links = node().registry->find(links_key());
+  const auto cluster = node().view();
   for (const auto& member : current.members()) {
-    if (member.node == node().id || member.address.empty()) continue;
+    if (member.address.empty() || cluster->find(member.node) != nullptr ||
+        std::ranges::count(cluster->removed_nodes, member.name) > 0)
+      continue;
     for (const auto& recipient : {links, group_->monitor})
       if (recipient) post(recipient, node_discovered{member.node, member.name, member.address});
   }
@@ -311,40 +331,57 @@ std::string role_base::name_of(node_id id) const {
 
 void role_base::fill_members(message::ServiceStatus::Builder status) const {
   const auto& current = configuration();
+  const auto cluster = node().view();
   auto list = status.initMembers(static_cast<unsigned>(current.members().size()));
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& member = current.members()[i];
     list[i].setName(member.name);
     list[i].setKind(std::string{understudy::name_of(member.kind)});
-    list[i].setAddress(member.address);
+    const auto* known = member.address.empty() ? nullptr : cluster->find(member.node);
+    list[i].setAddress(known != nullptr && !known->address.empty() ? known->address
+                                                                   : member.address);
     list[i].setPriority(group_->priority(member.node));
   }
   status.setMembersCommitted(current.index() <= store_->commit);
-  const bool is_waiting =
-      !store_->recovery.counts_for_quorum() && (current.index().is_none() || leader_.is_none());
-  if (is_removed())
-    status.setReason(removed_text());
-  else if (current.find(node().id) == nullptr)
-    status.setReason(node().name + " is not a member of the group: add it with `members add`");
-  else if (is_waiting)
-    status.setReason(current.index().is_none()
-                         ? "no leader is replicating to this node. If " + node().name +
-                               " is new, add it with `members add`; otherwise start the other nodes"
-                         : node().name +
-                               " has lost data and needs a leader to recover: start the "
-                               "other nodes");
+  if (const auto reason = describe_membership(); !reason.empty()) status.setReason(reason);
+}
+
+/// Returns why this replica does not take part in the group as a member, or an empty string.
+std::string role_base::describe_membership() const {
+  const auto& name = node().name;
+  const auto& current = configuration();
+  if (is_removed()) return removed_text();
+  if (is_joining())
+    return leader_.is_none() ? name + " waits for the leader to start the move" : std::string{};
+  const auto assigned = group_->assignment_or_all_nodes();
+  const bool is_recovering = !store_->recovery.counts_for_quorum();
+  if (rules::is_retiring(assigned, node().id) || is_retired()) return {};
+  // Only the view of a node that an operator has yet to add can lack the group's history.
+  const bool may_be_new = !assigned.is_bootstrapped && assigned.since(node().id) == 1;
+  if (is_recovering && current.index().is_none() && may_be_new)
+    return "no leader is replicating to this node. If " + name +
+           " is new, add it with `members add`; otherwise start the other nodes";
+  if (current.find(node().id) == nullptr && !current.index().is_none())
+    return name + " is not a member of the group: add it with `members add`";
+  if (is_recovering && (current.index().is_none() || leader_.is_none()))
+    return name + " has lost data and needs a leader to recover: start the other nodes";
+  return {};
+}
+
+message::Role role_base::status_role() const {
+  if (is_removed()) return message::Role::REMOVED;
+  if (is_joining()) return message::Role::JOINING;
+  if (role_ != role::follower) return static_cast<message::Role>(role_);
+  if (is_retired()) return message::Role::RETIRING;
+  if (!store_->recovery.counts_for_quorum()) return message::Role::RECOVERING;
+  return store_->recovery.witness ? message::Role::WITNESS : message::Role::FOLLOWER;
 }
 
 void role_base::fill_status(message::ServiceStatus::Builder status) {
   fill_settings(status, group_->service.name(), group_->partition, group_->acknowledge.mode,
                 group_->limits.log.sync_interval);
   fill_disk_status(status, log(), store_->losses.get());
-  const bool recovering = !store_->recovery.counts_for_quorum() && role_ == role::follower;
-  const bool witness = store_->recovery.witness && role_ == role::follower;
-  status.setRole(is_removed() ? message::Role::REMOVED
-                 : recovering ? message::Role::RECOVERING
-                 : witness    ? message::Role::WITNESS
-                              : static_cast<message::Role>(role_));
+  status.setRole(status_role());
   status.setEpoch(epoch().value);
   if (!leader_.is_none()) status.setLeader(name_of(leader_));
   fill_members(status);

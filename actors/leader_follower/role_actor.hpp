@@ -43,8 +43,7 @@ struct role_hooks {
   std::function<void()> on_stop = {};  ///< Called on shutdown. If null, the role ends immediately.
   /// Adds role-specific fields to a status reply.
   std::function<void(message::ServiceStatus::Builder)> on_status = {};
-  /// Called after the node has published a new cluster view. The members of an existing group come
-  /// from the log, so a view changes only the election priorities.
+  /// Called after the node has published a new cluster view. Only a leader acts on the view.
   std::function<void()> on_view_changed = {};
 };
 
@@ -72,13 +71,18 @@ class role_base : public supervised_role, public inspectable {
   const understudy::group_configuration& configuration() const {
     return store_->configurations.latest();
   }
-  /// Returns true if this node's removal from the group is committed, so the replica receives no
-  /// more writes. Returns false for a node that was never added, because such a node has no stale
-  /// data.
+  /// Returns true if an operator's removal of this node from the group is committed, so the replica
+  /// receives no more writes. Returns false for a node that was never added, because such a node
+  /// has no stale data, and for a replica that a move has removed.
   bool is_removed() const;
   std::string removed_text() const;
-  /// Sends the addresses of the current Raft group members to the actor that manages connections
-  /// between nodes and to the heartbeat monitor. Call whenever the membership may have changed.
+  /// Returns true if a move has removed this replica from the group.
+  bool is_retired() const;
+  /// Returns true if a move is adding this replica, which is not a voter yet.
+  bool is_joining() const;
+  /// Sends the addresses of the members that the cluster view does not list to the actor that
+  /// manages connections between nodes and to the heartbeat monitor. Call whenever the membership
+  /// may have changed.
   void publish_member_addresses();
   /// Returns the name of `node`, even for a member that the configuration file does not list.
   std::string name_of(node_id node) const;
@@ -164,6 +168,8 @@ class role_base : public supervised_role, public inspectable {
   void attach_loss_journal();
   void run_export_step(const export_snapshot& request);
   void fill_status(message::ServiceStatus::Builder status);
+  message::Role status_role() const;
+  std::string describe_membership() const;
   void fill_members(message::ServiceStatus::Builder status) const;
 
   role role_;

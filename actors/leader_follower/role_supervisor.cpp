@@ -29,6 +29,8 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group 
   spec.directory = log_directory_of(spec.service.name(), spec.partition);
   spec.replica = replica_key(spec.service.name(), spec.partition);
   spec.views = node->views;
+  if (const auto assigned = spec.current_assignment(); assigned && !node->view()->is_provisional)
+    spec.added_at = assigned->since(node->id);
   spec.limits = partition_limits(spec.limits, spec.partition.count);
   spec.handler_times = {*node, spec.service.name()};
   spec.commit_times = commit_histogram(node->metrics.get(), spec.service.name());
@@ -76,7 +78,9 @@ caf::behavior role_supervisor::make_behavior() {
                    {[this](const leader_update& update) { on_leader_update(update); },
                     [this](const proxied_request& proxied) {
                       if (!tracker_.is_active()) tracker_.reset(leader_.leader, leader_.epoch);
-                      if (!tracker_.is_confirmed())
+                      // A client answers each notice with OpenSession until it has a session.
+                      if (!tracker_.is_confirmed() &&
+                          proxied.request.type() != capnp::typeId<message::OpenSession>())
                         watchers_.add(proxied.client, current_notice(true));
                       tracker_.forward(proxied.request, proxied.client);
                     }});

@@ -4,6 +4,7 @@
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace understudy::rules {
@@ -32,21 +33,30 @@ unsigned priority_of(node_id node, const priority_map& priorities) {
   return mutant(bug::priority_ignored) ? std::min(it->second, default_priority) : it->second;
 }
 
+departure assigned_order::departure_of(node_id node) const {
+  const auto found = departures.find(node);
+  return found == departures.end() ? departure::none : found->second;
+}
+
 std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<node_id>& voters,
-                                  const priority_map& priorities) {
+                                  const priority_map& priorities, const assigned_order& assigned) {
   std::map<unsigned, std::vector<node_id>, std::greater<>> ranks;
   for (const auto node : voters) ranks[priority_of(node, priorities)].push_back(node);
   ranks.erase(0);
   std::vector<node_id> order;
   for (auto& [priority, same_priority] : ranks)
     append_rotated(partition, std::move(same_priority), order);
+  std::ranges::stable_sort(order, {}, [&](node_id node) {
+    return std::tuple{assigned.departure_of(node), -std::int64_t{priority_of(node, priorities)},
+                      std::ranges::find(assigned.replicas, node) - assigned.replicas.begin()};
+  });
   return order;
 }
 
 node_id preferred_leader(std::uint32_t partition, const std::vector<node_id>& voters,
                          const std::function<bool(node_id)>& is_eligible,
-                         const priority_map& priorities) {
-  for (const auto node : leader_order(partition, voters, priorities))
+                         const priority_map& priorities, const assigned_order& assigned) {
+  for (const auto node : leader_order(partition, voters, priorities, assigned))
     if (is_eligible(node)) return node;
   return {};
 }
@@ -85,34 +95,80 @@ bool has_preferred_leader(const group& spec) {
   return !spec.partition.is_sole() || !spec.priorities().empty();
 }
 
+rules::assigned_order assigned_order_of(const role_base& self) {
+  const auto& spec = self.group();
+  const auto view = spec.views->current();
+  rules::assigned_order order;
+  for (const auto& each : view->nodes)
+    if (each.membership != node_membership::active)
+      order.departures[each.id] = rules::departure::draining;
+  const auto* assigned = view->find_assignment(spec.service.name(), spec.partition.index);
+  if (assigned == nullptr) return order;
+  if (view->priorities.empty() || view->placements.at(spec.service.name()).replication_factor != 0)
+    order.replicas = assigned->replicas;
+  if (assigned->version >= self.configuration().assignment_version())
+    for (const auto node : assigned->retiring) order.departures[node] = rules::departure::retiring;
+  return order;
+}
+
+/// Returns true while the leader sends a snapshot for a move, which a new leader would start again.
+bool is_copying_for_move(leader_actor* self) {
+  return std::ranges::any_of(self->state.snapshot_transfers, [self](const outgoing_snapshot& each) {
+    return each.upload->is_active() && self->state.find(each.follower)->copy.has_value();
+  });
+}
+
 }  // namespace
+
+node_id leader_balancer::first_eligible(const role_base& self,
+                                        const std::function<bool(node_id)>& is_eligible) {
+  return rules::preferred_leader(self.group().partition.index, self.configuration().voters(),
+                                 is_eligible, self.group().priorities(), assigned_order_of(self));
+}
+
+node_id leader_balancer::choose_leader(const rules::assigned_order& assigned) const {
+  const auto& spec = self_->group();
+  const auto local_node = self_->node().id;
+  const auto local_departure = assigned.departure_of(local_node);
+  const bool is_balanced =
+      has_preferred_leader(spec) && self_->store().pinned_epoch != self_->epoch();
+  if (!is_balanced && local_departure == rules::departure::none) return {};
+  const auto preferred = rules::preferred_leader(
+      spec.partition.index, self_->configuration().voters(),
+      [this](node_id node) { return is_eligible_leader(self_, node); }, spec.priorities(),
+      assigned);
+  if (assigned.departure_of(preferred) < local_departure) return preferred;
+  // A single partition needs no balancing, so the current leader stays unless another node has a
+  // higher priority.
+  const bool is_as_good = spec.partition.is_sole() &&
+                          spec.priority(preferred) == spec.priority(local_node) &&
+                          is_eligible_leader(self_, local_node);
+  return !is_balanced || is_as_good || is_copying_for_move(self_) ? local_node : preferred;
+}
 
 void leader_balancer::tick() {
   const auto& spec = self_->group();
   auto& transfer = self_->state.transfer;
-  if (!has_preferred_leader(spec) || transfer.is_active() ||
-      self_->store().pinned_epoch == self_->epoch())
-    return;
-  const auto local_node = self_->node().id;
-  auto preferred = rules::preferred_leader(
-      spec.partition.index, self_->configuration().voters(),
-      [this](node_id node) { return is_eligible_leader(self_, node); }, spec.priorities());
-  // A single partition needs no balancing, so the current leader stays unless another node has a
-  // higher priority.
-  if (spec.partition.is_sole() && spec.priority(preferred) == spec.priority(local_node) &&
-      is_eligible_leader(self_, local_node))
-    preferred = local_node;
-  if (std::exchange(preferred_, preferred) != preferred) {
+  if (transfer.is_active()) return;
+  const auto assigned = assigned_order_of(*self_);
+  const auto preferred = choose_leader(assigned);
+  const bool is_departing =
+      assigned.departure_of(preferred) < assigned.departure_of(self_->node().id);
+  const auto backoff_min = backoff_timeouts_min * election_timeout_min(*self_);
+  if (preferred != preferred_ || is_departing != is_departing_) {
+    preferred_ = preferred;
+    is_departing_ = is_departing;
     eligible_since_ = self_->now();
-    backoff_ = backoff_timeouts_min * election_timeout_min(*self_);
+    backoff_ = is_departing ? duration{0} : backoff_min;
   }
   // Add a per-partition offset, so that partitions with the same preferred node do not all move at
   // once.
-  const auto step = spec.partition.index % stagger_steps;
+  const auto step = is_departing ? 0 : spec.partition.index % stagger_steps;
   const auto delay = backoff_ + step * duration{self_->node().timing.leader_heartbeat};
   if (!is_rebalancing() || self_->now() - eligible_since_ < delay) return;
   eligible_since_ = self_->now();
-  backoff_ = std::min(2 * backoff_, backoff_timeouts_max * election_timeout_min(*self_));
+  backoff_ =
+      std::clamp(2 * backoff_, backoff_min, backoff_timeouts_max * election_timeout_min(*self_));
   // A rejected transfer is retried after the backoff.
   (void)transfer.start_to(preferred, false);
 }
@@ -125,16 +181,14 @@ bool leader_balancer::pin_leader() {
 
 bool leader_balancer::is_rebalancing() const {
   return !preferred_.is_none() && preferred_ != self_->node().id &&
-         self_->store().pinned_epoch != self_->epoch();
+         (is_departing_ || self_->store().pinned_epoch != self_->epoch());
 }
 
 duration leader_balancer::initial_campaign_delay(const role_base& self) {
   const auto& partition = self.group().partition;
   if (partition.is_sole() || !self.epoch().is_none()) return duration{0};
-  const auto first = rules::preferred_leader(
-      partition.index, self.configuration().voters(),
-      [&](node_id node) { return !self.configuration().is_witness(node); },
-      self.group().priorities());
+  const auto first =
+      first_eligible(self, [&](node_id node) { return !self.configuration().is_witness(node); });
   return first == self.node().id ? duration{0} : 2 * election_timeout_min(self);
 }
 

@@ -2,15 +2,18 @@
 /// Leader balancing: chooses a preferred leader for each partition, so that all nodes lead about
 /// the same number of partitions, and transfers leadership to the preferred leader.
 ///
-/// Each partition has a preference order of the voters, which every node computes identically from
-/// the membership. The first choice rotates from partition to partition. Among partitions with the
-/// same first choice, the second choice rotates, and so on. Leader counts therefore differ by at
-/// most one while all voters are alive, and the partitions of a failed node spread over the
-/// remaining nodes.
+/// Each partition has a preference order of the voters, which every node computes identically. The
+/// order follows these criteria, from the strongest to the weakest:
+/// 1. Draining nodes come after active nodes, and retiring replicas come last. Such a leader hands
+///    over without delay, even if an operator has chosen that leader.
+/// 2. A higher election priority comes first. Nodes with priority 0 never lead.
+/// 3. The order of the replicas in the assignment, which the planner balances.
+/// 4. A rotation: the first choice rotates from partition to partition. Among partitions with the
+///    same first choice, the second choice rotates, and so on. The rotation is even if all
+///    partitions have the same voters, so it replaces the third criterion if a service runs on all
+///    nodes and has priorities.
 ///
-/// Configured election priorities take precedence: the rotation only orders nodes of equal
-/// priority, and nodes with priority 0 never lead. A service with a single partition does not move
-/// leadership between nodes of equal priority.
+/// A service with a single partition moves leadership only for the first two criteria.
 ///
 /// A node is eligible to lead if it is reachable, is in sync and has free disk space. The leader
 /// starts a transfer only after the preferred node has stayed eligible for a while, so a flapping
@@ -41,15 +44,27 @@ using priority_map = std::map<node_id, unsigned>;
 
 unsigned priority_of(node_id node, const priority_map& priorities);
 
+/// How urgently a node should give up its leadership.
+enum class departure : std::uint8_t { none, draining, retiring };
+
+/// The criteria of the leader order that come from a partition's assignment.
+struct assigned_order {
+  std::vector<node_id> replicas = {};  ///< In the order of preference.
+  std::map<node_id, departure> departures = {};
+
+  departure departure_of(node_id node) const;
+};
+
 /// Returns the voters in order of preference as leader of `partition`, omitting voters with
 /// priority 0. The order of `voters` does not affect the result.
 std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<node_id>& voters,
-                                  const priority_map& priorities = {});
+                                  const priority_map& priorities = {},
+                                  const assigned_order& assigned = {});
 
 /// Returns the first eligible voter in leader_order(), or 0 if no voter is eligible.
 node_id preferred_leader(std::uint32_t partition, const std::vector<node_id>& voters,
                          const std::function<bool(node_id)>& is_eligible,
-                         const priority_map& priorities = {});
+                         const priority_map& priorities = {}, const assigned_order& assigned = {});
 
 /// Returns true if a live voter has a higher priority than `self`.
 bool is_outranked(node_id self, const std::vector<node_id>& voters,
@@ -71,6 +86,10 @@ class leader_balancer {
   /// Returns true if the leader intends to transfer leadership to the preferred leader.
   bool is_rebalancing() const;
 
+  /// Returns the first voter in the leader order of the group of `self` for which `is_eligible` is
+  /// true, or none.
+  static node_id first_eligible(const role_base& self,
+                                const std::function<bool(node_id)>& is_eligible);
   /// Returns the extra delay before a follower campaigns in a new group. The delay is zero for the
   /// preferred leader, so that the preferred leader wins the partition's first election.
   static duration initial_campaign_delay(const role_base& self);
@@ -80,6 +99,9 @@ class leader_balancer {
                                           const std::function<bool(node_id)>& is_up);
 
  private:
+  /// Returns the node that should lead now, or none if the leader has no reason to look for one.
+  node_id choose_leader(const rules::assigned_order& assigned) const;
+
   leader_actor* self_;
   node_id preferred_;  ///< The most preferred node that is currently eligible to lead.
   /// When the node `preferred_` became eligible to lead, or when the leader last tried to transfer
@@ -87,6 +109,8 @@ class leader_balancer {
   time_point eligible_since_;
   /// Delay from `eligible_since_` to the next attempt to transfer leadership to `preferred_`.
   duration backoff_{};
+  /// True if the leader is draining or retiring, and `preferred_` stays longer.
+  bool is_departing_ = false;
 };
 
 }  // namespace understudy

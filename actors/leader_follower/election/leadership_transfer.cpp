@@ -55,14 +55,11 @@ void leadership_transfer::send_timeout_now() {
 /// follower. Only one follower is chosen, because two candidates would split the vote.
 void leadership_transfer::resume() {
   if (!attempt_ || !self_->state.batch->empty() || !attempt_->successor.is_none()) return;
-  const auto next = rules::preferred_leader(
-      self_->group().partition.index, self_->configuration().voters(),
-      [&](node_id node) {
-        const auto* f = self_->state.find(node);
-        return f != nullptr && can_take_over(self_, *f) &&
-               (attempt_->target.is_none() || node == attempt_->target);
-      },
-      self_->group().priorities());
+  const auto next = leader_balancer::first_eligible(*self_, [&](node_id node) {
+    const auto* f = self_->state.find(node);
+    return f != nullptr && can_take_over(self_, *f) &&
+           (attempt_->target.is_none() || node == attempt_->target);
+  });
   if (next.is_none()) return;
   attempt_->successor = next;
   lease_revoked_ = true;

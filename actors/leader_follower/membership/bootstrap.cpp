@@ -1,9 +1,12 @@
 #include "actors/leader_follower/membership/bootstrap.hpp"
 
 #include "actors/leader_follower/election/vote_messages.hpp"
+#include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/leader_follower/reads/follower_reads.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
+
+#include <algorithm>
 
 #include "messages/members.capnp.h"
 
@@ -15,10 +18,24 @@ using namespace std::chrono_literals;
 
 constexpr duration warning_interval = 3s;
 
-/// Returns the nodes that the cluster view assigns to the group.
+/// Returns the nodes that may have data of the group according to the cluster view.
 std::vector<node_id> assigned_nodes(bootstrap_actor* self) {
-  return self->node().view()->replicas_of(self->group().service.name(),
-                                          self->group().partition.index);
+  return self->group().assignment_or_all_nodes().involved_nodes();
+}
+
+/// Returns the recovery states of the other assigned nodes. A node outside `initial` starts as
+/// recovering even in a group that does not exist yet, so only its right to vote is evidence.
+std::map<node_id, recovery_state> assigned_peer_states(bootstrap_actor* self,
+                                                       const std::vector<node_id>& initial) {
+  std::map<node_id, recovery_state> states;
+  for (const auto node : assigned_nodes(self)) {
+    const auto found = self->state.peer_states.find(node);
+    if (found == self->state.peer_states.end()) continue;
+    auto& state = states.insert(*found).first->second;
+    if (std::ranges::count(initial, node) == 0 && !state.can_vote())
+      state.kind = recovery_kind::fresh;
+  }
+  return states;
 }
 
 /// Returns the reason why the group has not bootstrapped yet. A new group is indistinguishable from
@@ -54,34 +71,46 @@ void finish_bootstrap(bootstrap_actor* self, recovery_kind kind,
   });
 }
 
+/// Starts the replica as recovering, in a group that exists without this data directory.
+void join_existing_group(bootstrap_actor* self, bool may_be_new) {
+  const auto assigned = self->group().assignment_or_all_nodes();
+  const auto& node = self->node();
+  if (assigned.since(node.id) == 1 ||
+      !(rules::is_joining(assigned, node.id) || rules::is_retiring(assigned, node.id))) {
+    coverage_mark(coverage_point::disk_lost);
+    node.ports.log->write(self->group().node_event_severity(),
+                          node.name +
+                              " has an empty data directory although the group exists: it does "
+                              "not vote until it has caught up" +
+                              (may_be_new ? ". If it is new, add it with `members add`" : ""));
+  }
+  finish_bootstrap(self, recovery_kind::recovering, {});
+}
+
 void try_decide(bootstrap_actor* self) {
   auto& s = self->state;
   if (s.decided || self->is_ending()) return;
   const auto& recovery = self->store().recovery;
+  const auto initial = rules::initial_replicas(self->group().assignment_or_all_nodes());
+  if (std::ranges::count(initial, self->node().id) == 0) return join_existing_group(self, false);
+  const auto peer_states = assigned_peer_states(self, initial);
   std::vector<initial_member> initial_members;
-  switch (rules::decide_bootstrap(self->node().id, recovery, s.peer_states,
+  switch (rules::decide_bootstrap(self->node().id, recovery, peer_states,
                                   assigned_nodes(self).size())) {
     case rules::bootstrap_decision::wait: return;
-    case rules::bootstrap_decision::recover:
-      coverage_mark(coverage_point::disk_lost);
-      self->node().ports.log->write(self->group().node_event_severity(),
-                                    self->node().name +
-                                        " has an empty data directory although the group exists: "
-                                        "it does not vote until it "
-                                        "has caught up. If it is new, add it with `members add`");
-      return finish_bootstrap(self, recovery_kind::recovering, {});
+    case rules::bootstrap_decision::recover: return join_existing_group(self, true);
     case rules::bootstrap_decision::bootstrap:
       if (self->group().existing) return;
       report_bootstrap(self);
       initial_members.push_back({self->node().id, recovery.disk_id});
-      for (const auto& [node, peer_state] : s.peer_states)
-        initial_members.push_back({node, peer_state.disk_id});
+      for (const auto& [node, peer_state] : peer_states)
+        if (std::ranges::count(initial, node) > 0)
+          initial_members.push_back({node, peer_state.disk_id});
       return finish_bootstrap(self, recovery_kind::member, std::move(initial_members));
     case rules::bootstrap_decision::join:
       report_bootstrap(self);
-      return finish_bootstrap(
-          self, recovery_kind::member,
-          rules::find_initial_members(self->node().id, recovery, s.peer_states));
+      return finish_bootstrap(self, recovery_kind::member,
+                              rules::find_initial_members(self->node().id, recovery, peer_states));
   }
 }
 
@@ -95,6 +124,7 @@ void warn_still_waiting(bootstrap_actor* self) {
 }
 
 void poll_members(bootstrap_actor* self) {
+  try_decide(self);  // The view may have changed.
   if (self->state.decided || self->is_ending()) return;
   self->broadcast<message::RecoveryStateRequest>(
       assigned_nodes(self), [self](message::RecoveryStateRequest::Builder request) {
@@ -141,7 +171,6 @@ caf::behavior bootstrap(bootstrap_actor* self) {
                                        status.setReason(self->state.wait_reason);
                                    }});
   poll_members(self);
-  try_decide(self);
   return behavior;
 }
 

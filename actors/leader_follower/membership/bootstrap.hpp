@@ -5,12 +5,15 @@
 /// redirected.
 ///
 /// The replica becomes a follower in one of three ways:
-/// - If all configured nodes have empty directories, the nodes create a new group together. The
-///   first start of a cluster therefore waits until every node is reachable.
+/// - If all nodes of the assignment have empty directories, the initial replicas create a new group
+///   together. The first start of a cluster therefore waits until these nodes are reachable.
 /// - If another node has created the group and lists this data directory among the initial members,
 ///   the replica joins as a full member.
 /// - Otherwise the group already exists, and the replica may have lost data. The replica starts as
 ///   `recovering`: it does not count toward quorums until it has caught up (recovery_state.hpp).
+///
+/// A replica that a move has added never bootstraps, and neither does any replica of a group that
+/// has completed a move (rules::initial_replicas()). Such a replica starts as `recovering` at once.
 ///
 /// Sends: RecoveryStateRequest, repeatedly. Receives: RecoveryStateReply.
 

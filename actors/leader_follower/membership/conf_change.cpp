@@ -1,6 +1,8 @@
 #include "actors/leader_follower/membership/conf_change.hpp"
 
 #include "actors/leader_follower/leader.hpp"
+#include "actors/leader_follower/membership/move_rules.hpp"
+#include "actors/leader_follower/membership/replica_mover.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
@@ -53,7 +55,7 @@ void mark_verdict_coverage(conf_change_verdict verdict, conf_change_action actio
   if (verdict == conf_change_verdict::retry_later)
     coverage_mark(coverage_point::conf_change_deferred);
   if (verdict == conf_change_verdict::rejected) coverage_mark(coverage_point::conf_change_rejected);
-  if (verdict != conf_change_verdict::propose) return;
+  if (verdict != conf_change_verdict::propose || action == conf_change_action::keep) return;
   coverage_mark(action == conf_change_action::add       ? coverage_point::member_added
                 : action == conf_change_action::promote ? coverage_point::member_promoted
                                                         : coverage_point::member_removed);
@@ -76,7 +78,7 @@ conf_change_request read_conf_change(const frame& msg, const sender& from) {
 frame make_conf_change_reply(leader_actor* self, const conf_change_request& request,
                              const conf_change_decision& decision) {
   return make_frame<message::ConfChangeReply>(
-      {0, {self->node().id, self->group().replica}, request.from.actor, self->epoch()},
+      {0, {self->node().id, self->group().replica}, request.from->actor, self->epoch()},
       [&](message::ConfChangeReply::Builder reply) {
         reply.setNonce(request.nonce);
         reply.setOutcome(outcome_of_verdict(decision.verdict));
@@ -95,6 +97,21 @@ bool needs_confirmation(leader_actor* self, const conf_change_request& request,
          self->configuration().voter_count();
 }
 
+std::uint64_t assignment_version_of(leader_actor* self) {
+  const auto target = self->group().current_assignment();
+  return target ? target->version : 0;
+}
+
+/// Returns why an operator must not change the member `name`, or an empty string.
+std::string describe_conflict_with_view(leader_actor* self, const std::string& name) {
+  const auto target = self->group().current_assignment();
+  const auto node = node_id_of(name);
+  if (!target || !(rules::is_joining(*target, node) || rules::is_retiring(*target, node)))
+    return {};
+  return "a move of " + self->group().name + " is adding or removing " + name +
+         ": wait until `nodes list` shows that the move has ended";
+}
+
 }  // namespace
 
 conf_changer::conf_changer(leader_actor* self) : self_(self) {
@@ -103,7 +120,13 @@ conf_changer::conf_changer(leader_actor* self) : self_(self) {
 }
 
 void conf_changer::handle_request(const frame& msg, const sender& from) {
-  process(read_conf_change(msg, from));
+  (void)process(read_conf_change(msg, from));
+}
+
+std::string conf_changer::propose_for_move(conf_change_spec change) {
+  const auto decision =
+      process({std::move(change), 0, std::nullopt, 0, {}, assignment_version_of(self_)});
+  return decision.verdict == conf_change_verdict::propose ? "changing the members" : decision.text;
 }
 
 /// Decides whether the leader can propose the requested membership change. If `request.round` is
@@ -114,6 +137,11 @@ conf_change_decision conf_changer::evaluate(const conf_change_request& request) 
             "the leader runs an older version that does not support this change: upgrade the "
             "leader first",
             {}};
+  if (!request.from && request.assignment_version != assignment_version_of(self_))
+    return {conf_change_verdict::rejected, "the assignment has changed", {}};
+  if (request.from)
+    if (auto conflict = describe_conflict_with_view(self_, request.change->name); !conflict.empty())
+      return {conf_change_verdict::rejected, std::move(conflict), {}};
   if (self_->state.transfer.is_active())
     return {conf_change_verdict::retry_later, "a leadership transfer is in progress", {}};
   if (pending_ && request.round == 0)
@@ -125,29 +153,38 @@ conf_change_decision conf_changer::evaluate(const conf_change_request& request) 
                                   make_conf_change_context(self_, request));
 }
 
-void conf_changer::process(conf_change_request request) {
+conf_change_decision conf_changer::process(conf_change_request request) {
   auto& s = self_->state;
-  const auto decision = evaluate(request);
+  auto decision = evaluate(request);
   if (needs_confirmation(self_, request, decision)) {
     request.round = s.rounds.last_sent() + 1;
     request.deadline = self_->now() + 2 * self_->node().timing.election_timeout_min;
     pending_ = std::move(request);
-    return replicator::broadcast_heartbeat(self_);
+    replicator::broadcast_heartbeat(self_);
+    return decision;
   }
   if (request.change) mark_verdict_coverage(decision.verdict, request.change->action);
-  const auto reply_frame = make_conf_change_reply(self_, request, decision);
   if (decision.verdict == conf_change_verdict::propose) {
     s.pipeline.propose_batch();
     entry_content content;
     content.members = decision.new_members;
+    content.assignment_version =
+        std::max(self_->configuration().assignment_version(), assignment_version_of(self_));
     s.pipeline.propose(std::move(content));
   }
+  if (request.from) reply(request, decision);
+  return decision;
+}
+
+void conf_changer::reply(const conf_change_request& request, const conf_change_decision& decision) {
+  auto& s = self_->state;
+  const auto reply_frame = make_conf_change_reply(self_, request, decision);
   if (outcome_of_verdict(decision.verdict) == message::ConfChangeReply::Outcome::DONE) {
     const auto index = std::max(self_->configuration().index(), s.epoch_start_index);
     return s.pipeline.enqueue_reply(
-        {index, 0, request.from, {reply_frame}, acknowledgement::quorum});
+        {index, 0, *request.from, {reply_frame}, acknowledgement::quorum});
   }
-  (void)self_->node().send(request.from.node, reply_frame);
+  (void)self_->node().send(request.from->node, reply_frame);
   if (decision.verdict == conf_change_verdict::transfer_leadership) s.transfer.start_to_any();
 }
 
@@ -159,9 +196,12 @@ void conf_changer::resume() {
         f.node == target ? pending_->change->action == conf_change_action::promote : f.is_voter();
     return !remains_voter || f.contact.round() >= pending_->round;
   };
-  if (std::ranges::all_of(self_->state.followers, has_confirmed) ||
+  // A move does not wait for a voter that is down, which would prolong the time with four voters.
+  const bool is_possible =
+      !pending_->from && evaluate(*pending_).verdict == conf_change_verdict::propose;
+  if (is_possible || std::ranges::all_of(self_->state.followers, has_confirmed) ||
       self_->now() >= pending_->deadline)
-    process(*std::exchange(pending_, std::nullopt));
+    (void)process(*std::exchange(pending_, std::nullopt));
 }
 
 void conf_changer::apply_configuration() {
@@ -176,10 +216,16 @@ void conf_changer::apply_configuration() {
     if (member.node != self_->node().id && s.find(member.node) == nullptr)
       s.followers.push_back(
           {member.node, initial, follower_contact{self_->now()}, lag_tracker{s.started_at}});
+  const auto target = self_->group().current_assignment();
   for (auto& f : s.followers) {
     f.membership = current.find(f.node) == nullptr ? follower_membership::removed
                    : current.is_voter(f.node)      ? follower_membership::voter
                                                    : follower_membership::learner;
+    if (f.membership != follower_membership::learner || !target ||
+        !rules::is_joining(*target, f.node))
+      f.copy.reset();
+    else if (!f.copy)
+      f.copy = budgeted_copy{self_->log().last_index()};
     if (!f.is_removed()) f.witness = current.is_witness(f.node);
     if (!f.is_voter() || f.witness) f.sync.exclude();
   }
@@ -195,6 +241,8 @@ void conf_changer::on_commit() {
     self_->node().ports.log->write(
         self_->group().partition_event_severity(),
         "the members of " + self_->group().name + " are " + to_string(current));
+    // The next step follows at once, to keep the time with an even number of voters short.
+    if (replica_mover::is_moving(*self_)) self_->defer([this] { replica_mover::advance(self_); });
   }
   if (current.is_voter(self_->node().id) || std::exchange(self_removed_, true)) return;
   // Step down after the leader's own removal (Raft thesis, 4.2.2). A final heartbeat carries the

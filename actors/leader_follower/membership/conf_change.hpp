@@ -24,12 +24,14 @@ struct conf_change_request {
   /// requested action.
   std::optional<conf_change_spec> change;
   std::uint64_t nonce = 0;
-  address from;
+  /// The operator's client, or nullopt if the change is a step of a move.
+  std::optional<address> from;
   /// The number of the heartbeat broadcast that the voters must acknowledge before the membership
   /// change is proposed, or 0 if the leader has not asked for this proof of liveness.
   std::uint64_t round = 0;
   /// When the leader stops waiting for the voters to acknowledge heartbeat number `round`.
   time_point deadline;
+  std::uint64_t assignment_version = 0;  ///< For a step of a move: the version that is followed.
 };
 
 class conf_changer {
@@ -40,12 +42,15 @@ class conf_changer {
   /// already in effect, the reply still waits until the configuration is committed and the
   /// leadership is confirmed.
   void handle_request(const frame& msg, const sender& from);
-  /// Continues a change that waits for a proof of liveness, once all voters of the new
+  /// Proposes `change`, the next step of the move in progress, if the change is possible now.
+  /// Returns what the move waits for.
+  std::string propose_for_move(conf_change_spec change);
+  /// Continues a change that waits for a proof of liveness, once enough voters of the new
   /// configuration have acknowledged the awaited heartbeat or the request's deadline has passed.
   void resume();
 
-  /// Updates the leader's follower list to match the current configuration. Call after each
-  /// configuration change.
+  /// Updates the leader's follower list to match the current configuration and assignment. Call
+  /// after each change of either.
   void apply_configuration();
   /// Reports a newly committed membership in the diagnostic log, and steps down if this leader is
   /// no longer a voter. Call after the commit index advances.
@@ -58,7 +63,8 @@ class conf_changer {
   bool is_idle() const { return !pending_ && !self_removed_; }
 
  private:
-  void process(conf_change_request request);
+  conf_change_decision process(conf_change_request request);
+  void reply(const conf_change_request& request, const conf_change_decision& decision);
   conf_change_decision evaluate(const conf_change_request& request) const;
 
   leader_actor* self_;

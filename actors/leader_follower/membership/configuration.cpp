@@ -52,8 +52,9 @@ std::optional<member_kind> member_kind_of(std::uint32_t number) {
   return static_cast<member_kind>(number);
 }
 
-group_configuration::group_configuration(log_index index, std::vector<group_member> members)
-    : index_(index), members_(std::move(members)) {
+group_configuration::group_configuration(log_index index, std::vector<group_member> members,
+                                         std::uint64_t assignment_version)
+    : index_(index), assignment_version_(assignment_version), members_(std::move(members)) {
   std::sort(members_.begin(), members_.end(),
             [](const group_member& x, const group_member& y) { return x.name < y.name; });
   for (const bool voting : {true, false}) {
@@ -93,6 +94,7 @@ void group_configuration::save(std::string& to) const {
     put_text(to, member.name);
     put_text(to, member.address);
   }
+  if (assignment_version_ != 0) put_u64(to, assignment_version_);
 }
 
 bool group_configuration::load(std::string_view from) {
@@ -113,8 +115,9 @@ bool group_configuration::load(std::string_view from) {
     if (!consume_text(from, member.name) || !consume_text(from, member.address)) return false;
     members.push_back(std::move(member));
   }
-  *this = group_configuration{index, std::move(members)};
-  return from.empty();
+  const bool has_version = from.size() == 8;
+  *this = group_configuration{index, std::move(members), has_version ? get_u64(from.data()) : 0};
+  return has_version || from.empty();
 }
 
 std::string to_string(const group_configuration& config) {
@@ -256,7 +259,7 @@ conf_change_decision check_add(const group_configuration& current, const conf_ch
   const auto node = node_id_of(change.name);
   if (const auto* member = current.find(node)) {
     const auto& known_address =
-        member->address.empty() ? context.configured_address : member->address;
+        context.configured_address.empty() ? member->address : context.configured_address;
     if (!change.address.empty() && !known_address.empty() && change.address != known_address)
       return reject(change.name + " is a member with the address " + known_address +
                     "; to change the address, remove the member first");
@@ -344,15 +347,24 @@ conf_change_decision check_remove(const group_configuration& current,
   return {conf_change_verdict::propose, change.name + " is not a member", std::move(members)};
 }
 
+conf_change_decision check_action(const group_configuration& current,
+                                  const conf_change_spec& change,
+                                  const conf_change_context& context) {
+  switch (change.action) {
+    case conf_change_action::add: return check_add(current, change, context);
+    case conf_change_action::promote: return check_promote(current, change, context);
+    case conf_change_action::remove: return check_remove(current, change, context);
+    case conf_change_action::keep: break;
+  }
+  return {conf_change_verdict::propose, "the members stay the same", current.members()};
+}
+
 }  // namespace
 
 conf_change_decision check_conf_change(const group_configuration& current,
                                        const conf_change_spec& change,
                                        const conf_change_context& context) {
-  auto decision = change.action == conf_change_action::add ? check_add(current, change, context)
-                  : change.action == conf_change_action::promote
-                      ? check_promote(current, change, context)
-                      : check_remove(current, change, context);
+  auto decision = check_action(current, change, context);
   if (decision.verdict != conf_change_verdict::propose &&
       decision.verdict != conf_change_verdict::transfer_leadership)
     return decision;

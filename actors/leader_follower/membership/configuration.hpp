@@ -41,7 +41,8 @@ std::optional<member_kind> member_kind_of(std::uint32_t number);
 struct group_member {
   node_id node;
   std::string name;
-  /// The address for links between nodes. If empty, the address in the configuration file applies.
+  /// The address for links between nodes, or empty. An address in the cluster view takes
+  /// precedence.
   std::string address;
   member_kind kind = member_kind::voter;
   friend bool operator==(const group_member&, const group_member&) = default;
@@ -54,10 +55,13 @@ constexpr std::size_t member_text_max = 256;  ///< Maximum bytes in a member's n
 class group_configuration {
  public:
   group_configuration() = default;
-  group_configuration(log_index index, std::vector<group_member> members);
+  group_configuration(log_index index, std::vector<group_member> members,
+                      std::uint64_t assignment_version = 0);
 
   /// Returns the index of the configuration's log entry, or 0 for the initial members.
   log_index index() const { return index_; }
+  /// Returns the newest version of the partition's assignment that the group has followed, or 0.
+  std::uint64_t assignment_version() const { return assignment_version_; }
   const std::vector<group_member>& members() const { return members_; }  ///< Sorted by name.
   const group_member* find(node_id node) const;
   bool is_voter(node_id node) const;
@@ -76,6 +80,7 @@ class group_configuration {
 
  private:
   log_index index_;
+  std::uint64_t assignment_version_ = 0;
   std::vector<group_member> members_;
   std::vector<node_id> nodes_;
   std::size_t voter_count_ = 0;
@@ -117,7 +122,8 @@ class configuration_history {
   std::deque<group_configuration> history_{group_configuration{}};  ///< Oldest first; never empty.
 };
 
-enum class conf_change_action : std::uint8_t { add, promote, remove };
+/// The action `keep` appends the unchanged members, to record a newer assignment version.
+enum class conf_change_action : std::uint8_t { add, promote, remove, keep };
 
 /// A requested membership change for the node `name`.
 struct conf_change_spec {
@@ -146,8 +152,7 @@ struct conf_change_context {
   /// True if the leader has an address for the node named in the change, which need not be a
   /// member.
   bool knows_address = false;
-  /// The address that the leader's configuration file lists for the node named in the membership
-  /// change, or empty.
+  /// The address that the leader's cluster view lists for the node named in the change, or empty.
   std::string configured_address;
 };
 

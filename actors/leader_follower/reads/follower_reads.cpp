@@ -210,8 +210,7 @@ bool try_proxy(role_base& self, const frame& msg, const sender& from) {
   const bool is_joining = assigned->since(node.id) > 1 &&
                           !(store.catch_up.is_caught_up() && store.recovery.counts_for_quorum());
   // The group may remove the replica before the node has the view that starts the move.
-  const bool is_leaving =
-      !assigned->has_replica(node.id) || (view->generation() > 0 && self.is_removed());
+  const bool is_leaving = !assigned->has_replica(node.id) || self.is_retired();
   if (!is_joining && !is_leaving) return false;
   post(node.registry->find(self.group().replica), proxied_request{msg, from});
   return true;

@@ -71,7 +71,7 @@ bool is_zero_copy(std::string_view value) {
 // Returns an upper bound on the encoded size in words, so that the entry fits in one segment apart
 // from large values.
 std::size_t encoded_words(const entry_content& content) {
-  std::size_t words = 16;
+  std::size_t words = 17;
   for (const auto& c : content.changes)
     words += 6 + words_for(c.key.size()) + (is_zero_copy(c.value) ? 0 : words_for(c.value.size()));
   for (const auto& o : content.outcomes) words += 4 + words_for(o.reply.size());
@@ -197,6 +197,7 @@ log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_con
   root.setEpoch(epoch.value);
   root.setCreatedMillis(content.created_ms);
   root.setLeader(content.leader.value);
+  root.setAssignmentVersion(content.assignment_version);
   if (!content.async_requests.empty())
     encode_async_requests(
         root.initAsyncRequests(static_cast<unsigned>(content.async_requests.size())), content);
@@ -276,7 +277,7 @@ std::optional<group_configuration> configuration_of(const log_entry& entry) {
     if (!kind) return std::nullopt;
     members.push_back({{each.getNode()}, each.getName(), each.getAddress(), *kind});
   }
-  return group_configuration{entry.index, std::move(members)};
+  return group_configuration{entry.index, std::move(members), opened.get().getAssignmentVersion()};
 }
 
 std::vector<durable_mark> durable_marks_of(const log_entry& entry) {
@@ -296,6 +297,7 @@ log_entry strip_for_witness(const log_entry& entry) {
   stripped.created_ms = opened.get().getCreatedMillis();
   stripped.leader = {opened.get().getLeader()};
   if (auto members = configuration_of(entry)) stripped.members = members->members();
+  stripped.assignment_version = opened.get().getAssignmentVersion();
   stripped.marks = durable_marks_of(entry);
   return encode_entry(entry.index, entry.epoch, stripped);
 }

@@ -61,6 +61,7 @@ struct entry_content {
   std::string async_bodies;
   /// The new group configuration, or empty if the membership is unchanged.
   std::vector<group_member> members;
+  std::uint64_t assignment_version = 0;  ///< See group_configuration::assignment_version().
   std::vector<durable_mark> marks;
   /// When the entry was created, in milliseconds on the Raft group's replicated clock.
   std::int64_t created_ms = 0;

@@ -1,6 +1,7 @@
 #include "actors/leader_follower/replication/quiescence.hpp"
 
 #include "actors/leader_follower/leader.hpp"
+#include "actors/leader_follower/membership/replica_mover.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
@@ -35,7 +36,7 @@ bool is_group_idle(leader_actor* self) {
   const auto& store = self->store();
   const bool nothing_pending = s.pipeline.is_idle() && s.snapshot_transfers.empty() &&
                                !s.transfer.is_active() && s.conf_changes.is_idle() &&
-                               !s.balancer.is_rebalancing();
+                               !s.balancer.is_rebalancing() && !replica_mover::is_moving(*self);
   const bool committed = store.commit == self->log().last_index();
   return nothing_pending && !self->log().is_full() && self->log().is_idle() &&
          (committed || mutant(bug::quiesces_with_uncommitted)) && store.applied == store.commit &&

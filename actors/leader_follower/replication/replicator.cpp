@@ -4,6 +4,7 @@
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
+#include "actors/replica/snapshots/transfer_budget.hpp"
 #include "messages/text.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
@@ -110,7 +111,25 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
   return {previous, entries.empty() ? previous : entries.back().index, bytes, std::move(request)};
 }
 
+/// Returns the node's budget for moves if the next entries for `peer` count against the budget.
+transfer_budget* budget_for(leader_actor* self, const tracked_follower& peer) {
+  const bool is_copying = peer.copy && peer.progress.next() <= peer.copy->last;
+  return is_copying ? self->node().move_budget.get() : nullptr;
+}
+
+/// Returns true if `peer` must wait for the budget beyond the next heartbeat, which tries again.
+bool waits_for_budget(leader_actor* self, tracked_follower& peer) {
+  const auto* budget = budget_for(self, peer);
+  if (budget == nullptr) return false;
+  if (!peer.copy->next_send_at) peer.copy->next_send_at = budget->available_at();
+  return *peer.copy->next_send_at > self->now() + self->node().timing.leader_heartbeat;
+}
+
 void send_entries(leader_actor* self, tracked_follower& peer, const encoded_append& batch) {
+  if (auto* budget = budget_for(self, peer)) {
+    budget->consume(batch.bytes, self->now());
+    peer.copy->next_send_at.reset();
+  }
   (void)self->node().send(peer.node, batch.request);
   peer.progress.on_sent(batch.last, batch.bytes);
 }
@@ -152,9 +171,13 @@ void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
   const auto& limits = self->group().limits;
   const auto& progress = follower.progress;
   while (progress.next() <= last && progress.can_send(limits.window_bytes)) {
+    if (waits_for_budget(self, follower)) return;
     const auto previous = progress.next().previous();
     if (shared.request.empty() || shared.previous != previous) {
-      auto entries = self->log().read_cached(progress.next(), limits.append_bytes);
+      auto entries = self->log().read_cached(
+          progress.next(), follower.copy
+                               ? std::min(limits.append_bytes, limits.snapshot_chunk_bytes)
+                               : limits.append_bytes);
       if (entries.empty()) {
         coverage_mark(coverage_point::read_from_disk);
         return read_entries_from_disk(self, follower);
@@ -223,7 +246,8 @@ namespace {
 /// a data directory that the follower has since lost.
 bool record_disk(tracked_follower& follower, message::AppendReply::Reader reply) {
   follower_disk::report disk{reply.getDiskId(), reply.getIncarnation(), reply.getDiskFull(),
-                             reply.getRecovering() && !mutant(bug::recovering_counted)};
+                             reply.getRecovering() && !mutant(bug::recovering_counted),
+                             reply.getAddedAt()};
   const bool is_other_disk = follower.disk.id() != 0 && disk.id != follower.disk.id();
   if (is_other_disk && reply.getRecovering()) {
     follower.disk.on_replaced(!reply.getLastVoteIntact());

@@ -83,6 +83,8 @@ class follower_disk {
     bool full = false;
     /// True if the follower lost data and does not count toward quorums until readmitted.
     bool recovering = false;
+    /// The assignment version that has added the replica. 0 if the follower is a voter.
+    std::uint64_t added_at = 0;
   };
   /// The conditions under which a recovering follower counts toward quorums again.
   struct admission_barrier {
@@ -92,6 +94,7 @@ class follower_disk {
 
   std::uint64_t id() const { return last_.id; }
   std::uint64_t incarnation() const { return last_.incarnation; }
+  std::uint64_t added_at() const { return last_.added_at; }
   bool is_full() const { return last_.full; }
   bool is_recovering() const { return last_.recovering; }
   /// Returns true if the follower lost its disk, including its votes, during this epoch.
@@ -124,8 +127,16 @@ enum class follower_membership : unsigned char {
   removal_sent,
 };
 
-/// One follower of the leader. Only conf_changer creates followers and assigns `membership` and
-/// `witness`.
+/// The leader's state for copying existing data to a joining replica within the node's byte budget.
+struct budgeted_copy {
+  /// The last entry that the budget applies to. Newer entries are ordinary replication. Otherwise a
+  /// write rate above the budget would keep the move from ending.
+  log_index last;
+  std::optional<time_point> next_send_at = {};  ///< The follower's turn in the budget, once taken.
+};
+
+/// One follower of the leader. Only conf_changer creates followers and assigns `membership`,
+/// `witness` and `copy`.
 struct tracked_follower {
   node_id node;
   follower_progress progress;
@@ -135,6 +146,8 @@ struct tracked_follower {
   follower_membership membership = follower_membership::voter;
   /// True if the follower receives entries and snapshots without record data.
   bool witness = false;
+  /// Set while the follower is a learner that a move adds.
+  std::optional<budgeted_copy> copy = {};
 
   bool is_voter() const { return membership == follower_membership::voter; }
   bool is_removed() const { return membership >= follower_membership::removed; }

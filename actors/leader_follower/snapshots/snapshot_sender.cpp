@@ -76,12 +76,14 @@ snapshot_upload::source witness_source(leader_actor* self, snapshot_info& info) 
   };
 }
 
-void start(leader_actor* self, node_id follower, bool is_witness) {
+void start(leader_actor* self, const tracked_follower& peer) {
+  const auto follower = peer.node;
+  const bool is_witness = peer.witness;
   coverage_mark(coverage_point::snapshot_transfer_started);
   if (is_witness) coverage_mark(coverage_point::witness_snapshot_sent);
   auto info = is_witness ? snapshot_info{} : *self->store().snapshots->request_sendable();
   auto source = is_witness ? witness_source(self, info) : file_source(self, info);
-  self->node().ports.log->write(severity::event,
+  self->node().ports.log->write(peer.copy ? severity::info : severity::event,
                                 self->name_of(follower) + " is sent a snapshot of " +
                                     std::to_string(info.bytes) +
                                     " bytes: it lacks entries that the log no longer has");
@@ -90,7 +92,8 @@ void start(leader_actor* self, node_id follower, bool is_witness) {
                                           .id = info.id,
                                           .total_bytes = info.bytes,
                                           .rate = self->group().limits.snapshot_rate,
-                                          .witness = is_witness};
+                                          .witness = is_witness,
+                                          .is_for_move = peer.copy.has_value()};
   self->state.snapshot_transfers.push_back(
       {follower, std::make_shared<snapshot_upload>(*self, options, std::move(source)), is_witness});
 }
@@ -106,14 +109,14 @@ void maybe_start(leader_actor* self, tracked_follower& peer) {
   }
   if (self->now() - peer.contact.last_reply_at() > 2 * self->node().timing.election_timeout_min)
     return;
-  if (peer.witness) return start(self, peer.node, /*is_witness=*/true);
+  if (peer.witness) return start(self, peer);
   const auto running =
       std::ranges::count_if(self->state.snapshot_transfers, [](const outgoing_snapshot& transfer) {
         return transfer.upload->is_active() && !transfer.is_witness;
       });
   if (static_cast<std::size_t>(running) >= self->group().limits.snapshot_transfers_max)
     return coverage_mark(coverage_point::snapshot_transfer_queued);
-  if (manager->request_sendable() != nullptr) start(self, peer.node, /*is_witness=*/false);
+  if (manager->request_sendable() != nullptr) start(self, peer);
 }
 
 void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from) {

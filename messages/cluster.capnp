@@ -104,6 +104,7 @@ struct ClusterCommand {
     tokenSecret @4 :Data;
     signingRequest @5 :Text;
     attemptId @6 :UInt64;    # Distinguishes a repeated join from another node with the same name.
+    hosts @7 :List(Text);    # The DNS names and IP addresses for the certificate.
   }
 
   struct Settings {
@@ -120,6 +121,7 @@ struct ClusterCommand {
   struct Renewal {
     node @0 :Text;
     signingRequest @1 :Text;
+    hosts @2 :List(Text);
   }
 }
 
@@ -142,10 +144,31 @@ struct ClusterCommandReply {
   }
 }
 
+struct JoinRequest {         # The first frame of a new node, in place of Hello.
+  cluster @0 :Text;          # The expected name of the cluster, or empty.
+  join @1 :ClusterCommand.Join;
+  isPreview @2 :Bool;        # Asks only for the view, and changes nothing.
+  probeNonce @3 :UInt64;     # See JoinProbe.
+}
+
+struct JoinReply {
+  rejection @0 :Text;        # Empty if the request has succeeded.
+  mayRetry @1 :Bool;         # True if the cause of the rejection may pass by itself.
+  cluster @2 :Text;
+  clusterId @3 :UInt64;
+  view @4 :Data;
+  certificates @5 :Text;     # The node's certificate, followed by the trusted authorities.
+}
+
+struct JoinProbe {           # Sent to the new node's address. The reply has the request's nonce.
+  nonce @0 :UInt64;
+}
+
 struct ClusterMetadata {     # The only record of the metadata group.
   viewVersion @0 :UInt64;
   view @1 :Data;
   authority @2 :Text;        # See cluster_metadata in actors/node/metadata/controller_rules.hpp.
+  joinAttempts @3 :List(UInt64);  # Pairs of a node id and an attempt id.
 }
 
 struct ReadMetadata {}       # The reply is ClusterMetadata.

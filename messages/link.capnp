@@ -15,6 +15,8 @@ struct Hello {               # The first frame that each side sends on a connect
   incarnation @4 :UInt64;    # Changes with each start of the sending node.
   clusterId @5 :UInt64;      # Distinguishes clusters of the same name. 0 if not known yet.
   address @6 :Text;  # The sender's address according to the sender's configuration file. Required.
+  viewVersion @7 :UInt64;    # The version of the sender's committed cluster view, or 0.
+  wantsAddresses @8 :Bool;   # Asks whichever node listens for PeerAddresses instead of a link.
 }
 
 struct HelloRejected {  # Rejects a handshake. The sender closes the connection after this frame.
@@ -22,6 +24,16 @@ struct HelloRejected {  # Rejects a handshake. The sender closes the connection 
   foreignCluster @1 :Bool;
   # True if the two nodes appear to belong to different clusters of the same name.
   clusterId @2 :UInt64;      # The sender's cluster id, or 0.
+  removedByView @3 :UInt64;  # The version of a view that lists the receiver as removed, or 0.
+}
+
+struct PeerAddresses {  # The addresses at which the sender and its peers probably listen.
+  nodes @0 :List(Node);
+
+  struct Node {
+    name @0 :Text;
+    address @1 :Text;
+  }
 }
 
 struct ClusterIdQuery {  # Sent to all other nodes by a node that does not know its cluster id.

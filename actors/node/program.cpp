@@ -12,6 +12,7 @@
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/health/heartbeat_monitor.hpp"
 #include "actors/node/metadata/metadata_group.hpp"
+#include "actors/node/metadata/node_announcer.hpp"
 #include "actors/node/metadata/view_agent.hpp"
 #include "actors/node/partitions/partition_manager.hpp"
 #include "actors/node/status/node_metrics.hpp"
@@ -137,6 +138,11 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
         spec.children.push_back(frontend_child(node, plan, frontend, it->second));
   for (const auto& actor : application.actors)
     spec.children.push_back({.name = actor.name, .start = start_with(actor.start, node)});
+  // A simulated node has no address, certificate or file of its own.
+  if (node->loop != nullptr && config.has_metadata_group)
+    spec.children.push_back(
+        {.name = "node announcer",
+         .start = start_with(metadata::spawn_node_announcer, node, plan->config)});
   // A simulated node has no HTTP server that could serve the dashboard.
   if (node->loop != nullptr) spec.children.push_back(dashboard_child(node, plan));
   // Starts last, because a registered admin actor signals that the node is up.

@@ -4,8 +4,12 @@
 #include "apps/cli/commands/backup_commands.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/discovery.hpp"
+#include "apps/cli/commands/join_command.hpp"
 #include "runtime/net/http/client_credentials.hpp"
 
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
 #include <utility>
 
 namespace understudy {
@@ -15,6 +19,8 @@ namespace {
 /// The parsed command-line options of all subcommands.
 struct cli_options {
   run_options run;
+  join_options join;
+  token_options token;
   status_options status;
   losses_options losses;
   members_options members;
@@ -74,6 +80,61 @@ std::string help_examples(const std::string& name) {
          name + " run --config " + name + ".toml --node a\n";
 }
 
+/// Adds `--join` and the settings of a node without a configuration file to the command `run`.
+void add_join_options(CLI::App* run, join_options& options, const app& application) {
+  auto* join = run->add_option("--join", options.seeds,
+                               "Join the cluster of these nodes, HOST:PORT[,HOST:PORT...]")
+                   ->delimiter(',');
+  const auto for_join = [join](CLI::Option* option) { option->needs(join)->group("With --join"); };
+  const auto add_key = [&](const std::string& key, const std::string& text) {
+    auto name = "--" + key;
+    std::ranges::replace(name, '_', '-');
+    for_join(run->add_option_function<std::string>(
+        name, [&options, key](const std::string& value) { options.node_keys[key] = value; }, text));
+  };
+  add_key("address", "The address at which the other nodes reach this node, HOST:PORT");
+  add_key("data", "The data directory");
+  add_key("admin", "The address of the HTTP API, HOST:PORT");
+  for (const auto& each : application.frontends)
+    add_key(each.config_key, "The address of this frontend, HOST:PORT");
+  add_key("listen", "The local address for the other nodes, if it differs from --address");
+  add_key("zone", "The node's failure domain, such as a rack");
+  add_key("host", "The name of a machine that several nodes share");
+  add_key("weight", "The node's relative share of the replicas (default: 1)");
+  add_key("priority", "The node's preference in elections, 0 to 100 (default: 1)");
+  add_key("memory_max", "The node's memory limit, such as 2GiB");
+  add_key("interface", "The network interface for virtual addresses");
+  add_key("tls", "The directory of the node's certificate (default with a token: DATA/tls)");
+  for_join(run->add_option("--token-file", options.token_file,
+                           "The file with the join token (default: $UNDERSTUDY_JOIN_TOKEN)"));
+  for_join(
+      run->add_option("--users", options.users, "The users file (default: the cluster's path)"));
+  for_join(run->add_option("--cluster", options.cluster, "Join only a cluster of this name"));
+  for_join(
+      run->add_flag("--replace", options.replaces, "Take the name of a node whose data is lost"));
+  for_join(run->add_option("--join-timeout", options.timeout_seconds,
+                           "How many seconds to wait for the cluster")
+               ->check(CLI::Range(0, 86'400))
+               ->capture_default_str());
+}
+
+/// Joins a cluster if necessary, and runs the node with the cluster's settings.
+int run_joined_node(const command_parser& parser, cli_options& cli, const app& application,
+                    const app_factory& make_app) {
+  std::error_code ignored;
+  if (parser.find_command("run")->count("--config") > 0 ||
+      (std::getenv("UNDERSTUDY_CONFIG") != nullptr &&
+       std::filesystem::exists(parser.config_file(), ignored)))
+    cli.join.file = parser.config_file();
+  const auto config = join_cluster(cli.run.node, cli.join, config_language_of(application));
+  if (!config)
+    return report_failure(config.error().text,
+                          config.error().code == errc::invalid_config ? exit_usage : exit_failed);
+  validate_entities(application, *config);
+  cli.run.log = parser.logging(severity::info);
+  return run_nodes(make_app, *config, cli.run);
+}
+
 void add_losses_command(command_parser& parser, cli_options& cli) {
   auto& losses = cli.losses;
   auto* command = parser.add_command(
@@ -126,15 +187,21 @@ void add_members_command(command_parser& parser, cli_options& cli) {
       "1.");
 }
 
-void add_nodes_command(command_parser& parser, nodes_options& options) {
-  auto* command =
-      parser.add_command("nodes", "List the nodes and moves, or drain or remove a node");
-  command->add_option("ACTION", options.action, "list, drain, undrain or remove")
-      ->check(CLI::IsMember({"list", "drain", "undrain", "remove"}))
+void add_nodes_command(command_parser& parser, nodes_options& options, token_options& token) {
+  auto* command = parser.add_command(
+      "nodes", "List the nodes and moves, drain or remove a node, or create a join token");
+  command->add_option("ACTION", options.action, "list, drain, undrain, remove or token")
+      ->check(CLI::IsMember({"list", "drain", "undrain", "remove", "token"}))
       ->capture_default_str();
   command->add_option("NAME", options.name, "The node to drain, undrain or remove");
   command->add_flag("--json", options.json, "Print the list as JSON");
   command->add_flag("--no-wait", options.no_wait, "Do not wait until the replicas have moved");
+  command->add_option("--authority", token.authority,
+                      "token: the directory from certs init (default: the parent of a node's tls)");
+  command->add_option("--replace", token.replaces, "token: allow only replacing this node");
+  command->add_option("--valid-seconds", token.valid_seconds, "token: the lifetime")
+      ->check(CLI::Range(1, 366 * 86'400))
+      ->capture_default_str();
   command->footer(
       "drain moves all replicas off a node, and undrain makes the node usable again. remove "
       "drains\n"
@@ -192,6 +259,7 @@ void add_backup_commands(command_parser& parser, cli_options& cli) {
 
 void add_commands(command_parser& parser, cli_options& cli, const app& application) {
   parser.add_run_command("Run nodes in this process", cli.run);
+  add_join_options(parser.find_command("run"), cli.join, application);
 
   auto* cluster = parser.add_command(
       "cluster", "Run one process per node on this machine and restart processes that exit");
@@ -206,7 +274,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   parser.add_users_command(cli.users);
   add_losses_command(parser, cli);
   add_members_command(parser, cli);
-  add_nodes_command(parser, cli.nodes);
+  add_nodes_command(parser, cli.nodes, cli.token);
   add_recover_command(parser, cli.recover);
   add_dead_letters_command(parser, cli.dead_letters);
   add_backup_commands(parser, cli);
@@ -268,6 +336,10 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
     return report_failure(found.error().text,
                           found.error().code == errc::invalid_config ? exit_usage : exit_failed);
   const auto& [config, view] = *found;
+  if (cli.nodes.action == "token")
+    return cli.nodes.name.empty()
+               ? run_token_command(file, config, cli.token)
+               : usage_error("nodes token takes no name; omit the name, or use --replace NAME");
   if (parser.is_selected("nodes")) return run_nodes_command(config, *view, cli.nodes);
   if (parser.is_selected("losses")) return replay_losses(application, config, cli.losses);
   if (parser.is_selected("status")) return show_status(config, view, cli.status);
@@ -289,6 +361,7 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   if (parser.is_selected("losses") && !cli.losses.replay)
     return list_losses(application, cli.losses);
   if (cli.restore.verify_only) return run_restore_command(application, nullptr, cli.restore);
+  if (!cli.join.seeds.empty()) return run_joined_node(parser, cli, application, make_app);
   const auto load = [&] {
     return load_config(parser.config_file(), config_language_of(application),
                        local_nodes_of(parser, cli));

@@ -52,4 +52,10 @@ std::string former_member_text(const std::string& node, const std::string& succe
          "a service is leader-follower";
 }
 
+std::string removed_node_text(const std::string& node) {
+  return node +
+         " was removed from the cluster: to add this machine again, empty its data directory and "
+         "start the node with `run --join`";
+}
+
 }  // namespace understudy

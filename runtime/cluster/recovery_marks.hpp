@@ -12,7 +12,7 @@ namespace understudy {
 enum class recovery_mark : unsigned char {
   /// The command `recover` has started to change the data directory and has not finished.
   unfinished,
-  /// The cluster was recovered on another node, so the data directory belongs to a former member.
+  /// The cluster was recovered on another node, or has removed this node.
   former_member,
 };
 
@@ -28,5 +28,8 @@ status check_recovery_marks(disk& storage);
 
 /// Returns the instructions for the former member `node`, which the node `successor` has rejected.
 std::string former_member_text(const std::string& node, const std::string& successor);
+
+/// Returns the instructions for the node `node`, which the cluster has removed.
+std::string removed_node_text(const std::string& node);
 
 }  // namespace understudy

@@ -31,4 +31,10 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
 void check_anonymous_access(const toml_reader& file, const cluster_config& config,
                             const std::vector<std::string>& public_keys);
 
+/// Reads a whole configuration whose only `[[node]]` table belongs to a node that has joined the
+/// cluster. `other_nodes` are the remaining nodes of the cluster view.
+cluster_config read_received_file(const toml_reader& root, const std::string& file,
+                                  const config_schema& schema,
+                                  const std::vector<node_config>& other_nodes);
+
 }  // namespace understudy

@@ -205,7 +205,7 @@ void read_replicas(const toml_reader& file, cluster_config& out) {
       from.fail(
           "replicas",
           "cannot be combined with witnesses, which are fixed nodes; remove one of the two keys");
-    const auto nodes = static_cast<std::int64_t>(out.nodes.size());
+    const auto nodes = out.is_received ? INT32_MAX : static_cast<std::int64_t>(out.nodes.size());
     std::ranges::find(out.services, name, &service_config::name)->replicas =
         static_cast<std::uint32_t>(from.integer_or("replicas", 1, nodes, nodes));
   }
@@ -217,6 +217,7 @@ void read_witnesses(const toml_reader& file, cluster_config& out) {
     if (!from.has("witnesses")) continue;
     auto& service = *std::ranges::find(out.services, name, &service_config::name);
     service.witnesses = from.strings("witnesses");
+    if (out.is_received) continue;  // The cluster has checked the names against its first nodes.
     std::set<std::string> unique;
     for (const auto& each : service.witnesses) {
       if (out.find_node(each) == nullptr)
@@ -324,15 +325,19 @@ std::vector<std::string> read_http_hosts(const toml_reader& from) {
   return hosts;
 }
 
+/// `other_nodes` is null unless the configuration was received from a cluster.
 cluster_config read_file(const toml_reader& root, const std::string& file,
-                         const config_schema& schema, const local_nodes& local = {}) {
-  const auto from = root.with_variables();
+                         const config_schema& schema, const local_nodes& local = {},
+                         const std::vector<node_config>* other_nodes = nullptr) {
+  const auto from = other_nodes == nullptr ? root.with_variables() : root;
   std::vector<std::string> known{"cluster", "timing",  "link",      "log",
                                  "moves",   "service", "singleton", "node"};
   known.insert(known.end(), schema.tables.begin(), schema.tables.end());
   from.allow_only(known);
   cluster_config config;
   config.file = file;
+  config.shared_settings = from.text_without("node");
+  config.is_received = other_nodes != nullptr;
   read_cluster_table(
       from, {"name", "profile", "insecure", "existing", "users", "anonymous", "http_hosts"},
       {"fast", "local", "lan", "wan"}, config);
@@ -350,8 +355,10 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   check_anonymous_access(from, config, schema.public_frontend_keys);
   read_replicas(from, config);
   read_witnesses(from, config);
-  check_priorities(from, config);
+  if (!config.is_received) check_priorities(from, config);
   read_service_addresses(from, config);
+  if (other_nodes != nullptr)
+    config.nodes.insert(config.nodes.end(), other_nodes->begin(), other_nodes->end());
   read_singletons(from, schema, config);
   if (schema.read_tables) schema.read_tables(from, config);
   return config;
@@ -438,6 +445,12 @@ const service_config* cluster_config::find_service(std::string_view service) con
 const singleton_config* cluster_config::find_singleton(std::string_view singleton) const {
   const auto it = std::ranges::find(singletons, singleton, &singleton_config::name);
   return it == singletons.end() ? nullptr : &*it;
+}
+
+cluster_config read_received_file(const toml_reader& root, const std::string& file,
+                                  const config_schema& schema,
+                                  const std::vector<node_config>& other_nodes) {
+  return read_file(root, file, schema, {}, &other_nodes);
 }
 
 result<cluster_config> parse_config(std::string_view text, const std::string& file,

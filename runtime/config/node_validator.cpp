@@ -1,5 +1,6 @@
 #include "runtime/config/node_validator.hpp"
 
+#include "runtime/cluster/join_token.hpp"
 #include "runtime/config/node_endpoints.hpp"
 
 #include <algorithm>
@@ -17,10 +18,7 @@ std::string canonical_host(const std::string& host) {
 }  // namespace
 
 void check_name(const config_location& place, const std::string& name) {
-  auto allowed = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-';
-  };
-  if (name.empty() || name.size() > 63 || !std::all_of(name.begin(), name.end(), allowed))
+  if (!is_valid_node_name(name))
     place.fail("\"" + name + "\" is not a valid name: use 1 to 63 characters from a-z, 0-9 and -");
 }
 

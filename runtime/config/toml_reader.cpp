@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cmath>
 #include <numeric>
+#include <sstream>
 
 namespace understudy {
 
@@ -74,6 +75,16 @@ std::optional<std::uint64_t> parse_size(std::string_view text) {
   for (const auto& [unit, factor] : units)
     if (unit == text && count <= UINT64_MAX / factor) return count * factor;
   return std::nullopt;
+}
+
+void expand_all_variables(toml::node& value) {
+  if (auto* text = value.as_string()) {
+    if (const auto expanded = expand_variables(text->get())) text->get() = *expanded;
+  } else if (auto* table = value.as_table()) {
+    for (auto&& [name, child] : *table) expand_all_variables(child);
+  } else if (auto* array = value.as_array()) {
+    for (auto& child : *array) expand_all_variables(child);
+  }
 }
 
 }  // namespace
@@ -250,6 +261,21 @@ std::vector<std::string> toml_reader::strings_or(std::string_view key,
     found.push_back(expand(key, element.as_string()->get()));
   }
   return found;
+}
+
+std::string toml_reader::text_without(std::string_view omitted) const {
+  auto copy = *table_;
+  copy.erase(omitted);
+  if (expands_variables_) expand_all_variables(copy);
+  std::ostringstream text;
+  text << toml::toml_formatter{copy, toml::format_flags::none} << "\n";
+  return text.str();
+}
+
+std::string toml_reader::scalar_text(std::string_view key) const {
+  const auto* node = find(key);
+  return node != nullptr && node->is_integer() ? std::to_string(node->as_integer()->get())
+                                               : string(key);
 }
 
 std::vector<std::string> toml_reader::keys() const {

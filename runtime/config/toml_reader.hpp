@@ -100,6 +100,12 @@ class toml_reader {
   /// @throws config_error if the value is not an array of strings.
   std::vector<std::string> strings_or(std::string_view key,
                                       std::vector<std::string> fallback) const;
+  /// Returns the table without the key `omitted` as a TOML document, with the keys in alphabetical
+  /// order. Replaces the variables that are set, if this view replaces variables.
+  std::string text_without(std::string_view omitted) const;
+  /// Returns the string or the integer at `key` as text.
+  /// @throws config_error if the key is absent or the value has another type.
+  std::string scalar_text(std::string_view key) const;
   /// Returns all keys of the table in alphabetical order.
   std::vector<std::string> keys() const;
 

@@ -26,7 +26,7 @@ std::string describe_owner(const std::string& cluster, const std::string& node) 
 
 }  // namespace
 
-status claim_directory(live_disk& storage, const std::string& cluster, const std::string& node) {
+status check_claimable(live_disk& storage, const std::string& cluster, const std::string& node) {
   const auto requester = describe_owner(cluster, node);
   auto stored = read_manifest(storage, manifest_path(""), message::Manifest::OWNER);
   if (stored) {
@@ -44,6 +44,12 @@ status claim_directory(live_disk& storage, const std::string& cluster, const std
   if (!names) return names.error();
   if (!std::all_of(names->begin(), names->end(), is_ignorable_file))
     return wrong_owner_error(storage, "holds other files but no MANIFEST", requester);
+  return done{};
+}
+
+status claim_directory(live_disk& storage, const std::string& cluster, const std::string& node) {
+  if (auto claimable = check_claimable(storage, cluster, node); !claimable) return claimable;
+  if (read_manifest(storage, manifest_path(""), message::Manifest::OWNER)) return done{};
   return write_manifest(storage, manifest_path(""), [&](message::Manifest::Builder content) {
     auto owner = content.initOwner();
     owner.setCluster(cluster);

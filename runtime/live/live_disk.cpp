@@ -106,9 +106,11 @@ int flags_of(open_mode mode) {
   return O_RDONLY;
 }
 
+/// Creates files for their owner only, because the metadata group's log and snapshots, and the
+/// journal that all logs share, can contain the key of the certificate authority.
 owned_socket open_descriptor(const std::string& path, int flags) {
   return owned_socket{
-      retry_interrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, 0640); })};
+      retry_interrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, 0600); })};
 }
 
 failure unusable_directory_error(const std::string& directory, int error_number) {

@@ -73,6 +73,8 @@ class live_disk final : public disk {
   std::set<std::string> tracked_directories_;
 };
 
+/// Returns the error that claim_directory() would return for a foreign directory. Writes nothing.
+status check_claimable(live_disk& storage, const std::string& cluster, const std::string& node);
 /// Verifies that the manifest of the data directory names this cluster and node. Creates the
 /// manifest if the directory is empty. Returns wrong_owner if the directory belongs to another node
 /// or cluster, or contains unrelated files. The error text explains how to proceed.

@@ -1,6 +1,6 @@
 #include "runtime/live/live_node.hpp"
 
-#include "runtime/caf/post.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
@@ -64,7 +64,7 @@ void live_node::stop() {
     links_ = nullptr;
   }
   if (heartbeat_) heartbeat_->stop();  // After the link broker, which calls the heartbeat.
-  dialers_.clear();
+  dialer_.reset();
   // Release the executor and the disk explicitly, because a pending timer may keep the node's
   // context alive for a while.
   if (executor_) executor_->finish();
@@ -89,29 +89,13 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
                             {{"reason", heartbeat_started.error().text}});
   auto setup = std::make_shared<link_setup>();
   setup->node = node_;
-  setup->limits = cluster.link;
+  setup->cluster = cluster;
   setup->network = network;
   setup->listeners = std::move(*listeners);
   setup->address = self_config.address;
   setup->heartbeat = heartbeat_;
-  auto by_node = std::make_shared<std::unordered_map<node_id, dialer*>>();
-  // When a node's address changes, the old dialer is kept until shutdown, because the old dialer
-  // may still be connecting.
-  setup->set_address = [this, by_node](node_id to, const endpoint& address) {
-    dialers_.push_back(std::make_unique<dialer>(address));
-    (*by_node)[to] = dialers_.back().get();
-  };
-  for (const auto& other : cluster.nodes) {
-    setup->certificate_names[other.name] = node_certificate_name(cluster, other);
-    if (other.name == self_config.name) continue;
-    setup->set_address(node_id_of(other.name), other.address);
-    setup->peer_addresses[node_id_of(other.name)] = other.address;
-  }
-  setup->dial = [by_node](node_id to, const caf::actor& broker) {
-    by_node->at(to)->dial([to, broker](dial_outcome outcome) {
-      post(broker, dial_finished{to, std::make_shared<dial_outcome>(std::move(outcome))});
-    });
-  };
+  dialer_ = std::make_unique<dialer>();
+  setup->threads = dialer_.get();
   auto& backend = system_.actors().middleman().backend();
   caf::actor_config config{&backend};
   links_ = system_.actors().spawn_class<link_broker, caf::no_spawn_options>(config, setup);
@@ -149,6 +133,9 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   // A random, nonzero id for this start of the node.
   context->incarnation = context->ports.random->next() | 1;
   context->views->publish({.nodes = nodes_of(cluster)});
+  // The first Hello must already follow the stored view. The program reports a damaged file.
+  if (auto stored = load_view(**disk); stored && cluster.has_metadata_group)
+    context->views->publish(std::move(*stored));
   context->timing = cluster.timing;
   context->metrics = std::make_shared<understudy::metrics>();
   context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);

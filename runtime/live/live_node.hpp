@@ -67,7 +67,7 @@ class live_node {
   std::shared_ptr<live_busy_heartbeat> heartbeat_;
   std::unique_ptr<certificate_monitor> certificate_monitor_;
   caf::actor links_;
-  std::vector<std::unique_ptr<dialer>> dialers_;
+  std::unique_ptr<dialer> dialer_;
   std::jthread users_reloader_;
 };
 

@@ -19,6 +19,8 @@ namespace {
 constexpr std::size_t descriptors_per_node = 64;
 /// The link in each direction, a connection attempt, and a request for the peer's status.
 constexpr std::size_t descriptors_per_peer = 4;
+/// The nodes for which a process that may grow reserves descriptors, if the limit allows.
+constexpr std::size_t joining_nodes_max = 256;
 /// The current and the next log segment, a snapshot, and the loss journal.
 constexpr std::size_t descriptors_per_partition = 4;
 /// The range of RocksDB's `max_open_files`, which includes the files other than tables.
@@ -65,7 +67,10 @@ result<descriptor_budget> plan_descriptors(std::size_t limit, const descriptor_d
                    fmt::format("the limit on open files is {}, but {} partitions need at least {}; "
                                "raise the hard limit (ulimit -Hn, or LimitNOFILE with systemd)",
                                limit, demand.process_nodes * demand.partitions, needed)};
-  const auto spare = (limit - limit / 16) / demand.process_nodes - reserved;
+  auto spare = (limit - limit / 16) / demand.process_nodes - reserved;
+  if (demand.may_grow)
+    spare -=
+        std::min(descriptors_per_peer * joining_nodes_max, (spare - listener_descriptors_min) / 4);
   const auto rocks_extra = std::min(
       rocks_files_max - rocks_files_min,
       (spare - listener_descriptors_min) / 4 / std::max<std::size_t>(demand.rocks_partitions, 1));

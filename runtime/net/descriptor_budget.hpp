@@ -13,12 +13,13 @@ namespace understudy {
 
 /// What a process runs. The counts of partitions and frontends apply to each of its nodes.
 struct descriptor_demand {
-  std::size_t process_nodes = 1;  ///< The nodes in this process.
-  std::size_t cluster_nodes = 1;  ///< The nodes in the cluster.
+  std::size_t process_nodes = 1;     ///< The nodes in this process.
+  std::size_t cluster_nodes = 1;     ///< The nodes in the cluster.
   std::size_t partitions = 0;        ///< The partitions of all services.
   std::size_t rocks_partitions = 0;  ///< Those of `partitions` that use RocksDB.
   std::size_t frontends = 1;         ///< The listeners for clients, apart from HTTP.
-  bool uses_tls = false;  ///< True if the listeners use TLS.
+  bool uses_tls = false;             ///< True if the listeners use TLS.
+  bool may_grow = false;             ///< True if further nodes can join while the process runs.
 };
 
 /// The number of descriptors that each user in one node may hold.

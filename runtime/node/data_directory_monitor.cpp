@@ -87,9 +87,7 @@ void stop_as_former_member(const node_context& node, const std::string& successo
 
 void stop_as_removed_node(const node_context& node) {
   post(node.registry->find(data_directory_monitor_key()),
-       membership_ended{node.name +
-                        " was removed from the cluster: to add this machine again, empty its data "
-                        "directory and start the node with `run --join`"});
+       membership_ended{removed_node_text(node.name)});
 }
 
 }  // namespace understudy

@@ -82,6 +82,42 @@ void process_cluster::add_node(const std::string& node) {
   if (tls_) run_certs_command(node, "node " + node);
 }
 
+void process_cluster::join(const std::string& node, const std::string& seed,
+                           std::vector<std::string> options) {
+  if (!ports_.contains(node)) {
+    const auto free = free_ports(3);
+    nodes_.push_back(node);
+    ports_[node] = {free[0], free[1], free[2]};
+    unlisted_.insert(node);
+  }
+  joins_[node] = {seed, std::move(options)};
+  start(node);
+}
+
+void process_cluster::change_address(const std::string& node) {
+  ports_.at(node).link = free_ports(1).front();
+  write_config(config_file_, service_);
+}
+
+std::vector<std::string> process_cluster::arguments_of(const std::string& node) const {
+  const auto joined = joins_.find(node);
+  if (joined == joins_.end())
+    return {kv_program(), "run", "--config", file_of(node), "--node", node};
+  const auto local = [](std::uint16_t port) { return "127.0.0.1:" + std::to_string(port); };
+  std::vector<std::string> words{kv_program(), "run"};
+  const auto& options = joined->second.options;
+  for (const auto& [name, value] :
+       std::map<std::string, std::string>{{"--join", local(link_port(joined->second.seed))},
+                                          {"--node", node},
+                                          {"--address", local(link_port(node))},
+                                          {"--admin", local(admin_port(node))},
+                                          {"--redis", local(redis_port(node))},
+                                          {"--data", directory_ + "/" + node}})
+    if (std::ranges::count(options, name) == 0) words.insert(words.end(), {name, value});
+  words.insert(words.end(), options.begin(), options.end());
+  return words;
+}
+
 void process_cluster::configure(const std::string& node, const std::string& service) {
   write_config(own_files_[node] = directory_ + "/of-" + node + ".toml", service);
 }
@@ -124,6 +160,7 @@ void process_cluster::write_config(const std::string& file, const std::string& s
       << service << "\n"
       << extra_ << "\n";
   for (const auto& node : nodes_) {
+    if (unlisted_.contains(node)) continue;
     const auto& p = ports_.at(node);
     out << "[[node]]\nname = \"" << node << "\"\naddress = \"127.0.0.1:" << p.link
         << "\"\nadmin = \"127.0.0.1:" << p.admin << "\"\nredis = \"127.0.0.1:" << p.redis
@@ -134,9 +171,11 @@ void process_cluster::write_config(const std::string& file, const std::string& s
 }
 
 void process_cluster::start(const std::string& node) {
-  const auto program = kv_program();
+  auto words = arguments_of(node);
+  std::vector<char*> arguments;
+  for (auto& each : words) arguments.push_back(each.data());
+  arguments.push_back(nullptr);
   const auto log = directory_ + "/" + node + ".log";
-  const auto& config = file_of(node);
   const pid_t pid = ::fork();
   if (pid < 0) throw std::runtime_error{"fork failed"};
   if (pid == 0) {
@@ -147,8 +186,7 @@ void process_cluster::start(const std::string& node) {
     for (const auto& [name, value] : environments_[node]) ::setenv(name.c_str(), value.c_str(), 1);
     const rlimit files{open_files_max_, open_files_max_};
     if (open_files_max_ != 0) ::setrlimit(RLIMIT_NOFILE, &files);
-    ::execl(program.c_str(), program.c_str(), "run", "--config", config.c_str(), "--node",
-            node.c_str(), nullptr);
+    ::execv(arguments.front(), arguments.data());
     ::_exit(127);
   }
   pids_[node] = pid;

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <sys/types.h>
 #include <vector>
@@ -37,6 +38,14 @@ class process_cluster {
 
   /// Adds a node without starting it. Only the new node's own configuration file lists the node.
   void add_node(const std::string& node);
+  /// Starts `node` with `run --join` through the node `seed`, without a configuration file.
+  /// `options` are further arguments. A new node gets free ports. Later calls of start() repeat the
+  /// command.
+  void join(const std::string& node, const std::string& seed,
+            std::vector<std::string> options = {});
+  /// Gives `node` another `address` from its next start on. The configuration file changes only
+  /// if the file lists the node.
+  void change_address(const std::string& node);
   /// Gives `node` a separate configuration file with `service` as the service table. Takes effect
   /// at the node's next start.
   void configure(const std::string& node, const std::string& service);
@@ -89,6 +98,12 @@ class process_cluster {
     std::uint16_t redis;
   };
 
+  struct join_command {
+    std::string seed;
+    std::vector<std::string> options;
+  };
+
+  std::vector<std::string> arguments_of(const std::string& node) const;
   void write_config(const std::string& file, const std::string& service) const;
   void run_certs_command(const std::string& node, const std::string& words) const;
   const std::string& file_of(const std::string& node) const;
@@ -105,6 +120,8 @@ class process_cluster {
   /// Per-node configuration files, where they differ from config_file_.
   std::map<std::string, std::string> own_files_;
   std::map<std::string, std::map<std::string, std::string>> environments_;
+  std::map<std::string, join_command> joins_;  ///< The nodes that start with `--join`.
+  std::set<std::string> unlisted_;             ///< The nodes that no configuration file lists.
   std::map<std::string, ports> ports_;
   std::map<std::string, pid_t> pids_;
 };

@@ -8,6 +8,7 @@
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
 #include "actors/node/admin/nodes_api.hpp"
+#include "actors/node/admin/token_api.hpp"
 #include "actors/node/backup/backup_api.hpp"
 #include "actors/node/status/group_requests.hpp"
 #include "actors/node/status/node_metrics.hpp"
@@ -154,6 +155,7 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
   if (is_service_request(request)) return handle_call(std::move(request), access, reply);
   if (request.path == backup::api_path)
     return backup::handle_http_request(*node_, std::move(request), access, reply);
+  if (request.path == tokens_path) return handle_token_request(*node_, request, access, reply);
   // A client needs the description or a page before its first call, even if the client may access
   // only some keys.
   const bool is_description = request.method == "GET" && request.path == "/api/v1/services";

@@ -133,7 +133,7 @@ class controller final : public node_actor {
     if (on_outcome_) return;  // The outcome of the pending request starts the next step.
     if (!state_) return load();
     if (const auto local = node().view(); local->version > state_->view.version)
-      return commit({as_committed(*local), state_->authority});
+      return commit({as_committed(*local), state_->authority, state_->join_attempts});
     auto next = *state_;
     ++next.view.version;
     applied_ = std::exchange(waiting_, {});
@@ -205,6 +205,9 @@ class controller final : public node_actor {
       return node().ports.log->write(severity::error, "view_rejected",
                                      {{"reason", view.error().text}});
     state_ = {std::move(*view), stored.getAuthority()};
+    const auto attempts = stored.getJoinAttempts();
+    for (unsigned i = 0; i + 1 < attempts.size(); i += 2)
+      state_->join_attempts[{attempts[i]}] = attempts[i + 1];
     node().ports.log->write(severity::info, "controller_started",
                             {{"view_version", state_->view.version}});
     // The previous controller may have failed between its commit and its broadcast.
@@ -219,6 +222,12 @@ class controller final : public node_actor {
       metadata.setViewVersion(next.view.version);
       metadata.setView(as_capnp_data(encode_view(next.view)));
       metadata.setAuthority(next.authority);
+      auto attempts =
+          metadata.initJoinAttempts(2 * static_cast<unsigned>(next.join_attempts.size()));
+      for (unsigned i = 0; const auto& [joined, attempt] : next.join_attempts) {
+        attempts.set(i++, joined.value);
+        attempts.set(i++, attempt);
+      }
     };
     submit<message::WriteMetadata>(fill, [this, next](const outcome& written) {
       if (written.kind == outcome_kind::done) return on_committed(next);

@@ -18,6 +18,8 @@ struct cluster_metadata {
   /// The key and certificate of the cluster's certificate authority as PEM text, or empty. Unlike
   /// the view, the authority is not sent to nodes outside the metadata group.
   std::string authority = {};
+  /// The id of the attempt by which each node has joined, which identifies a repeated join.
+  std::map<node_id, std::uint64_t> join_attempts = {};
 
   friend bool operator==(const cluster_metadata&, const cluster_metadata&) = default;
 };

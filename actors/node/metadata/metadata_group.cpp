@@ -33,6 +33,7 @@ void read_metadata(metadata_record& stored, message::ReadMetadata::Reader,
   reply.setViewVersion(stored.read().getViewVersion());
   reply.setView(stored.read().getView());
   reply.setAuthority(stored.read().getAuthority());
+  reply.setJoinAttempts(stored.read().getJoinAttempts());
 }
 
 void write_metadata(metadata_record& stored, message::WriteMetadata::Reader request,
@@ -45,6 +46,7 @@ void write_metadata(metadata_record& stored, message::WriteMetadata::Reader requ
   to.setViewVersion(from.getViewVersion());
   to.setView(from.getView());
   to.setAuthority(from.getAuthority());
+  to.setJoinAttempts(from.getJoinAttempts());
   reply.setViewVersion(from.getViewVersion());
 }
 

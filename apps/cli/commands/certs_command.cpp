@@ -1,6 +1,5 @@
 #include "apps/cli/commands/common.hpp"
 #include "runtime/config/command_line.hpp"
-#include "runtime/config/node_endpoints.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 
@@ -12,31 +11,6 @@ namespace understudy {
 
 namespace {
 
-/// Returns the node's identity, followed by every host at which clients can reach the node.
-std::vector<std::string> certificate_names_of(const cluster_config& config, const node_config& node,
-                                              const std::vector<std::string>& extra_hosts) {
-  std::vector<std::string> names{node_certificate_name(config, node)};
-  const auto add = [&names](const std::string& given) {
-    const auto host = without_final_dot(given);
-    if (std::ranges::find(names, host) == names.end()) names.push_back(host);
-  };
-  std::vector<endpoint> listeners{node.address};
-  if (node.admin.port != 0) listeners.push_back(node.admin);
-  for (const auto& [key, address] : node.frontends) listeners.push_back(address);
-  for (const auto& each : listeners) {
-    const bool is_any = is_wildcard(each);
-    if (!is_any) add(each.host);
-    if (is_any || each.is_loopback())
-      for (const auto* local : {"localhost", "127.0.0.1", "::1"}) add(local);
-  }
-  for (const auto& service : config.services)
-    if (service.addresses)
-      for (const auto& each : service.addresses->addresses) add(address_text(each));
-  for (const auto& each : config.http_hosts) add(each);
-  for (const auto& each : extra_hosts) add(each);
-  return names;
-}
-
 result<certificate_request> certificate_request_for(const cluster_config& config,
                                                     const certs_options& options) {
   const auto validity = valid_for_days(options.days.value_or(365));
@@ -45,7 +19,7 @@ result<certificate_request> certificate_request_for(const cluster_config& config
   if (options.action == "node") {
     if (node == nullptr) return failure{errc::invalid_input, unknown_node_message(config, name)};
     return certificate_request{certificate_kind::node,
-                               certificate_names_of(config, *node, options.hosts), validity};
+                               node_certificate_names(config, *node, options.hosts), validity};
   }
   if (name.size() > 63 ||
       name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)

@@ -13,6 +13,7 @@
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_server.hpp"
+#include "runtime/net/join/join_client.hpp"
 #include "runtime/net/socket.hpp"
 #include "runtime/node/memory_limit.hpp"
 
@@ -87,7 +88,8 @@ class app_assembly final : public node_assembly {
                              .cluster_nodes = config_.nodes.size(),
                              .rocks_partitions = rocks_partition_count(config_),
                              .frontends = 0,
-                             .uses_tls = config_.uses_tls()};
+                             .uses_tls = config_.uses_tls(),
+                             .may_grow = !options_.node.empty()};
     for (const auto& each : config_.nodes)
       demand.frontends = std::max(demand.frontends, each.frontends.size());
     for (const auto& each : application_.services) {
@@ -155,6 +157,11 @@ result<bool> node_runner::prepare(const node_config& node) {
   auto resolved = name_waiter{config_, node, options.style, system_, shutdown_}.wait(
       !options.local, n.assembly->required_peers());
   if (!resolved || !*resolved) return resolved;
+  if (!options.local && config_.has_metadata_group && config_.nodes.size() == 1) {
+    const auto found = find_grown_cluster(config_, node, shutdown_.signal_descriptor());
+    if (!found) return found.error();
+    if (shutdown_.is_cancelled_within({})) return false;
+  }
   if (node.admin.port != 0) {
     auto bound = bind_admin_port(config_, node);
     if (!bound) return bound.error();

@@ -38,6 +38,11 @@ void datagram_keyring::add_session(node_id other, const datagram_keys& keys) {
   if (known.size() > datagram_sessions_max) known.pop_back();
 }
 
+void datagram_keyring::remove_sessions(node_id other) {
+  std::lock_guard lock{mutex_};
+  sessions_.erase(other);
+}
+
 bool datagram_keyring::has_session(node_id other) const {
   std::lock_guard lock{mutex_};
   return sessions_.contains(other);

@@ -46,6 +46,7 @@ class datagram_keyring {
 
   /// Adds a session with `other`. Later datagrams to `other` use this session.
   void add_session(node_id other, const datagram_keys& keys);
+  void remove_sessions(node_id other);
   bool has_session(node_id other) const;
 
   /// Appends the trailer to `datagram`. Without a session, appends a trailer that no node accepts,

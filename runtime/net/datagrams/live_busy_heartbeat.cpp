@@ -62,6 +62,12 @@ void live_busy_heartbeat::on_link_up(const peer& other, const link_connection& l
   peers_[other.id].address = address;
 }
 
+void live_busy_heartbeat::remove_peer(node_id node) {
+  if (keyring_) keyring_->remove_sessions(node);
+  std::lock_guard lock{mutex_};
+  peers_.erase(node);
+}
+
 void live_busy_heartbeat::on_link_data(node_id node) {
   std::lock_guard lock{mutex_};
   peers_[node].link_data_at = monotonic_now();

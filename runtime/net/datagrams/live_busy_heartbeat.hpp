@@ -53,6 +53,8 @@ class live_busy_heartbeat final : public busy_heartbeat {
   void stop();
   /// Takes the keys for `other` from a new link, and also the address if this node has dialed.
   void on_link_up(const peer& other, const link_connection& link);
+  /// Forgets the address and the keys of a node that has left the cluster.
+  void remove_peer(node_id node);
   /// Records that data from `node` has recently arrived on the link.
   void on_link_data(node_id node);
 

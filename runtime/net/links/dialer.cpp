@@ -73,38 +73,24 @@ dial_outcome connect_to(const endpoint& address, int cancel) {
   return last;
 }
 
-dialer::dialer(endpoint address)
-    : address_(std::move(address)),
-      stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
-      thread_([this] { run(); }) {}
+dialer::dialer() : stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 dialer::~dialer() {
-  {
-    std::lock_guard lock{mutex_};
-    stopping_ = true;
-  }
   (void)::eventfd_write(stop_.get(), 1);
-  changed_.notify_one();
 }
 
-void dialer::dial(std::function<void(dial_outcome)> on_done) {
-  {
-    std::lock_guard lock{mutex_};
-    pending_callback_ = std::move(on_done);
-  }
-  changed_.notify_one();
-}
-
-void dialer::run() {
-  for (;;) {
-    std::function<void(dial_outcome)> on_done;
-    {
-      std::unique_lock lock{mutex_};
-      changed_.wait(lock, [this] { return pending_callback_ || stopping_; });
-      if (stopping_) return;
-      on_done = std::exchange(pending_callback_, nullptr);
-    }
-    on_done(connect_to(address_, stop_.get()));
+bool dialer::run(std::function<void(int cancel)> job) {
+  std::erase_if(jobs_, [](const std::future<void>& each) {
+    return each.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
+  });
+  try {
+    // The thread moves the job out of the future, which would otherwise keep the captures alive.
+    jobs_.push_back(std::async(
+        std::launch::async, [](std::function<void(int)> own, int cancel) { own(cancel); },
+        std::move(job), stop_.get()));
+    return true;
+  } catch (const std::system_error&) {
+    return false;
   }
 }
 

@@ -1,17 +1,16 @@
 #pragma once
-/// Opens TCP connections to one endpoint on a background thread, because name resolution and
-/// connecting would block the event loop.
+/// Opens TCP connections on background threads, because name resolution and connecting would block
+/// the event loop.
 ///
-/// The thread sleeps between attempts. Each attempt resolves the host name again, because a
-/// container returns under the same name with a new IP address. The destructor interrupts a running
-/// attempt.
+/// A thread exists only while its attempt runs. A node whose links are up therefore has no such
+/// thread, and an unreachable host never delays the attempt for another host. Each attempt resolves
+/// the host name again, because a container returns under the same name with a new IP address.
 
 #include "runtime/net/socket.hpp"
 
-#include <condition_variable>
 #include <functional>
-#include <mutex>
-#include <thread>
+#include <future>
+#include <vector>
 
 namespace understudy {
 
@@ -25,30 +24,22 @@ struct dial_outcome {
 /// the descriptor `cancel` is readable.
 dial_outcome connect_to(const endpoint& address, int cancel);
 
+/// Runs blocking network jobs. The caller bounds the number of jobs. Not thread-safe.
 class dialer {
  public:
-  explicit dialer(endpoint address);
+  dialer();
+  /// Cancels the running jobs, and waits for their threads.
   ~dialer();
   dialer(const dialer&) = delete;
   dialer& operator=(const dialer&) = delete;
 
-  /// Starts one connection attempt, with a timeout of one second per resolved address. Must not be
-  /// called while another attempt is running. `on_done` runs on the dialer's thread, also if the
-  /// destructor interrupts the attempt, which then fails.
-  void dial(std::function<void(dial_outcome)> on_done);
+  /// Runs `job` on a thread of its own. The job must return soon after its descriptor `cancel` has
+  /// become readable. Returns false if the system cannot start a thread.
+  [[nodiscard]] bool run(std::function<void(int cancel)> job);
 
  private:
-  void run();
-
-  endpoint address_;
-  owned_socket stop_;  ///< An eventfd that becomes readable when the thread must exit.
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  /// The completion callback of a connection attempt that dial() has requested but the dialer's
-  /// thread has not started yet.
-  std::function<void(dial_outcome)> pending_callback_;
-  bool stopping_ = false;
-  std::jthread thread_;
+  owned_socket stop_;  ///< An eventfd that becomes readable when the jobs must end.
+  std::vector<std::future<void>> jobs_;
 };
 
 }  // namespace understudy

@@ -2,6 +2,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/cluster/controller_client.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 
@@ -18,6 +19,8 @@ constexpr std::size_t read_bytes_max = 64u << 10;
 /// frame is a multiple of 8.
 constexpr char tls_first_byte = 0x16;
 constexpr std::chrono::milliseconds handshake_timeout{2000};
+/// A join waits for the controller, and may therefore take this many handshake timeouts longer.
+constexpr int join_timeouts_max = 15;
 
 connection_handle handle_of(const link_connection& connection) {
   return connection_handle::from_int(connection.descriptor);
@@ -34,10 +37,11 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
     : broker(config),
       node_(setup->node),
       setup_(std::move(setup)),
-      admission_(std::in_place, node_, setup_->peer_addresses, setup_->certificate_names) {
-  limits_.bytes_max = setup_->limits.max_frame;
-  for (const auto& member : node_->nodes())
-    if (member.id != node_->id) add_peer(member);
+      directory_(setup_->cluster, node_->id),
+      joins_(std::in_place, node_, setup_->cluster, *setup_->threads),
+      seeds_(setup_->cluster.seeds, setup_->address, *setup_->threads),
+      admission_(std::in_place, node_, directory_) {
+  limits_.bytes_max = setup_->cluster.link.max_frame;
 }
 
 link_broker::~link_broker() = default;
@@ -51,14 +55,22 @@ caf::behavior link_broker::make_behavior() {
   setup_->network->attach(caf::actor_cast<caf::actor>(this));
   node_->registry->add(links_key(), caf::actor_cast<caf::actor>(this));
   for (auto& listener : setup_->listeners) add_doorman(listener.release());
-  for (auto& other : peers_) dial(*other);
-  poll_busy_peers();
+  poll_peers();
   const local_handlers local{[this](link_flush) { flush_all(); },
                              [this](const dial_finished& m) {
                                if (auto* other = find_peer(m.peer))
                                  on_dial_finished(*other, *m.outcome);
                              },
-                             [this](const node_discovered& m) { on_node_discovered(m); },
+                             [this](const join_answered& m) {
+                               if (const auto connection = m.connection.lock())
+                                 send_last_frame(connection, m.reply);
+                             },
+                             [this](const seed_answered& m) { on_seed_answered(m); },
+                             [this](const node_discovered& m) {
+                               directory_.follow(node_->view());
+                               directory_.add_member(m.name, m.address);
+                               update_peers();
+                             },
                              [this](cluster_id_known) { disconnect_foreign_peers(); }};
   return {[this](const caf::io::new_data_msg& m) { on_data(m); },
           local,
@@ -87,6 +99,7 @@ void link_broker::on_exit() {
   }
   peers_.clear();
   admission_.reset();
+  joins_.reset();
   setup_.reset();
   node_.reset();
 }
@@ -101,7 +114,8 @@ void link_broker::notify_monitor(Message message) {
 void link_broker::on_accepted(connection_handle handle) {
   const auto connection = make_connection(static_cast<int>(handle.id()), nullptr);
   if (node_->certificates)
-    connection->tls.emplace(node_->certificates->current(), client_certificate::required);
+    connection->tls.emplace(node_->certificates->current(),
+                            client_certificate::required_unless_joining);
   add_connection(connection);
   if (const auto evicted = unauthenticated_.add(handle.id(), host_of(connection->remote_address))) {
     admission_->count_rejection();
@@ -269,6 +283,8 @@ void link_broker::start_handshake_timer(const link_connection& connection) {
   after(handshake_timeout, [this, descriptor = connection.descriptor, serial = connection.serial] {
     const auto pending = find_connection(descriptor);
     if (!pending || pending->serial != serial || pending->peer != nullptr) return;
+    if (pending->is_query && pending->handshake_timeouts++ < join_timeouts_max)
+      return start_handshake_timer(*pending);
     const auto* dialed = pending->dialed;
     if (dialed != nullptr &&
         node_->ports.clock->now() - setup_->heartbeat->last_busy_at(dialed->id()) <
@@ -280,12 +296,18 @@ void link_broker::start_handshake_timer(const link_connection& connection) {
 }
 
 void link_broker::on_handshake_frame(const link_connection_ptr& connection, const frame& received) {
+  if (connection->is_query) return disconnect(connection);
+  update_peers();
+  if (connection->closed) return;
   auto* dialed = connection->dialed;
+  if (dialed == nullptr && received.type() == capnp::typeId<message::JoinRequest>())
+    return on_join_request(connection, received);
   if (const auto rejection = read_rejection(received); rejection && dialed != nullptr) {
     const auto foreign_node = rejection->foreign_node.is_none() ? node_id{} : dialed->id();
     connection->rejection = "the peer rejected the handshake: " + rejection->reason;
-    admission_->report_rejection(dialed->name(), dialed->name(),
-                                 {connection->rejection, foreign_node, rejection->peer_cluster});
+    admission_->report_rejection(
+        dialed->name(), dialed->name(),
+        {connection->rejection, foreign_node, rejection->peer_cluster, rejection->removed_by_view});
     dialed->reconnect().maximize_backoff();
     return disconnect(connection);
   }
@@ -306,9 +328,33 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   disconnect(connection);
 }
 
+void link_broker::on_join_request(const link_connection_ptr& connection, const frame& request) {
+  if (request.size() > hello_bytes_max) return on_frame_error(connection, frame_error::oversized);
+  connection->is_query = true;
+  joins_->serve(connection, request, caf::actor_cast<caf::actor>(this));
+}
+
+/// Sends a reply of any size. The peer or the handshake timer then closes the connection.
+void link_broker::send_last_frame(const link_connection_ptr& connection, const frame& reply) {
+  if (connection->closed) return;
+  const auto bytes = connection->encode(reply);
+  write(handle_of(*connection), bytes.size(), bytes.data());
+  flush(handle_of(*connection));
+}
+
 void link_broker::on_valid_hello(const link_connection_ptr& connection, const hello& received) {
-  auto* sender = find_peer(node_id_of(received.node));
+  const auto id = node_id_of(received.node);
   const bool outbound = connection->dialed != nullptr;
+  if (directory_.find(id) == nullptr)
+    directory_.add_guest(received.node, received.address, received.view_version);
+  else if (!outbound && !received.id.is_none())
+    directory_.learn(id, received.address);
+  update_peers();
+  if (received.wants_addresses && !outbound) {
+    connection->is_query = true;
+    return send_last_frame(connection, make_peer_addresses(*node_, setup_->address, directory_));
+  }
+  auto* sender = find_peer(id);
   if (sender == nullptr || (outbound && !sender->is_dialed_by_self()))
     return disconnect(connection);
   if (outbound) return establish(connection, *sender, received);
@@ -322,11 +368,6 @@ void link_broker::on_valid_hello(const link_connection_ptr& connection, const he
 /// incarnation is stale and leaves the link up.
 void link_broker::on_reconnect_request(const link_connection_ptr& connection, link_peer& sender,
                                        const hello& received) {
-  if (!sender.connection() && sender.is_repeated_request(received.incarnation))
-    if (const link_rejection moved{admission_->describe_move(received)}; !moved.reason.empty()) {
-      admission_->report_rejection(sender.name(), "", moved);
-      (void)connection->send_handshake_frame(make_rejection(*node_, moved));
-    }
   disconnect(connection);
   if (sender.connection() && admission_->incarnation_of(sender.id()) != received.incarnation)
     return disconnect(sender.connection());
@@ -340,7 +381,7 @@ void link_broker::on_handshake_failed(const link_connection& connection) {
   auto& other = *connection.dialed;
   other.reconnect().end_handshake();
   if (other.connection()) return;
-  const auto prefix = to_string(admission_->address_of(other.id())) + ": ";
+  const auto prefix = to_string(directory_.dial_address(other.id())) + ": ";
   std::string error;
   if (!connection.rejection.empty()) {
     error = prefix + connection.rejection;  // The admission has logged the rejection.
@@ -349,6 +390,7 @@ void link_broker::on_handshake_failed(const link_connection& connection) {
                                            : "the connection was closed during the handshake");
     other.log_dial_error(error, severity::info);
   }
+  if (!error.empty()) directory_.try_next_address(other.id());
   setup_->network->set_dial_error(other.id(), std::move(error));
   dial_after_backoff(other);
 }
@@ -364,6 +406,8 @@ void link_broker::establish(const link_connection_ptr& connection, link_peer& ot
   ack_writes(handle_of(*connection), true);
   node_->ports.log->write(severity::info, "link_up", {{"peer", other.name()}});
   notify_monitor(link_up{other.id()});
+  if (received.view_version > committed_version_of(*node_->view()))
+    post(node_->registry->find(view_agent_key()), newer_view_seen{other.id()});
 }
 
 /// Closes the links to nodes of another cluster that were admitted before this node knew its own
@@ -382,27 +426,54 @@ link_peer* link_broker::find_peer(node_id node) {
   return nullptr;
 }
 
-link_peer& link_broker::add_peer(const peer& identity) {
-  admission_->add_peer(identity.id);
-  auto* queue = setup_->network->add(identity.id);
-  return *peers_.emplace_back(std::make_unique<link_peer>(*node_, identity, *queue));
+/// Makes the peers match the directory and the current view, and dials new addresses at once.
+void link_broker::update_peers() {
+  directory_.follow(node_->view());
+  for (std::size_t i = peers_.size(); i-- > 0;) {
+    auto& other = *peers_[i];
+    const auto link = other.connection();
+    if (directory_.find(other.id()) == nullptr)
+      remove_peer(other);
+    else if (link && link->tls && admission_->has_wrong_key(other.id(), *link->tls))
+      disconnect(link);
+  }
+  for (const auto& changed : directory_.take_changed()) {
+    if (find_peer(changed.id) == nullptr) {
+      admission_->add_peer(changed.id);
+      auto* queue = setup_->network->add(changed.id);
+      peers_.push_back(std::make_unique<link_peer>(*node_, changed, *queue));
+    }
+    auto& other = *find_peer(changed.id);
+    other.reconnect().reset_backoff();
+    dial(other);
+  }
 }
 
-/// Adds a peer or changes the address of a peer. The sender has validated the address, so a parse
-/// error is only logged.
-void link_broker::on_node_discovered(const node_discovered& message) {
-  if (message.node == node_->id) return;
-  if (std::exchange(announced_addresses_[message.node], message.address) == message.address) return;
-  const auto address = parse_endpoint(message.address);
-  if (!address)
-    return node_->ports.log->write(severity::error, "address_unusable",
-                                   {{"node", message.name}, {"error", address.error().text}});
-  auto* other = find_peer(message.node);
-  if (other == nullptr) other = &add_peer({message.node, message.name});
-  setup_->set_address(message.node, *address);
-  admission_->set_address(message.node, *address);
-  other->reconnect().reset_backoff();
-  dial(*other);
+/// Closes all connections with `other`, and destroys `other`.
+void link_broker::remove_peer(link_peer& other) {
+  std::vector<link_connection_ptr> open;
+  for (const auto& [descriptor, connection] : connections_)
+    if (connection->peer == &other || connection->dialed == &other) open.push_back(connection);
+  for (const auto& connection : open) {
+    connection->peer = connection->dialed = nullptr;
+    ::shutdown(connection->descriptor, SHUT_RDWR);
+    disconnect(connection);
+  }
+  other.writer().close();
+  other.remove_metric();
+  admission_->remove_peer(other.id());
+  setup_->network->set_dial_error(other.id(), {});
+  setup_->heartbeat->remove_peer(other.id());
+  std::erase_if(peers_, [gone = &other](const auto& each) { return each.get() == gone; });
+}
+
+void link_broker::on_seed_answered(const seed_answered& answer) {
+  seeds_.on_answered();
+  if (answer.rejection) admission_->report_rejection(answer.seed, answer.seed, *answer.rejection);
+  for (const auto& [node, address] : answer.addresses)
+    if (const auto* other = find_peer(node); other != nullptr && !other->connection())
+      directory_.learn(node, address);
+  update_peers();
 }
 
 void link_broker::on_link_lost(link_peer& other) {
@@ -418,23 +489,32 @@ void link_broker::on_link_lost(link_peer& other) {
     dial_after_backoff(other);
 }
 
-/// Periodically marks each linked peer as busy if the peer has sent a busy heartbeat in the last
-/// second. Also tells the busy heartbeat which links have carried data.
-void link_broker::poll_busy_peers() {
+/// Periodically follows the view, and marks each linked peer as busy if the peer has sent a busy
+/// heartbeat in the last second. Also tells the busy heartbeat which links have carried data.
+void link_broker::poll_peers() {
   constexpr std::chrono::milliseconds interval{250};
   const auto now = node_->ports.clock->now();
+  update_peers();
+  if (std::ranges::any_of(peers_, [](const auto& other) { return !other->connection(); }))
+    seeds_.poll(node_, caf::actor_cast<caf::actor>(this));
   for (auto& other : peers_) {
     if (!other->connection()) continue;
     if (std::exchange(other->connection()->has_received, false))
       setup_->heartbeat->on_link_data(other->id());
     other->set_busy(now - setup_->heartbeat->last_busy_at(other->id()) < std::chrono::seconds{1});
   }
-  after(interval, [this] { poll_busy_peers(); });
+  after(interval, [this] { poll_peers(); });
 }
 
 void link_broker::dial(link_peer& other) {
   if (other.connection() || !other.reconnect().begin_connect()) return;
-  setup_->dial(other.id(), caf::actor_cast<caf::actor>(this));
+  const auto connect = [id = other.id(), address = directory_.dial_address(other.id()),
+                        broker = caf::actor_cast<caf::actor>(this)](int cancel) {
+    post(broker, dial_finished{id, std::make_shared<dial_outcome>(connect_to(address, cancel))});
+  };
+  if (setup_->threads->run(connect)) return;
+  other.reconnect().end_connect();
+  dial_after_backoff(other);
 }
 
 void link_broker::dial_after_backoff(link_peer& other) {
@@ -444,31 +524,34 @@ void link_broker::dial_after_backoff(link_peer& other) {
   const auto delay_ms_max = static_cast<std::uint64_t>(backoff->count());
   const std::chrono::milliseconds delay{
       node_->ports.random->between(delay_ms_max / 2, delay_ms_max)};
-  after(delay, [this, &other] {
-    other.reconnect().on_timer_expired();
-    dial(other);
+  after(delay, [this, id = other.id()] {
+    auto* waiting = find_peer(id);
+    if (waiting == nullptr) return;
+    waiting->reconnect().on_timer_expired();
+    dial(*waiting);
   });
 }
 
 void link_broker::on_dial_finished(link_peer& other, dial_outcome& outcome) {
   other.reconnect().end_connect();
+  if (other.connection()) return;
   if (!outcome.socket) {
     if (outcome.refused && other.reconnect().on_connection_refused())
       notify_monitor(link_down{other.id(), true});
-    if (other.connection()) return;
+    directory_.try_next_address(other.id());
     // A refusal is normal while the peer starts or restarts.
     other.log_dial_error(outcome.error, outcome.refused ? severity::info : severity::warning);
     setup_->network->set_dial_error(other.id(), outcome.error);
     return dial_after_backoff(other);
   }
-  if (other.connection()) return;
   // The first bytes are sent before CAF owns the socket, because CAF leaks a socket that is added
   // and closed in one iteration of the event loop.
   const auto connection = make_connection(outcome.socket.get(), &other);
   std::string client_hello;
   if (node_->certificates)
     connection->tls.emplace(node_->certificates->current(),
-                            admission_->certificate_name_of(other.name()), client_hello);
+                            directory_.certificate_name_of(other.name()), client_hello,
+                            tls_purpose::link);
   if (connection->tls
           ? !send_without_waiting(connection->descriptor, client_hello)
           : !connection->send_handshake_frame(make_hello(*node_, setup_->address, other.name())))

@@ -14,9 +14,12 @@
 /// With TLS, both nodes authenticate each other before the Hello, also for a reconnect request.
 /// Inbound TLS handshakes get at most a quarter of the event loop's time.
 ///
+/// The peers follow the cluster view through `peer_directory`. `join_server` answers the requests
+/// of joining nodes, and `seed_poller` asks the seeds for the addresses of unreachable peers.
+///
 /// Receives: frames from peers (delivered through the node's actor registry), link_flush,
-/// dial_finished, node_discovered, cluster_id_known and timers.
-/// Sends: link_up and link_down to the heartbeat monitor.
+/// dial_finished, join_answered, seed_answered, node_discovered, cluster_id_known and timers.
+/// Sends: link_up and link_down to the heartbeat monitor, and newer_view_seen to the view agent.
 ///
 /// Bounds: unauthenticated connections (without a valid Hello) are limited in number, bytes and
 /// time. Invalid input from a peer is counted and logged, and at worst closes the connection.
@@ -25,6 +28,8 @@
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 #include "runtime/net/descriptor_budget.hpp"
+#include "runtime/net/join/join_server.hpp"
+#include "runtime/net/join/seed_poller.hpp"
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_network.hpp"
 #include "runtime/net/links/link_peer.hpp"
@@ -51,22 +56,14 @@ struct dial_finished {
 
 struct link_setup {
   node_ptr node;
-  link_config limits;
+  cluster_config cluster;
   std::shared_ptr<link_network> network;
   /// The sender of UDP heartbeats during event loop stalls. The link broker passes it the peers'
   /// addresses.
   std::shared_ptr<live_busy_heartbeat> heartbeat;
   std::vector<owned_socket> listeners;
-  endpoint address;  ///< The address at which the other nodes reach this node.
-  std::map<node_id, endpoint> peer_addresses =
-      {};  ///< The configured addresses of the other nodes.
-  /// The DNS names in the certificates of the configured nodes, by node name.
-  std::map<std::string, std::string> certificate_names = {};
-  /// Starts a TCP connect to the given node. The outcome is sent to `broker` as a dial_finished
-  /// message. The broker runs at most one connect per node at a time.
-  std::function<void(node_id, const caf::actor& broker)> dial;
-  /// Changes the address that later calls of `dial` use for a node.
-  std::function<void(node_id, const endpoint&)> set_address;
+  endpoint address;           ///< The address at which the other nodes reach this node.
+  dialer* threads = nullptr;  ///< Runs the blocking jobs. Must outlive the broker's on_exit().
 };
 
 class link_broker final : public caf::io::broker {
@@ -98,6 +95,8 @@ class link_broker final : public caf::io::broker {
   // Handshake.
   void start_handshake_timer(const link_connection& connection);
   void on_handshake_frame(const link_connection_ptr& connection, const frame& received);
+  void on_join_request(const link_connection_ptr& connection, const frame& request);
+  void send_last_frame(const link_connection_ptr& connection, const frame& reply);
   void on_valid_hello(const link_connection_ptr& connection, const hello& received);
   void on_reconnect_request(const link_connection_ptr& connection, link_peer& sender,
                             const hello& received);
@@ -107,10 +106,11 @@ class link_broker final : public caf::io::broker {
 
   // Peers.
   link_peer* find_peer(node_id node);
-  link_peer& add_peer(const peer& identity);
-  void on_node_discovered(const node_discovered& message);
+  void update_peers();
+  void remove_peer(link_peer& other);
+  void on_seed_answered(const seed_answered& answer);
   void on_link_lost(link_peer& other);
-  void poll_busy_peers();
+  void poll_peers();
   void dial(link_peer& other);
   void dial_after_backoff(link_peer& other);
   void on_dial_finished(link_peer& other, dial_outcome& outcome);
@@ -129,13 +129,13 @@ class link_broker final : public caf::io::broker {
 
   node_ptr node_;
   std::shared_ptr<link_setup> setup_;
+  peer_directory directory_;
+  std::optional<join_server> joins_;  ///< Empty after on_exit().
+  seed_poller seeds_;
   /// Decides which handshakes may establish a connection between nodes. Empty after on_exit().
   std::optional<peer_admission> admission_;
   frame_limits limits_;
   std::vector<std::unique_ptr<link_peer>> peers_;
-  /// The "host:port" addresses of nodes that were added at run time, taken from node_discovered
-  /// messages.
-  std::map<node_id, std::string> announced_addresses_;
   /// The open TCP connections, by the id of their CAF connection handle.
   std::unordered_map<std::int64_t, link_connection_ptr> connections_;
   /// The inbound connections that have not yet sent a valid handshake (Hello).

@@ -4,14 +4,17 @@
 
 namespace understudy {
 
-bool link_connection::send_handshake_frame(const frame& handshake) {
+std::string link_connection::encode(const frame& handshake) {
   std::vector<char> bytes;
   append_frame(bytes, handshake);
-  const std::string_view plaintext{bytes.data(), bytes.size()};
-  if (!tls || tls->peer_sent_cleartext()) return send_without_waiting(descriptor, plaintext);
+  if (!tls || tls->peer_sent_cleartext()) return {bytes.begin(), bytes.end()};
   std::string sealed;
-  tls->seal(plaintext, sealed);
-  return send_without_waiting(descriptor, sealed);
+  tls->seal({bytes.data(), bytes.size()}, sealed);
+  return sealed;
+}
+
+bool link_connection::send_handshake_frame(const frame& handshake) {
+  return send_without_waiting(descriptor, encode(handshake));
 }
 
 }  // namespace understudy

@@ -23,8 +23,10 @@ struct link_connection {
   /// The node at the other end of the connection. Null until the handshake has succeeded.
   link_peer* peer = nullptr;
   bool closed = false;
-  bool timed_out = false;  ///< True if the handshake has not completed in time.
-  std::string rejection;   ///< The reason for which one of the nodes has rejected the handshake.
+  bool is_query = false;       ///< True if the peer has asked for one reply instead of a link.
+  int handshake_timeouts = 0;  ///< How often a join has outlasted the handshake timeout.
+  bool timed_out = false;      ///< True if the handshake has not completed in time.
+  std::string rejection;  ///< The reason for which one of the nodes has rejected the handshake.
   /// True if bytes have arrived. On an established link, the broker clears the flag periodically.
   bool has_received = false;
   std::optional<tls_channel> tls;  ///< Empty if the node does not use TLS.
@@ -32,6 +34,8 @@ struct link_connection {
   std::string deferred;
   wire_reader reader;
 
+  /// Returns the bytes for the socket that carry `handshake`, encrypted if the channel is open.
+  std::string encode(const frame& handshake);
   /// Sends a frame of the link handshake directly, and encrypts the frame if the channel is open.
   /// The socket's buffer is still empty, so the frame fits. Returns false if the connection is
   /// broken.

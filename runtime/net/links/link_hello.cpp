@@ -2,6 +2,8 @@
 
 #include "runtime/cluster/recovery_marks.hpp"
 
+#include <algorithm>
+
 #include "messages/link.capnp.h"
 
 namespace understudy {
@@ -17,10 +19,20 @@ std::string truncated_text(capnp::Text::Reader text, std::size_t length_max = na
   return std::string{text.begin(), std::min(text.size(), length_max)};
 }
 
+link_rejection reject_unknown_node(const node_context& self, const hello& handshake) {
+  const auto view = self.view();
+  const auto version = committed_version_of(*view);
+  const bool is_same_cluster = handshake.id.is_none() || handshake.id == self.identity->id();
+  if (is_same_cluster && std::ranges::count(view->removed_nodes, handshake.node) > 0)
+    return {.reason = removed_node_text(handshake.node), .removed_by_view = version};
+  return {"node '" + handshake.node + "' is not a node of cluster '" + self.cluster + "'" +
+          (version != 0 && handshake.id.is_none() ? "; start a new node with --join" : "")};
+}
+
 }  // namespace
 
-frame make_hello(const node_context& self, const endpoint& address,
-                 std::string_view expected_node) {
+frame make_hello(const node_context& self, const endpoint& address, std::string_view expected_node,
+                 bool wants_addresses) {
   return make_frame<message::Hello>({0, {self.id, {}}, {}, {}}, [&](message::Hello::Builder hello) {
     hello.setVersion(link_version);
     hello.setCluster(self.cluster);
@@ -29,6 +41,8 @@ frame make_hello(const node_context& self, const endpoint& address,
     hello.setIncarnation(self.incarnation);
     hello.setClusterId(self.identity->id().value);
     hello.setAddress(to_string(address));
+    hello.setViewVersion(committed_version_of(*self.view()));
+    hello.setWantsAddresses(wants_addresses);
   });
 }
 
@@ -38,6 +52,7 @@ frame make_rejection(const node_context& self, const link_rejection& rejection) 
         body.setReason(rejection.reason);
         body.setForeignCluster(!rejection.foreign_node.is_none());
         body.setClusterId(self.identity->id().value);
+        body.setRemovedByView(rejection.removed_by_view);
       });
 }
 
@@ -53,7 +68,9 @@ std::optional<hello> read_hello(const frame& f) {
                  .expected_node = truncated_text(body.getExpectedNode()),
                  .incarnation = body.getIncarnation(),
                  .id = {body.getClusterId()},
-                 .address = truncated_text(body.getAddress(), address_length_max)};
+                 .address = truncated_text(body.getAddress(), address_length_max),
+                 .view_version = body.getViewVersion(),
+                 .wants_addresses = body.getWantsAddresses()};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
@@ -66,7 +83,8 @@ std::optional<link_rejection> read_rejection(const frame& f) {
     auto body = opened.body<message::HelloRejected>();
     return link_rejection{truncated_text(body.getReason(), reason_length_max),
                           body.getForeignCluster() ? f.head().from.node : node_id{},
-                          {body.getClusterId()}};
+                          {body.getClusterId()},
+                          body.getRemovedByView()};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
@@ -82,13 +100,12 @@ link_rejection check_hello(const node_context& self, const hello& handshake,
   if (!dialed.empty() && handshake.node != dialed)
     return {"node '" + handshake.node + "' replied at the address of node '" + std::string{dialed} +
             "'"};
-  if (dialed.empty() && handshake.expected_node != self.name)
+  if (dialed.empty() && !handshake.wants_addresses && handshake.expected_node != self.name)
     return {"this is node '" + self.name + "', not '" + handshake.expected_node + "'"};
   const bool is_former_member = rules::supersedes(self.identity->id(), handshake.id);
   if (expected_address == nullptr && is_former_member)
     return {former_member_text(handshake.node, self.name)};
-  if (expected_address == nullptr)
-    return {"node '" + handshake.node + "' is not a node of cluster '" + self.cluster + "'"};
+  if (expected_address == nullptr) return reject_unknown_node(self, handshake);
   // The address of a dialed node needs no check, because this node connected to the expected
   // address.
   auto reason = rules::check_same_cluster(

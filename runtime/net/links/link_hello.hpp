@@ -4,7 +4,7 @@
 ///
 /// The connecting node sends a Hello message and waits. The accepting node either replies with
 /// Hello, or sends HelloRejected and closes the connection. No other frame is accepted before a
-/// valid Hello.
+/// valid Hello, except for the request of a joining node (runtime/net/join/join_server.hpp).
 
 #include <understudy/config.hpp>
 
@@ -35,6 +35,8 @@ struct hello {
   /// has already verified where the sender runs clears this field, so that check_hello() skips the
   /// address comparison.
   std::string address;
+  std::uint64_t view_version = 0;  ///< The version of the sender's committed view, or 0.
+  bool wants_addresses = false;    ///< True if the sender asks for PeerAddresses instead of a link.
 };
 
 /// The result of validating a handshake. An empty `reason` means that the handshake is accepted.
@@ -43,11 +45,19 @@ struct link_rejection {
   node_id foreign_node =
       {};  ///< Set if the rejected node appears to belong to another cluster with the same name.
   cluster_id peer_cluster = {};  ///< The other node's cluster id, if known.
+  /// The version of a view that lists the rejected node as removed, or 0.
+  std::uint64_t removed_by_view = 0;
 };
 
+/// Returns the version of `view` if the metadata group has committed the view, and otherwise 0.
+inline std::uint64_t committed_version_of(const cluster_view& view) {
+  return view.is_provisional || view.generation() == 0 ? 0 : view.version;
+}
+
 /// Builds this node's Hello. `address` is this node's own address, and `expected_node` is the name
-/// of the dialed node.
-frame make_hello(const node_context& self, const endpoint& address, std::string_view expected_node);
+/// of the dialed node. With `wants_addresses`, the Hello asks any node for its peers' addresses.
+frame make_hello(const node_context& self, const endpoint& address, std::string_view expected_node,
+                 bool wants_addresses = false);
 frame make_rejection(const node_context& self, const link_rejection& rejection);
 
 /// Returns nullopt if the frame is not a Hello, is malformed or lacks the sender's address.

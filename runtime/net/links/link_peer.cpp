@@ -38,6 +38,10 @@ link_peer::link_peer(const node_context& self, peer identity, outbox& queue)
                                                 "Bytes written to the link's socket",
                                                 {{"peer", identity_.name}})) {}
 
+void link_peer::remove_metric() {
+  self_.metrics->remove_gauge("understudy_link_up", {{"peer", name()}});
+}
+
 link_connection_ptr link_peer::attach(link_connection_ptr connection) {
   auto previous = std::exchange(connection_, std::move(connection));
   if (previous) writer_.close();
@@ -45,7 +49,6 @@ link_connection_ptr link_peer::attach(link_connection_ptr connection) {
   up_since_ = self_.ports.clock->now();
   busy_ = false;
   dial_errors_ = {};
-  requesting_incarnation_ = 0;
   reconnect_.on_link_up();
   set_tcp_user_timeout(connection_->descriptor, self_.timing.heartbeat_timeout);
   limit_unsent_bytes(connection_->descriptor);

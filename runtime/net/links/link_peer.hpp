@@ -19,6 +19,8 @@ class link_peer {
   /// Creates the connection state for the remote node `identity`, whose send queue is `queue`.
   /// `self` and `queue` must outlive this object.
   link_peer(const node_context& self, peer identity, outbox& queue);
+  /// Stops exporting the peer's metric. Call only before destroying this object.
+  void remove_metric();
 
   const peer& identity() const { return identity_; }
   node_id id() const { return identity_.id; }
@@ -46,11 +48,6 @@ class link_peer {
   /// Logs a failed connection attempt. While the link stays down, each distinct error is logged
   /// once in ten minutes.
   void log_dial_error(const std::string& error, severity level);
-  /// Records a reconnect request. Returns true if the previous request came from the same
-  /// incarnation of the peer and did not lead to a link.
-  bool is_repeated_request(std::uint64_t incarnation) {
-    return std::exchange(requesting_incarnation_, incarnation) == incarnation;
-  }
 
   link_writer& writer() { return writer_; }
   reconnect_state& reconnect() { return reconnect_; }
@@ -65,7 +62,6 @@ class link_peer {
   link_connection_ptr connection_;
   time_point up_since_;
   log_limiter dial_errors_;
-  std::uint64_t requesting_incarnation_ = 0;
   bool busy_ = false;
 };
 

@@ -1,5 +1,7 @@
 #include "runtime/net/links/peer_admission.hpp"
 
+#include "runtime/cluster/join_token.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/data_directory_monitor.hpp"
 
@@ -18,37 +20,35 @@ bool announces_address(const hello& received, const endpoint& expected) {
 
 }  // namespace
 
-peer_admission::peer_admission(node_ptr node, std::map<node_id, endpoint> addresses,
-                               std::map<std::string, std::string> certificate_names)
+peer_admission::peer_admission(node_ptr node, const peer_directory& directory)
     : node_(std::move(node)),
-      addresses_(std::move(addresses)),
-      certificate_names_(std::move(certificate_names)),
+      directory_(directory),
       rejections_(node_->metrics->make_counter(
           "understudy_links_rejected_total",
           "Connections that were rejected or failed the link handshake")) {}
 
-std::string peer_admission::certificate_name_of(const std::string& node) const {
-  const auto configured = certificate_names_.find(node);
-  return configured != certificate_names_.end() ? configured->second
-                                                : node_certificate_name(node_->cluster, node);
-}
-
 link_rejection peer_admission::check(hello received, const std::string& remote_address,
                                      std::string_view dialed, const tls_channel* tls) {
   if (tls != nullptr)
-    if (const auto name = certificate_name_of(received.node); !tls->peer_has_name(name))
+    if (const auto name = directory_.certificate_name_of(received.node); !tls->peer_has_name(name))
       return {
           fmt::format("node '{}' needs a certificate for {}, but presented one for [{}]; set "
                       "that node's key tls to the directory of its own certificate",
                       received.node, name, fmt::join(tls->peer_names(), ", "))};
   const auto sender = node_id_of(received.node);
-  const auto address = addresses_.find(sender);
-  const auto* expected = address == addresses_.end() ? nullptr : &address->second;
+  if (tls != nullptr && has_wrong_key(sender, *tls))
+    return {"node '" + received.node +
+            "' does not have the key with which that name has joined; stop a node that was "
+            "replaced, or join again with a token from `nodes token --replace`"};
+  const auto* expected = directory_.expected_address(sender, received.address);
+  if (const auto own_address = parse_endpoint(received.address);
+      expected == nullptr && own_address && may_be_guest(received))
+    return check_hello(*node_, received, dialed, &*own_address);
   const auto entry = peers_.find(sender);
   auto* history = entry == peers_.end() ? nullptr : &entry->second;
   const auto host = host_of(remote_address);
-  const bool cloned =
-      history != nullptr && history->linked_host && is_clone(*history, received, host, *expected);
+  const bool cloned = expected != nullptr && history != nullptr && history->linked_host &&
+                      is_clone(*history, received, host, *directory_.expected_address(sender));
   const auto announced = received.address;
   if (history != nullptr && tolerates_address(*history, received)) received.address.clear();
   auto reason = check_hello(*node_, received, dialed, expected);
@@ -61,6 +61,22 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
                    ? "; a node that has moved is admitted once its previous link times out"
                    : ""),
           sender};
+}
+
+bool peer_admission::has_wrong_key(node_id peer, const tls_channel& tls) const {
+  const auto* known = directory_.find(peer);
+  if (known == nullptr || !known->is_committed) return false;
+  const auto& pinned = known->identity.key_hash;
+  return (!pinned.empty() || has_pinned_key(tls.peer_names())) && pinned != tls.peer_key_hash();
+}
+
+/// Returns true if the unknown sender of `received` may have joined in a view that this node lacks.
+/// With TLS, a removed node cannot undo its revocation by announcing a newer view.
+bool peer_admission::may_be_guest(const hello& received) const {
+  const auto view = node_->view();
+  return !received.id.is_none() && received.view_version > committed_version_of(*view) &&
+         is_valid_node_name(received.node) && directory_.size() < 2 * cluster_nodes_max &&
+         (!node_->certificates || std::ranges::count(view->removed_nodes, received.node) == 0);
 }
 
 /// Returns true if `received` comes from a second process that runs on a copy of the linked peer's
@@ -88,15 +104,6 @@ bool peer_admission::tolerates_address(peer_history& history, const hello& recei
   return now - *history.unexpected_address_since >= unexpected_address_delay;
 }
 
-std::string peer_admission::describe_move(const hello& received) const {
-  const auto expected = to_string(address_of(node_id_of(received.node)));
-  if (received.address == expected) return {};
-  return fmt::format(
-      "node '{0}' has the address {1}, but node '{2}' dials {3}: correct the configuration file of "
-      "'{2}', or for an added member, run members remove and members add with the new address",
-      received.node, received.address, node_->name, expected);
-}
-
 void peer_admission::on_link_up(node_id peer, const hello& accepted,
                                 const std::string& remote_address) {
   auto& history = peers_.at(peer);
@@ -122,6 +129,10 @@ void peer_admission::report_rejection(const std::string& remote, std::string_vie
   // come from a test cluster that was recovered from a copy of a data directory.
   if (!dialed.empty() && rules::supersedes(reason.peer_cluster, own_cluster))
     stop_as_former_member(*node_, std::string{dialed});
+  // A view that is older than this node's view may predate a second join under the same name.
+  if (!dialed.empty() && reason.peer_cluster == own_cluster &&
+      reason.removed_by_view > committed_version_of(*node_->view()))
+    stop_as_removed_node(*node_);
   const bool foreign = !reason.foreign_node.is_none();
   // A former member must not make this node doubt its own identity.
   if (foreign && !rules::supersedes(own_cluster, reason.peer_cluster))

@@ -4,11 +4,12 @@
 ///
 /// The stateless rules are in link_hello.hpp and runtime/cluster/cluster_identity.hpp. This class
 /// adds the rules that depend on earlier handshakes: detection of a cloned node, and tolerance of
-/// address translation. The class owns the expected address and the last accepted Hello of each
-/// peer. With TLS, the name in the Hello must be the name in the peer's certificate. A log_limiter
-/// bounds the reports.
+/// address translation. The class owns the last accepted Hello of each peer. With TLS, the name in
+/// the Hello must be the name in the peer's certificate, and a key that the view pins must be the
+/// certificate's key. A log_limiter bounds the reports.
 
 #include "runtime/net/links/link_hello.hpp"
+#include "runtime/net/links/peer_directory.hpp"
 #include "runtime/net/log_limiter.hpp"
 #include "runtime/net/tls/tls_channel.hpp"
 
@@ -21,30 +22,23 @@ namespace understudy {
 
 class peer_admission {
  public:
-  /// `addresses` holds the configured address of each other node.
-  peer_admission(node_ptr node, std::map<node_id, endpoint> addresses,
-                 std::map<std::string, std::string> certificate_names);
-
-  /// Returns the DNS name that the certificate of the node `node` must contain.
-  std::string certificate_name_of(const std::string& node) const;
+  /// Creates the admission for the peers in `directory`, which must outlive this object.
+  peer_admission(node_ptr node, const peer_directory& directory);
 
   /// Starts tracking the handshakes of `peer`.
   void add_peer(node_id peer) { peers_.try_emplace(peer); }
-  void set_address(node_id peer, const endpoint& address) { addresses_[peer] = address; }
-  /// Returns the address at which this node dials `peer`, which must be a known peer.
-  const endpoint& address_of(node_id peer) const { return addresses_.at(peer); }
+  void remove_peer(node_id peer) { peers_.erase(peer); }
 
   /// Validates a handshake message (Hello) that arrived from `remote_address`. `dialed` names the
   /// node that this node connected to, and is empty for an inbound connection.
   /// @returns the reason for rejecting the handshake. An empty reason means that the handshake is
-  ///   accepted.
+  ///   accepted. The sender of an accepted Hello is a peer, or must be added as a guest.
   /// @param tls The connection's open channel, or null if this node does not use TLS.
   link_rejection check(hello received, const std::string& remote_address, std::string_view dialed,
                        const tls_channel* tls);
 
-  /// Returns advice for the operator if the accepted Hello `received` announces another address
-  /// than the address that this node dials. Otherwise returns an empty string.
-  std::string describe_move(const hello& received) const;
+  /// Returns true if the committed view does not allow the key in the certificate of `peer`.
+  bool has_wrong_key(node_id peer, const tls_channel& tls) const;
 
   /// Records that `accepted` has established the link to `peer`.
   void on_link_up(node_id peer, const hello& accepted, const std::string& remote_address);
@@ -88,12 +82,12 @@ class peer_admission {
 
   static bool is_clone(const peer_history& linked, const hello& received, const std::string& host,
                        const endpoint& expected);
+  bool may_be_guest(const hello& received) const;
   bool tolerates_address(peer_history& history, const hello& received);
   bool should_log(std::string kind);
 
   node_ptr node_;
-  std::map<node_id, endpoint> addresses_;
-  std::map<std::string, std::string> certificate_names_;  ///< By node name.
+  const peer_directory& directory_;
   std::map<node_id, peer_history> peers_;
   log_limiter limiter_;
   metrics::counter rejections_;

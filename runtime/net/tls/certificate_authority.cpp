@@ -48,20 +48,38 @@ bool set_subject(X509* certificate, const std::string& common_name, const validi
                                     0) == 1;
 }
 
-/// Creates a key and a certificate. The certificate is self-signed if `issuer` is null.
-result<signed_pair> sign_new_key(const std::string& common_name, const validity_period& period,
-                                 extension_list extensions, X509* issuer, EVP_PKEY* issuer_key) {
-  const private_key_ptr key{EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_PKEY_free};
+private_key_ptr generate_key() {
+  return {EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_PKEY_free};
+}
+
+/// Returns the text that `write` puts into a BIO. `subject` names the object for the error.
+template <class Write>
+result<std::string> pem_text_of(const std::string& subject, Write write) {
+  const openssl_ptr<BIO> text{BIO_new(BIO_s_mem()), BIO_vfree};
+  if (write(text.get())) return take_bio_text(text.get());
+  return failure{errc::invalid_input, "cannot create " + subject + ": " + take_openssl_error()};
+}
+
+result<std::string> private_key_text(EVP_PKEY* key) {
+  return pem_text_of("a key", [key](BIO* to) {
+    return key != nullptr &&
+           PEM_write_bio_PrivateKey(to, key, nullptr, nullptr, 0, nullptr, nullptr) == 1;
+  });
+}
+
+/// Creates a certificate for `key`. The certificate is self-signed if `issuer` is null.
+result<std::string> sign_key(EVP_PKEY* key, const std::string& common_name,
+                             const validity_period& period, extension_list extensions, X509* issuer,
+                             EVP_PKEY* issuer_key) {
   const certificate_ptr made{X509_new(), X509_free};
   extensions.emplace_back(NID_subject_key_identifier, "hash");
   if (issuer != nullptr) {
     extensions.emplace_back(NID_authority_key_identifier, "keyid,issuer");
   } else {
     issuer = made.get();
-    issuer_key = key.get();
+    issuer_key = key;
   }
-  bool ok = key && set_subject(made.get(), common_name, period) &&
-            X509_set_pubkey(made.get(), key.get()) == 1 &&
+  bool ok = set_subject(made.get(), common_name, period) && X509_set_pubkey(made.get(), key) == 1 &&
             X509_set_issuer_name(made.get(), X509_get_subject_name(issuer)) == 1;
   X509V3_CTX context{};
   X509V3_set_ctx(&context, issuer, made.get(), nullptr, nullptr, 0);
@@ -70,16 +88,90 @@ result<signed_pair> sign_new_key(const std::string& common_name, const validity_
         X509V3_EXT_conf_nid(nullptr, &context, id, value.c_str()), X509_EXTENSION_free};
     ok = ok && extension && X509_add_ext(made.get(), extension.get(), -1) == 1;
   }
-  const openssl_ptr<BIO> certificate_text{BIO_new(BIO_s_mem()), BIO_vfree};
-  const openssl_ptr<BIO> key_text{BIO_new(BIO_s_mem()), BIO_vfree};
-  // Without a digest, OpenSSL takes the default digest of the issuer's key type.
-  if (!ok || X509_sign(made.get(), issuer_key, nullptr) <= 0 ||
-      PEM_write_bio_X509(certificate_text.get(), made.get()) != 1 ||
-      PEM_write_bio_PrivateKey(key_text.get(), key.get(), nullptr, nullptr, 0, nullptr, nullptr) !=
-          1)
-    return failure{errc::invalid_input,
-                   "cannot create a certificate for " + common_name + ": " + take_openssl_error()};
-  return signed_pair{take_bio_text(certificate_text.get()), take_bio_text(key_text.get())};
+  return pem_text_of("a certificate for " + common_name, [&](BIO* to) {
+    // Without a digest, OpenSSL takes the default digest of the issuer's key type.
+    return ok && X509_sign(made.get(), issuer_key, nullptr) > 0 &&
+           PEM_write_bio_X509(to, made.get()) == 1;
+  });
+}
+
+/// Like sign_key(), but creates the key.
+result<signed_pair> sign_new_key(const std::string& common_name, const validity_period& period,
+                                 extension_list extensions, X509* issuer, EVP_PKEY* issuer_key) {
+  const auto key = generate_key();
+  const auto key_text = private_key_text(key.get());
+  if (!key_text) return key_text.error();
+  const auto certificate =
+      sign_key(key.get(), common_name, period, std::move(extensions), issuer, issuer_key);
+  if (!certificate) return certificate.error();
+  return signed_pair{*certificate, *key_text};
+}
+
+struct opened_authority {
+  certificate_ptr certificate;  ///< The certificate that belongs to `key`.
+  private_key_ptr key;
+  std::string bundle;  ///< All trusted certificates as PEM text.
+};
+
+result<opened_authority> open_authority(const pem_file& bundle, const pem_file& key_file) {
+  auto authorities = parse_certificates(bundle);
+  if (!authorities) return authorities.error();
+  auto key = parse_private_key(key_file);
+  if (!key) return key.error();
+  const auto issuer = std::ranges::find_if(*authorities, [&](const certificate_ptr& each) {
+    return X509_check_private_key(each.get(), key->get()) == 1;
+  });
+  ERR_clear_error();
+  if (issuer == authorities->end())
+    return failure{errc::invalid_input, key_file.path + " is not the key of " + bundle.path +
+                                            "; restore the authority's files"};
+  // Encode the certificates again, because the text of `bundle` may also contain the key.
+  const auto text = pem_text_of("ca.crt", [&](BIO* to) {
+    return std::ranges::all_of(*authorities, [to](const certificate_ptr& each) {
+      return PEM_write_bio_X509(to, each.get()) == 1;
+    });
+  });
+  if (!text) return text.error();
+  return opened_authority{std::move(*issuer), std::move(*key), *text};
+}
+
+result<opened_authority> open_authority_text(const std::string& authority) {
+  return open_authority({"the authority's ca.crt", authority},
+                        {"the authority's ca.key", authority});
+}
+
+result<opened_authority> open_authority_directory(const std::string& directory) {
+  const auto bundle = read_pem_file(directory + "/ca.crt");
+  const auto key_file = read_pem_file(directory + "/ca.key");
+  if (bundle && key_file) return open_authority(*bundle, *key_file);
+  return failure{errc::not_found, (bundle ? key_file : bundle).error().text +
+                                      "; create an authority with the command certs init"};
+}
+
+/// Returns the public key of `signing_request`, if the holder of the private key has signed.
+result<private_key_ptr> requested_key(const std::string& signing_request) {
+  const openssl_ptr<BIO> text{
+      BIO_new_mem_buf(signing_request.data(), static_cast<int>(signing_request.size())), BIO_vfree};
+  const auto no_passphrase = [](char*, int, int, void*) { return -1; };
+  const openssl_ptr<X509_REQ> request{
+      PEM_read_bio_X509_REQ(text.get(), nullptr, no_passphrase, nullptr), X509_REQ_free};
+  private_key_ptr key{request ? X509_REQ_get_pubkey(request.get()) : nullptr, EVP_PKEY_free};
+  const bool is_valid = key && X509_REQ_verify(request.get(), key.get()) == 1;
+  ERR_clear_error();
+  if (is_valid) return key;
+  return failure{errc::invalid_input, "the signing request is invalid; create a new key"};
+}
+
+status check_certificate_names(const std::vector<std::string>& names) {
+  for (const auto& name : names)
+    if (name.empty() || std::ranges::any_of(name, [](char c) { return c <= ' ' || c == ','; }))
+      return failure{errc::invalid_input, "\"" + name + "\" is not a DNS name or an IP address"};
+  return done{};
+}
+
+/// Returns the size of the first certificate in the PEM text `certificates`.
+std::size_t first_certificate_size(const std::string& certificates) {
+  return std::min(certificates.find("-----BEGIN", 1), certificates.size());
 }
 
 /// Replaces the file `path` atomically and durably.
@@ -135,29 +227,75 @@ status create_authority(const std::string& directory, const validity_period& val
 
 status issue_certificate(const std::string& authority_directory, const certificate_request& request,
                          const std::string& directory) {
-  for (const auto& name : request.names)
-    if (name.empty() || name.find_first_of(", \t\n") != std::string::npos)
-      return failure{errc::invalid_input, "\"" + name + "\" is not a DNS name or an IP address"};
-  const auto bundle = read_pem_file(authority_directory + "/ca.crt");
-  const auto key_file = read_pem_file(authority_directory + "/ca.key");
-  if (!bundle || !key_file)
-    return failure{errc::not_found, (bundle ? key_file : bundle).error().text +
-                                        "; create an authority with the command certs init"};
-  const auto authorities = parse_certificates(*bundle);
-  if (!authorities) return authorities.error();
-  const auto key = parse_private_key(*key_file);
-  if (!key) return key.error();
-  const auto issuer = std::ranges::find_if(*authorities, [&](const certificate_ptr& each) {
-    return X509_check_private_key(each.get(), (*key).get()) == 1;
-  });
-  ERR_clear_error();
-  if (issuer == (*authorities).end())
-    return failure{errc::invalid_input, (*key_file).path + " is not the key of " + (*bundle).path +
-                                            "; restore the authority's files"};
+  if (auto valid = check_certificate_names(request.names); !valid) return valid;
+  auto issuer = open_authority_directory(authority_directory);
+  if (!issuer) return issuer.error();
   const auto pair = sign_new_key(request.names.at(0), request.validity, extensions_for(request),
-                                 issuer->get(), (*key).get());
+                                 issuer->certificate.get(), issuer->key.get());
   if (auto written = write_signed_pair(directory + "/tls", pair); !written) return written;
-  return replace_pem_file(directory + "/ca.crt", (*bundle).text, 0644);
+  return replace_pem_file(directory + "/ca.crt", issuer->bundle, 0644);
+}
+
+result<std::string> read_authority(const std::string& directory) {
+  auto opened = open_authority_directory(directory);
+  const auto key = opened ? private_key_text(opened->key.get()) : opened.error();
+  if (!key) return key.error();
+  return *key + opened->bundle;
+}
+
+result<std::string> authority_hash(const std::string& authority) {
+  auto opened = open_authority_text(authority);
+  if (!opened) return opened.error();
+  return certificate_hash(opened->certificate.get());
+}
+
+result<std::string> generate_private_key() {
+  return private_key_text(generate_key().get());
+}
+
+result<std::string> make_signing_request(const pem_file& key) {
+  auto parsed = parse_private_key(key);
+  if (!parsed) return parsed.error();
+  const openssl_ptr<X509_REQ> request{X509_REQ_new(), X509_REQ_free};
+  return pem_text_of("a signing request", [&](BIO* to) {
+    return X509_REQ_set_pubkey(request.get(), parsed->get()) == 1 &&
+           X509_REQ_sign(request.get(), parsed->get(), nullptr) > 0 &&
+           PEM_write_bio_X509_REQ(to, request.get()) == 1;
+  });
+}
+
+result<std::string> requested_key_hash(const std::string& signing_request) {
+  auto key = requested_key(signing_request);
+  if (!key) return key.error();
+  return public_key_hash(key->get());
+}
+
+result<std::string> sign_request(const std::string& authority, const std::string& signing_request,
+                                 const certificate_request& request) {
+  if (const auto valid = check_certificate_names(request.names); !valid) return valid.error();
+  auto issuer = open_authority_text(authority);
+  if (!issuer) return issuer.error();
+  auto key = requested_key(signing_request);
+  if (!key) return key.error();
+  const auto certificate =
+      sign_key(key->get(), request.names.at(0), request.validity, extensions_for(request),
+               issuer->certificate.get(), issuer->key.get());
+  if (!certificate) return certificate.error();
+  return *certificate + issuer->bundle;
+}
+
+status install_certificate(const std::string& directory, const std::string& certificates,
+                           const std::string& key) {
+  const auto size = first_certificate_size(certificates);
+  if (auto written = replace_pem_file(directory + "/ca.crt", certificates.substr(size), 0644);
+      !written)
+    return written;
+  return write_signed_pair(directory + "/tls", signed_pair{certificates.substr(0, size), key});
+}
+
+status install_renewed_certificate(const std::string& directory, const std::string& certificates) {
+  return replace_pem_file(directory + "/tls.crt",
+                          certificates.substr(0, first_certificate_size(certificates)), 0644);
 }
 
 }  // namespace understudy

@@ -1,5 +1,6 @@
 #pragma once
-/// A small certificate authority in a directory, for the `certs` commands and for tests.
+/// A small certificate authority. The `certs` commands keep the authority in a directory. The
+/// controller keeps the authority as PEM text, and signs the requests of joining nodes.
 ///
 /// The directory holds ca.crt and ca.key. Each issued certificate gets a directory with ca.crt,
 /// tls.crt and tls.key, the layout that cert-manager uses. All keys are ECDSA P-256 keys, and their
@@ -34,5 +35,27 @@ struct certificate_request {
 /// three files to `directory`. Replaces an earlier certificate in `directory`.
 status issue_certificate(const std::string& authority_directory, const certificate_request& request,
                          const std::string& directory);
+
+/// Returns the authority in `directory` as one PEM text: ca.key, followed by ca.crt.
+result<std::string> read_authority(const std::string& directory);
+/// Returns the certificate_hash() of the certificate that belongs to the key in `authority`.
+result<std::string> authority_hash(const std::string& authority);
+
+/// Returns a new private key as PEM text.
+result<std::string> generate_private_key();
+/// Returns a certificate signing request for `key` as PEM text.
+result<std::string> make_signing_request(const pem_file& key);
+/// Returns the public_key_hash() of the key that has signed `signing_request`.
+result<std::string> requested_key_hash(const std::string& signing_request);
+/// Issues a certificate for the key of `signing_request`, and ignores the request's other content.
+/// @returns the new certificate, followed by the certificates of `authority`, as PEM text.
+result<std::string> sign_request(const std::string& authority, const std::string& signing_request,
+                                 const certificate_request& request);
+
+/// Writes the result of sign_request() and the key to the three files in `directory`.
+status install_certificate(const std::string& directory, const std::string& certificates,
+                           const std::string& key);
+/// Replaces only tls.crt in `directory` with the new certificate from sign_request().
+status install_renewed_certificate(const std::string& directory, const std::string& certificates);
 
 }  // namespace understudy

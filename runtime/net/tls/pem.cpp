@@ -8,6 +8,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <arpa/inet.h>
 #include <array>
 #include <ctime>
@@ -99,6 +100,26 @@ std::vector<std::string> alternative_names(const X509* certificate) {
     }
   }
   return names;
+}
+
+bool has_pinned_key(const std::vector<std::string>& names) {
+  return std::ranges::count(names, pinned_key_marker) > 0;
+}
+
+std::string certificate_hash(const X509* certificate) {
+  std::array<unsigned char, 32> digest{};
+  X509_digest(certificate, EVP_sha256(), digest.data(), nullptr);
+  return fmt::format("{:02x}", fmt::join(digest, ""));
+}
+
+std::string public_key_hash(const EVP_PKEY* key) {
+  unsigned char* encoded = nullptr;
+  const auto size = std::max(i2d_PUBKEY(key, &encoded), 0);
+  std::array<unsigned char, 32> digest{};
+  EVP_Digest(encoded, static_cast<std::size_t>(size), digest.data(), nullptr, EVP_sha256(),
+             nullptr);
+  OPENSSL_free(encoded);
+  return fmt::format("{:02x}", fmt::join(digest, ""));
 }
 
 validity_period validity_of(const X509* certificate) {

@@ -40,6 +40,16 @@ result<private_key_ptr> parse_private_key(const pem_file& file);
 /// Characters that are not printable are replaced by '?'.
 std::vector<std::string> alternative_names(const x509_st* certificate);
 
+/// A name that only the certificates have which the cluster has issued for a join token. The
+/// cluster view pins the key of such a certificate, so nodes ignore the certificate's dates.
+inline constexpr const char* pinned_key_marker = "pinned-key.understudy.invalid";
+/// Returns true if `names` contains `pinned_key_marker`.
+bool has_pinned_key(const std::vector<std::string>& names);
+/// Returns the SHA-256 hash of a certificate as 64 hexadecimal digits.
+std::string certificate_hash(const x509_st* certificate);
+/// Returns the SHA-256 hash of the public part of `key` as 64 hexadecimal digits.
+std::string public_key_hash(const evp_pkey_st* key);
+
 /// The validity period of a certificate, in seconds since the Unix epoch.
 struct validity_period {
   std::int64_t not_before = 0;

@@ -22,6 +22,8 @@ constexpr std::uint64_t tls_records_per_key = 1u << 18;
 /// of data, because a peer could otherwise hide a flood between single bytes of data.
 constexpr std::uint64_t tls_free_key_updates = 8;
 constexpr std::uint64_t tls_data_bytes_per_key_update = 1024;
+/// The ALPN list of a joining node, which is one name after its length (RFC 7301).
+constexpr std::string_view tls_join_protocols = "\017understudy-join";
 
 /// Explains the OpenSSL error `reason`. Returns null if there is no specific advice.
 const char* advice_for(int reason) {
@@ -51,18 +53,28 @@ const char* advice_for(int reason) {
 }  // namespace
 
 tls_channel::tls_channel(tls_credentials_ptr credentials, client_certificate demand)
-    : credentials_(std::move(credentials)), demand_(demand), connection_(nullptr, SSL_free) {}
+    : credentials_(std::move(credentials)),
+      demand_(demand),
+      purpose_(demand == client_certificate::required_unless_joining ? tls_purpose::link
+                                                                     : tls_purpose::request),
+      connection_(nullptr, SSL_free) {}
 
 tls_channel::tls_channel(tls_credentials_ptr credentials, std::string server_name,
-                         std::string& outgoing)
+                         std::string& outgoing, tls_purpose purpose)
     : credentials_(std::move(credentials)),
+      purpose_(purpose),
       server_name_(std::move(server_name)),
       connection_(nullptr, SSL_free) {
-  ensure(!server_name_.empty(), "a TLS client verifies the server's name");
+  ensure(!server_name_.empty() || purpose != tls_purpose::request,
+         "a TLS client verifies the server's name");
   create_connection();
   auto* ssl = connection_.get();
   SSL_set_connect_state(ssl);
-  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), server_name_.c_str()) != 1 &&
+  if (purpose == tls_purpose::join)
+    SSL_set_alpn_protos(ssl, reinterpret_cast<const unsigned char*>(tls_join_protocols.data()),
+                        static_cast<unsigned>(tls_join_protocols.size()));
+  if (!server_name_.empty() &&
+      X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), server_name_.c_str()) != 1 &&
       X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), server_name_.data(), server_name_.size()) !=
           1) {
     fail("the server's name is neither a DNS name nor an IP address; check the address");
@@ -83,7 +95,7 @@ void tls_channel::create_connection() {
   SSL_set_verify(
       ssl,
       SSL_VERIFY_PEER |
-          (demand_ == client_certificate::required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
+          (demand_ != client_certificate::optional ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
       on_certificate_checked);
   SSL_set_accept_state(ssl);
 }
@@ -93,10 +105,33 @@ int tls_channel::on_certificate_checked(int is_valid, X509_STORE_CTX* context) {
   const auto* ssl =
       static_cast<SSL*>(X509_STORE_CTX_get_ex_data(context, SSL_get_ex_data_X509_STORE_CTX_idx()));
   auto& self = *static_cast<tls_channel*>(SSL_get_app_data(ssl));
+  const auto code = X509_STORE_CTX_get_error(context);
+  if (self.purpose_ != tls_purpose::request &&
+      (code == X509_V_ERR_CERT_HAS_EXPIRED || code == X509_V_ERR_CERT_NOT_YET_VALID) &&
+      has_pinned_key(alternative_names(X509_STORE_CTX_get0_cert(context)))) {
+    X509_STORE_CTX_set_error(context, X509_V_OK);
+    return 1;
+  }
   self.fail("the peer's certificate " +
             (self.server_name_.empty() ? "" : "for " + self.server_name_ + " ") +
             describe_verify_error(context));
   return 0;
+}
+
+/// Lets a joining node connect without a certificate, and adds the authority to the server's chain,
+/// because the node knows only the authority's hash.
+int tls_channel::on_protocols_offered(SSL* ssl, const unsigned char** chosen,
+                                      unsigned char* chosen_size, const unsigned char* offered,
+                                      unsigned offered_size, void*) {
+  const auto* self = static_cast<tls_channel*>(SSL_get_app_data(ssl));
+  if (self == nullptr || self->demand_ != client_certificate::required_unless_joining ||
+      std::string_view{reinterpret_cast<const char*>(offered), offered_size} != tls_join_protocols)
+    return SSL_TLSEXT_ERR_NOACK;
+  SSL_set_verify(ssl, SSL_VERIFY_PEER, on_certificate_checked);
+  SSL_clear_mode(ssl, SSL_MODE_NO_AUTO_CHAIN);
+  *chosen = offered + 1;
+  *chosen_size = *offered;
+  return SSL_TLSEXT_ERR_OK;
 }
 
 void tls_channel::on_message(int is_sent, int, int content_type, const void* bytes,
@@ -145,6 +180,8 @@ void tls_channel::advance(std::string& plaintext) {
     if (const auto* certificate = SSL_get0_peer_certificate(ssl)) {
       peer_has_certificate_ = true;
       peer_names_ = alternative_names(certificate);
+      if (purpose_ != tls_purpose::request)
+        peer_key_hash_ = public_key_hash(X509_get0_pubkey(certificate));
     }
   }
   std::array<char, tls_record_bytes> record;

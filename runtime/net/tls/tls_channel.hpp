@@ -30,6 +30,15 @@ namespace understudy {
 enum class client_certificate {
   optional,  ///< A client may connect without a certificate.
   required,  ///< The handshake of a client without a certificate fails.
+  /// Like `required`, except for a client that announces a join. For the links between nodes.
+  required_unless_joining,
+};
+
+/// The reason for which a client connects.
+enum class tls_purpose {
+  request,  ///< The client calls a service or an API.
+  link,     ///< The client is a node. The dates of a certificate with a pinned key are ignored.
+  join,     ///< Like `link`, and the client may lack a certificate.
 };
 
 /// The phase of a TLS connection.
@@ -49,8 +58,10 @@ class tls_channel {
   /// Creates the server side of a connection.
   tls_channel(tls_credentials_ptr credentials, client_certificate demand);
   /// Creates the client side, and appends the first handshake message to `outgoing`. The server's
-  /// certificate must contain `server_name`, which is a DNS name or an IP address.
-  tls_channel(tls_credentials_ptr credentials, std::string server_name, std::string& outgoing);
+  /// certificate must contain `server_name`, which is a DNS name or an IP address. Unless
+  /// `purpose` is `request`, the name may be empty. The caller must then check peer_names().
+  tls_channel(tls_credentials_ptr credentials, std::string server_name, std::string& outgoing,
+              tls_purpose purpose = tls_purpose::request);
   tls_channel(const tls_channel&) = delete;
   tls_channel& operator=(const tls_channel&) = delete;
 
@@ -78,6 +89,8 @@ class tls_channel {
   const std::vector<std::string>& peer_names() const { return peer_names_; }
   /// Returns true if peer_names() contains `name`, which must be in lower case.
   bool peer_has_name(std::string_view name) const;
+  /// Returns the public_key_hash() of the peer's certificate. Empty unless the peer is a node.
+  const std::string& peer_key_hash() const { return peer_key_hash_; }
   /// Returns USER if the peer's certificate contains the name "USER.user.CLUSTER", else nullopt.
   std::optional<std::string> peer_user(std::string_view cluster) const;
 
@@ -86,17 +99,23 @@ class tls_channel {
   exported_key export_key(std::string_view purpose) const;
 
  private:
+  friend class tls_credentials;  // Installs on_protocols_offered().
+
   void create_connection();
   void advance(std::string& plaintext);
   void on_interrupted(int outcome);
   void fail(std::string reason);
   void take_output(std::string& outgoing);
   static int on_certificate_checked(int is_valid, x509_store_ctx_st* context);
+  static int on_protocols_offered(ssl_st* ssl, const unsigned char** chosen,
+                                  unsigned char* chosen_size, const unsigned char* offered,
+                                  unsigned offered_size, void* argument);
   static void on_message(int is_sent, int version, int content_type, const void* bytes,
                          std::size_t size, ssl_st* ssl, void* argument);
 
   tls_credentials_ptr credentials_;
   client_certificate demand_ = client_certificate::required;
+  tls_purpose purpose_ = tls_purpose::request;
   std::string server_name_;  ///< Empty on the server side.
   openssl_ptr<ssl_st> connection_;
   tls_state state_ = tls_state::handshaking;
@@ -108,6 +127,7 @@ class tls_channel {
   bool peer_has_certificate_ = false;
   std::string error_;
   std::vector<std::string> peer_names_;
+  std::string peer_key_hash_;
 };
 
 }  // namespace understudy

@@ -1,12 +1,35 @@
 #include "runtime/net/tls/tls_credentials.hpp"
 
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/ensure.hpp"
+#include "runtime/net/tls/tls_channel.hpp"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
+
 namespace understudy {
+
+namespace {
+
+/// Verifies a server's chain against the certificate in that chain whose hash is `authority_hash`.
+/// Ignores the dates, because the token's expiry is judged by the cluster's clock.
+int verify_with_pinned_authority(X509_STORE_CTX* context, void* authority_hash) {
+  const auto* chain = X509_STORE_CTX_get0_untrusted(context);
+  const openssl_ptr<STACK_OF(X509)> trusted{sk_X509_new_null(),
+                                            [](STACK_OF(X509) * stack) { sk_X509_free(stack); }};
+  for (int i = 0; i < sk_X509_num(chain); ++i)
+    if (auto* each = sk_X509_value(chain, i);
+        certificate_hash(each) == *static_cast<const std::string*>(authority_hash))
+      sk_X509_push(trusted.get(), each);
+  X509_STORE_CTX_set0_trusted_stack(context, trusted.get());
+  X509_STORE_CTX_set_flags(context, X509_V_FLAG_NO_CHECK_TIME);
+  return X509_verify_cert(context) == 1 ? 1 : 0;
+}
+
+}  // namespace
 
 std::string node_certificate_name(std::string_view cluster, std::string_view node) {
   return std::string{node} + ".node." + std::string{cluster};
@@ -15,6 +38,31 @@ std::string node_certificate_name(std::string_view cluster, std::string_view nod
 std::string node_certificate_name(const cluster_config& cluster, const node_config& node) {
   return node.certificate_name.empty() ? node_certificate_name(cluster.name, node.name)
                                        : node.certificate_name;
+}
+
+std::vector<std::string> node_certificate_names(const cluster_config& cluster,
+                                                const node_config& node,
+                                                const std::vector<std::string>& extra_hosts) {
+  std::vector<std::string> names{node_certificate_name(cluster, node)};
+  const auto add = [&names](const std::string& given) {
+    const auto host = without_final_dot(given);
+    if (std::ranges::find(names, host) == names.end()) names.push_back(host);
+  };
+  std::vector<endpoint> listeners{node.address};
+  if (node.admin.port != 0) listeners.push_back(node.admin);
+  for (const auto& [key, address] : node.frontends) listeners.push_back(address);
+  for (const auto& each : listeners) {
+    const bool is_any = is_wildcard(each);
+    if (!is_any) add(each.host);
+    if (is_any || each.is_loopback())
+      for (const auto* local : {"localhost", "127.0.0.1", "::1"}) add(local);
+  }
+  for (const auto& service : cluster.services)
+    if (service.addresses)
+      for (const auto& each : service.addresses->addresses) add(address_text(each));
+  for (const auto& each : cluster.http_hosts) add(each);
+  for (const auto& each : extra_hosts) add(each);
+  return names;
 }
 
 std::string user_certificate_name(std::string_view cluster, std::string_view user) {
@@ -55,7 +103,16 @@ tls_credentials::tls_credentials() : context_(SSL_CTX_new(TLS_method()), SSL_CTX
       checks, X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
   // An intermediate authority in ca.crt is trusted without its root.
   X509_VERIFY_PARAM_set_flags(checks, X509_V_FLAG_PARTIAL_CHAIN);
+  SSL_CTX_set_alpn_select_cb(context, tls_channel::on_protocols_offered, nullptr);
   ERR_clear_error();
+}
+
+tls_credentials_ptr tls_credentials::for_token(std::string authority_hash) {
+  std::shared_ptr<tls_credentials> made{new tls_credentials};
+  made->authority_hash_ = std::move(authority_hash);
+  SSL_CTX_set_cert_verify_callback(made->context(), verify_with_pinned_authority,
+                                   &made->authority_hash_);
+  return made;
 }
 
 result<tls_credentials_ptr> tls_credentials::for_node(const tls_files& files,
@@ -80,9 +137,15 @@ result<tls_credentials_ptr> tls_credentials::for_client(const tls_files& files) 
 status tls_credentials::trust(const pem_file& authorities) {
   const auto parsed = parse_certificates(authorities);
   if (!parsed) return parsed.error();
-  for (const auto& each : *parsed)
+  for (const auto& each : *parsed) {
     X509_STORE_add_cert(SSL_CTX_get_cert_store(context()), each.get());
+    trusted_hashes_.push_back(certificate_hash(each.get()));
+  }
   return done{};
+}
+
+bool tls_credentials::trusts(const std::string& authority_hash) const {
+  return std::ranges::count(trusted_hashes_, authority_hash) > 0;
 }
 
 status tls_credentials::use_certificate(const tls_files& files) {
@@ -120,6 +183,8 @@ status tls_credentials::verify_node_certificate(const tls_files& files, const st
                                   X509_VERIFY_PARAM_get_hostflags(SSL_CTX_get0_param(context())));
   X509_VERIFY_PARAM_set1_host(checks, name.data(), name.size());
   X509_VERIFY_PARAM_set_purpose(checks, purpose);
+  names_ = alternative_names(own);
+  if (has_pinned_key(names_)) X509_VERIFY_PARAM_set_flags(checks, X509_V_FLAG_NO_CHECK_TIME);
   if (X509_verify_cert(check.get()) != 1) {
     ERR_clear_error();
     return failure{errc::invalid_input, files.certificate.path + ": the certificate for " + name +

@@ -21,6 +21,11 @@ namespace understudy {
 std::string node_certificate_name(std::string_view cluster, std::string_view node);
 /// Returns the DNS name that identifies `node`: its `certificate_name`, or else the default name.
 std::string node_certificate_name(const cluster_config& cluster, const node_config& node);
+/// Returns the names for a certificate of `node`: the node's identity, every host at which clients
+/// can reach the node, and `extra_hosts`.
+std::vector<std::string> node_certificate_names(const cluster_config& cluster,
+                                                const node_config& node,
+                                                const std::vector<std::string>& extra_hosts = {});
 /// Returns "USER.user.CLUSTER", the DNS name that identifies a user.
 std::string user_certificate_name(std::string_view cluster, std::string_view user);
 
@@ -49,6 +54,14 @@ class tls_credentials {
   /// no certificate. Otherwise the certificate must match the key, and the server judges the rest.
   static result<tls_credentials_ptr> for_client(const tls_files& files);
 
+  /// Returns the credentials of a node that joins with a token. The node has no certificate, and
+  /// trusts the authority in the server's chain whose certificate_hash() is `authority_hash`.
+  static tls_credentials_ptr for_token(std::string authority_hash);
+
+  /// Returns true if ca.crt contains the authority whose certificate_hash() is `authority_hash`.
+  bool trusts(const std::string& authority_hash) const;
+  /// Returns the DNS names and IP addresses of a node's certificate.
+  const std::vector<std::string>& names() const { return names_; }
   /// Returns the validity period that ends first in the chain of a node's certificate.
   const validity_period& validity() const { return validity_; }
   /// Returns OpenSSL's context, from which tls_channel creates connections.
@@ -62,6 +75,9 @@ class tls_credentials {
 
   openssl_ptr<ssl_ctx_st> context_;
   validity_period validity_;
+  std::vector<std::string> names_;
+  std::vector<std::string> trusted_hashes_;
+  std::string authority_hash_;  ///< Set only by for_token().
 };
 
 }  // namespace understudy

@@ -1,0 +1,43 @@
+#pragma once
+/// The option `--join` of the subcommand `run`, and the subcommand `nodes token`. docs/joining.md
+/// describes both.
+
+#include <understudy/config.hpp>
+
+#include <map>
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+struct join_options {
+  std::vector<std::string> seeds;  ///< Empty if the option `--join` is absent.
+  /// The keys of the node's `[[node]]` table that the command line sets.
+  std::map<std::string, std::string> node_keys;
+  std::string file;  ///< The configuration file with further local settings, or empty.
+  std::string cluster;
+  std::string users;
+  std::string token_file;
+  bool replaces = false;
+  int timeout_seconds = 30;  ///< How long to repeat a join that may still succeed.
+};
+
+/// Makes the node `name` a member of a cluster, unless its data directory already holds a cluster
+/// view. Blocks.
+/// @returns the node's configuration, or one sentence for the operator. The code is invalid_config
+///   if the operator must change the command or the cluster.
+result<cluster_config> join_cluster(const std::string& name, const join_options& options,
+                                    const config_schema& schema);
+
+struct token_options {
+  std::string authority;  ///< The directory of `certs init`. Empty searches the usual places.
+  std::string replaces;   ///< The node whose name the holder may take, or empty.
+  int valid_seconds = 86'400;
+};
+
+/// Creates a join token, and prints the token alone on the last line. `file` is the configuration
+/// file, and `cluster` has the running nodes. Returns the exit code.
+int run_token_command(const cluster_config& file, const cluster_config& cluster,
+                      const token_options& options);
+
+}  // namespace understudy

@@ -1,0 +1,53 @@
+#include "runtime/cluster/join_token.hpp"
+
+#include "runtime/users/user_table.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+std::string format_join_token(const token_parts& token) {
+  return token.cluster + "." + token.authority_hash + "." + token.secret;
+}
+
+result<token_parts> parse_join_token(std::string_view text) {
+  std::vector<std::string> parts(1);
+  for (const char c : text) {
+    if (c == '.')
+      parts.emplace_back();
+    else if (c != ' ' && c != '\n' && c != '\r' && c != '\t')
+      parts.back() += c;
+  }
+  const auto is_256_bits = [](const std::string& part) {
+    return part.size() == 64 && part.find_first_not_of("0123456789abcdef") == std::string::npos;
+  };
+  if (parts.size() == 3 && is_valid_node_name(parts[0]) && is_256_bits(parts[1]) &&
+      is_256_bits(parts[2]))
+    return token_parts{parts[0], parts[1], parts[2]};
+  return failure{errc::invalid_config,
+                 "the join token is malformed; pass the whole last line that `nodes token` prints"};
+}
+
+result<join_token> find_join_token(const cluster_view& view, std::string_view secret,
+                                   const std::string& name, std::int64_t time_ms) {
+  // The comparison of hashes needs no constant time, because a hash does not reveal the secret.
+  const auto found = std::ranges::find(view.tokens, hash_secret(secret), &join_token::secret_hash);
+  if (found == view.tokens.end())
+    return failure{errc::invalid_config,
+                   "the cluster does not know this join token; create a token with `nodes token`"};
+  if (time_ms >= found->expires_at_ms)
+    return failure{errc::invalid_config,
+                   "the join token has expired; create a new token with `nodes token`"};
+  if (!found->replaces.empty() && found->replaces != name)
+    return failure{errc::invalid_config, "the join token is valid only for replacing node " +
+                                             found->replaces +
+                                             "; create another token with `nodes token`"};
+  return *found;
+}
+
+bool is_valid_node_name(std::string_view name) {
+  return !name.empty() && name.size() <= 63 &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
+}
+
+}  // namespace understudy

@@ -1,0 +1,35 @@
+#pragma once
+/// The text of a join token, and the check of its secret. The design follows kubeadm and k3s: the
+/// hash of the authority lets the new node authenticate the cluster before the node sends the
+/// secret.
+
+#include <understudy/error.hpp>
+
+#include "runtime/cluster/cluster_view.hpp"
+
+#include <string>
+#include <string_view>
+
+namespace understudy {
+
+/// The parts of the text "CLUSTER.AUTHORITY_HASH.SECRET". The last two have 64 hexadecimal digits.
+struct token_parts {
+  std::string cluster;
+  std::string authority_hash;
+  std::string secret;
+};
+
+std::string format_join_token(const token_parts& token);
+/// Parses the output of format_join_token(), and ignores surrounding white space. The error does
+/// not repeat the text.
+result<token_parts> parse_join_token(std::string_view text);
+
+/// Returns the token of `view` that `secret` belongs to, if the token lets the node `name` join at
+/// `time_ms`, in milliseconds since the Unix epoch. The error is one sentence for the operator.
+result<join_token> find_join_token(const cluster_view& view, std::string_view secret,
+                                   const std::string& name, std::int64_t time_ms);
+
+/// Returns true if `name` has 1 to 63 characters from a-z, 0-9 and '-'.
+bool is_valid_node_name(std::string_view name);
+
+}  // namespace understudy

@@ -1,0 +1,191 @@
+#include "runtime/net/join/join_server.hpp"
+
+#include "messages/text.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/cluster/controller_client.hpp"
+#include "runtime/cluster/join_token.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/node_endpoints.hpp"
+#include "runtime/net/join/frame_stream.hpp"
+#include "runtime/net/links/link_hello.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr int concurrent_joins_max = 8;
+
+/// The facts about the connection of a request.
+struct join_origin {
+  std::string address;
+  bool may_use_cleartext = false;
+  std::vector<std::string> certificate_names = {};
+};
+
+/// The result of a request. In a failure, `unreachable` means that the new node may try again.
+struct granted_join {
+  cluster_view view;
+  std::string certificates = {};
+};
+
+failure refuse_join(std::string reason) {
+  return {errc::invalid_config, std::move(reason)};
+}
+
+/// Sends a command to the controller, and blocks until the reply arrives.
+result<granted_join> call_controller(
+    const node_context& self, const std::function<void(message::ClusterCommand::Builder)>& fill,
+    int cancel) {
+  const auto outcome = std::make_shared<std::promise<result<granted_join>>>();
+  auto finished = outcome->get_future();
+  send_cluster_command(self, fill, [outcome](result<message::ClusterCommandReply::Reader> reply) {
+    auto view = reply ? decode_view(text_of(reply->getView())) : reply.error();
+    if (!view) return outcome->set_value(view.error());
+    outcome->set_value(granted_join{std::move(*view), reply->getText()});
+  });
+  while (finished.wait_for(std::chrono::milliseconds{100}) != std::future_status::ready)
+    if (is_cancelled(cancel)) return failure{errc::unreachable, "the node is stopping"};
+  return finished.get();
+}
+
+status authenticate_join(const node_context& self, const cluster_view& view,
+                         message::ClusterCommand::Join::Reader join, const join_origin& origin) {
+  const std::string name = join.getNode().getName();
+  if (!self.certificates) {
+    if (origin.may_use_cleartext) return done{};
+    return refuse_join(
+        "without TLS, a node can join only over loopback; set tls in each [[node]] and join with a "
+        "token, or set insecure = true in [cluster] on a network that you trust");
+  }
+  if (join.getSigningRequest().size() > 0) {
+    const auto token =
+        find_join_token(view, text_of(join.getTokenSecret()), name, self.cluster_time_ms());
+    return token ? status{done{}} : token.error();
+  }
+  if (has_pinned_key(origin.certificate_names))
+    return refuse_join(
+        "a certificate that the cluster has issued admits a node only once; join with a token "
+        "from `nodes token`");
+  // Any other name that the new node proposes could belong to any client of the same authority.
+  const auto* known = view.find(node_id_of(name));
+  const auto needed = known != nullptr && !known->certificate_name.empty()
+                          ? known->certificate_name
+                          : node_certificate_name(self.cluster, name);
+  if (std::ranges::count(origin.certificate_names, needed) > 0) return done{};
+  return refuse_join("node " + name + " needs a certificate for " + needed +
+                     "; pass the directory of that certificate with --tls, or join with a token");
+}
+
+/// Checks that the process which has sent `request` listens at the address in `request`.
+status dial_back(const node_context& self, message::JoinRequest::Reader request, int cancel) {
+  const auto address = parse_endpoint(request.getJoin().getNode().getAddress().cStr());
+  if (!address) return refuse_join(address.error().text);
+  auto dialed = connect_to(*address, cancel);
+  if (dialed.socket) {
+    frame_stream stream{std::move(dialed.socket), std::chrono::seconds{3}, cancel};
+    (void)stream.send(make_frame<message::JoinProbe>({0, {self.id, {}}, {}, {}}, [](auto) {}));
+    if (const auto reply = stream.receive(hello_bytes_max);
+        reply && (*reply).type() == capnp::typeId<message::JoinProbe>() &&
+        opened_frame{*reply}.body<message::JoinProbe>().getNonce() == request.getProbeNonce())
+      return done{};
+    dialed.error = to_string(*address) + ": another process answers";
+  }
+  // The DNS record of a new container may need some time to appear.
+  return failure{has_host_name(*address) ? errc::unreachable : errc::invalid_config,
+                 "node " + self.name + " cannot reach the new node (" + dialed.error +
+                     "); pass an --address that the other nodes can reach, or open the port"};
+}
+
+result<granted_join> decide_join(const node_context& self, message::JoinRequest::Reader request,
+                                 const join_origin& origin, int cancel) {
+  const auto join = request.getJoin();
+  if (const std::string expected = request.getCluster();
+      !expected.empty() && expected != self.cluster)
+    return refuse_join("this is cluster " + self.cluster + ", not " + expected +
+                       "; correct the cluster's name or the address after --join");
+  const auto local = self.view();
+  if (!self.registry->find(view_agent_key()))
+    return failure{errc::unreachable, "node " + self.name +
+                                          " is starting, or runs a program with a fixed set of "
+                                          "nodes; repeat the command, or edit the [[node]] tables"};
+  const auto known = authenticate_join(self, *local, join, origin);
+  if (known && request.getIsPreview() && committed_version_of(*local) != 0)
+    return granted_join{*local};
+  // A new token may be missing in this node's view.
+  if (!known && !join.hasTokenSecret()) return known.error();
+  // Ask first, so that a cluster without a controller is not left with a join of unknown outcome.
+  auto current = call_controller(
+      self, [](auto command) { command.setDescribe(); }, cancel);
+  if (!current) return current;
+  if (const auto valid = authenticate_join(self, current->view, join, origin); !valid)
+    return valid.error();
+  if (request.getIsPreview()) return current;
+  if (const auto reached = dial_back(self, request, cancel); !reached) return reached.error();
+  return call_controller(
+      self,
+      [&](message::ClusterCommand::Builder command) {
+        command.setJoin(join);
+        command.getJoin().setIsManual(false);
+      },
+      cancel);
+}
+
+frame make_join_reply(const node_context& self, const result<granted_join>& outcome) {
+  return make_frame<message::JoinReply>(
+      {0, {self.id, {}}, {}, {}}, [&](message::JoinReply::Builder reply) {
+        if (!outcome) {
+          reply.setRejection(outcome.error().text);
+          reply.setMayRetry(outcome.error().code == errc::unreachable);
+          return;
+        }
+        reply.setCluster(self.cluster);
+        reply.setClusterId(self.identity->id().value);
+        reply.setView(data_of(encode_view((*outcome).view)));
+        reply.setCertificates((*outcome).certificates);
+      });
+}
+
+frame answer_join(const node_context& self, const frame& request, const join_origin& origin,
+                  int cancel) {
+  try {
+    opened_frame opened{request};
+    const auto body = opened.body<message::JoinRequest>();
+    const auto outcome = decide_join(self, body, origin, cancel);
+    if (outcome && !body.getIsPreview())
+      self.ports.log->write(severity::event, std::string{body.getJoin().getNode().getName()} +
+                                                 " has joined from " + origin.address +
+                                                 " through " + self.name);
+    if (!outcome)
+      self.metrics
+          ->make_counter("understudy_joins_rejected_total", "Join requests that were rejected")
+          .add();
+    return make_join_reply(self, outcome);
+  } catch (const kj::Exception&) {
+    return make_join_reply(self, refuse_join("the join request is malformed"));
+  }
+}
+
+}  // namespace
+
+void join_server::serve(const link_connection_ptr& connection, const frame& request,
+                        const caf::actor& broker) {
+  const auto remote = parse_endpoint(connection->remote_address);
+  join_origin origin{connection->remote_address,
+                     is_insecure_ || (remote && (*remote).is_loopback())};
+  if (connection->tls) origin.certificate_names = connection->tls->peer_names();
+  const std::weak_ptr<link_connection> weak = connection;
+  const auto job = [node = node_, running = running_, request, origin, weak, broker](int cancel) {
+    auto reply = answer_join(*node, request, origin, cancel);
+    --*running;
+    post(broker, join_answered{weak, std::move(reply)});
+  };
+  if (++*running_ <= concurrent_joins_max && threads_.run(job)) return;
+  --*running_;
+  const failure busy{errc::unreachable,
+                     "node " + node_->name + " is busy with other joins; repeat the command"};
+  post(broker, join_answered{weak, make_join_reply(*node_, busy)});
+}
+
+}  // namespace understudy

@@ -1,0 +1,47 @@
+#pragma once
+/// Answers the JoinRequest that a new node sends in place of Hello. Every node runs the server.
+///
+/// The server authenticates the request, dials the new node's address back, and passes the join to
+/// the controller. A request is authentic if it has a valid join token or a certificate for the
+/// node's name. Without TLS, the request must come from loopback, or the cluster must be
+/// `insecure`.
+///
+/// Bounds: a request has at most 4 KiB, and at most 8 requests are in progress, each on a thread of
+/// the dialer. Only an authentic request learns the view or makes the server dial an address.
+
+#include "runtime/net/links/dialer.hpp"
+#include "runtime/net/links/link_connection.hpp"
+#include "runtime/node/context.hpp"
+
+#include <caf/actor.hpp>
+
+#include <atomic>
+#include <memory>
+
+namespace understudy {
+
+/// Tells the link broker to send `reply` on `connection`.
+struct join_answered {
+  std::weak_ptr<link_connection> connection;
+  frame reply;
+};
+
+/// Belongs to the link broker. Not thread-safe.
+class join_server {
+ public:
+  /// `threads` must outlive the server.
+  join_server(node_ptr node, const cluster_config& cluster, dialer& threads)
+      : node_(std::move(node)), is_insecure_(cluster.insecure), threads_(threads) {}
+
+  /// Handles the JoinRequest `request`, and later posts one join_answered to `broker`.
+  void serve(const link_connection_ptr& connection, const frame& request, const caf::actor& broker);
+
+ private:
+  node_ptr node_;
+  bool is_insecure_;
+  dialer& threads_;
+  /// The number of requests in progress, which the threads decrease.
+  std::shared_ptr<std::atomic<int>> running_ = std::make_shared<std::atomic<int>>(0);
+};
+
+}  // namespace understudy

@@ -155,18 +155,43 @@ class Backup : public testing::TestWithParam<replication_pattern> {
 TEST_P(Backup, CanBeRestoredWithOtherNodesAndEveryPattern) {
   const auto file = backup_of_counters(30);
   for (const auto pattern : backup_patterns) {
-    const bool is_leaderless = pattern == replication_pattern::leaderless;
-    backup_cluster target{{.nodes = is_leaderless ? 5u : 2u,
+    const bool has_subsets = pattern != replication_pattern::leader_leader;
+    backup_cluster target{{.nodes = has_subsets ? 5u : 2u,
                            .partitions = 2,
                            .replication = pattern,
-                           .replicas = is_leaderless ? 2u : 0u}};
+                           .replicas = has_subsets ? 2u : 0u}};
     ASSERT_EQ(target.restore(file), "");
     target.expect_filled(30);
-    // The second backup takes its partitions from several nodes in the leaderless cluster.
+    // The second backup takes its partitions from several nodes.
     const auto second = target.backup();
     ASSERT_EQ(error_text(second), "");
     EXPECT_EQ((*us::backup::verify_backup(source_of(*second), {})).size.records, 30u);
   }
+}
+
+TEST_P(Backup, FinishesWhileItsSourceNodeIsDrained) {
+  if (GetParam() != replication_pattern::leader_follower) GTEST_SKIP();
+  auto elastic = options();
+  elastic.nodes = 4;
+  elastic.replicas = GetParam() == replication_pattern::leader_leader ? 0 : 3;
+  elastic.elastic = true;
+  backup_cluster source{elastic};
+  ASSERT_TRUE(source.wait_for_moves());
+  source.fill(30);
+  bool is_drained = false;
+  source.before_call = [&](auto& node, step action) {
+    if (action != step::READ || std::exchange(is_drained, true)) return true;
+    source.set_membership(node, us::node_membership::draining);
+    EXPECT_TRUE(source.wait_for_moves());
+    return true;
+  };
+  const auto file = source.backup();
+  ASSERT_EQ(error_text(file), "");
+  source.advance(3s);
+  EXPECT_TRUE(source.node("a").replicas().empty());
+  backup_cluster target{options()};
+  ASSERT_EQ(target.restore(*file), "");
+  target.expect_filled(30);
 }
 
 // Source: coreos/etcd-operator#1804.

@@ -9,11 +9,11 @@ acknowledged_writes locate_acknowledged_writes(agent_client& agents,
   acknowledged_writes found;
   std::map<partition_name, std::uint32_t> answers;
   std::map<partition_name, std::string> errors;
-  const auto add = [&](const step_results& results) {
+  const auto add = [&](const step_results& results, const std::string& replica) {
     for (const auto& [partition, outcome] : results)
       if (const auto position = outcome ? replica_position::decode(*outcome) : std::nullopt) {
         found.positions[partition].merge(*position);
-        ++answers[partition];
+        if (replica.empty() || agents.is_current_replica(replica, partition)) ++answers[partition];
       } else if (!outcome) {
         errors[partition] = outcome.error().text;
       }
@@ -21,9 +21,9 @@ acknowledged_writes locate_acknowledged_writes(agent_client& agents,
   const auto multi_writer = agents.with_several_writers(partitions);
   auto with_leader = partitions;
   std::erase_if(with_leader, [&](const auto& each) { return multi_writer.contains(each); });
-  add(agents.run_anywhere(step::LOCATE, with_leader));
+  add(agents.run_anywhere(step::LOCATE, with_leader), {});
   for (const auto& node : agents.nodes())
-    add(agents.run(node, step::LOCATE, agents.stored_on(node, multi_writer)));
+    add(agents.run(node, step::LOCATE, agents.stored_on(node, multi_writer)), node);
 
   for (const auto& each : partitions) {
     const auto& layout = agents.services().at(each.service);

@@ -4,7 +4,8 @@
 ///
 /// With leader-follower replication, a linearizable read returns such a position. With several
 /// writers, the position is the union of the replicas' version vectors. A write is on W of the N
-/// replicas, so the vectors of any N - W + 1 replicas cover the write.
+/// replicas, so the vectors of any N - W + 1 replicas cover the write. The union includes the
+/// vectors of retiring replicas, which do not count among the N - W + 1.
 
 #include "actors/node/backup/agent_client.hpp"
 

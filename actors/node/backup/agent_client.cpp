@@ -9,6 +9,9 @@ namespace understudy::backup {
 
 namespace {
 
+constexpr int describe_rounds_max = 10;
+constexpr std::chrono::milliseconds describe_interval{100};
+
 using agent_reply = entities::stored_record<message::BackupReply>;
 
 /// The size of the variable part of a request, which must fit into an HTTP body.
@@ -68,6 +71,15 @@ status agent_client::connect() {
     if (const auto opened = call(node, step::OPEN, [](auto) {}); !opened) return opened.error();
     reserved_.push_back(node);
   }
+  // The nodes learn of a move at different times.
+  for (int round = 0; round < describe_rounds_max && has_mixed_assignments(); ++round) {
+    wait(describe_interval);
+    stored_.clear();
+    versions_.clear();
+    for (const auto& node : reserved_)
+      if (const auto description = call(node, step::DESCRIBE, [](auto) {}))
+        if (auto added = add_description(node, *agent_reply{*description}); !added) return added;
+  }
   if (!reserved_.empty()) return done{};
   return failure{errc::unreachable, unreachable_.empty()
                                         ? "no node has an admin address"
@@ -92,10 +104,34 @@ status agent_client::add_description(const std::string& node, message::BackupRep
                          " than the other nodes; give all nodes the same configuration file"};
     known.write_quorum = std::min(known.write_quorum, layout.write_quorum);
     known.has_entities |= layout.has_entities;
-    for (const auto index : each.getLocalPartitions())
+    known.replicas = std::max(known.replicas, layout.replicas);
+    const auto local = each.getLocalPartitions();
+    const auto versions = each.getLocalVersions();
+    for (unsigned i = 0; i < local.size(); ++i) {
+      const partition_name partition{name, {local[i], layout.partitions}};
+      stored_[node].insert(partition);
+      versions_[partition][node] = i < versions.size() ? versions[i] : 0;
+    }
+    for (const auto index : each.getRetiringPartitions())
       stored_[node].insert({name, {index, layout.partitions}});
   }
   return done{};
+}
+
+bool agent_client::is_current_replica(const std::string& node,
+                                      const partition_name& partition) const {
+  const auto found = versions_.find(partition);
+  if (found == versions_.end() || !found->second.contains(node)) return false;
+  const auto version = found->second.at(node);
+  return std::ranges::none_of(found->second,
+                              [&](const auto& each) { return each.second > version; });
+}
+
+bool agent_client::has_mixed_assignments() const {
+  for (const auto& [partition, by_node] : versions_)
+    for (const auto& [node, version] : by_node)
+      if (version != by_node.begin()->second) return true;
+  return false;
 }
 
 partition_set agent_client::partitions(

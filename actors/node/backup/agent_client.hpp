@@ -82,8 +82,11 @@ class agent_client {
       const std::function<bool(const std::string&, const service_layout&)>& is_selected) const;
   /// Returns the elements of `among` that belong to leader-leader or leaderless services.
   partition_set with_several_writers(partition_set among) const;
-  /// Returns the elements of `among` of which `node` has a replica.
+  /// Returns the elements of `among` of which `node` has a replica, which may be retiring.
   partition_set stored_on(const std::string& node, const partition_set& among) const;
+  /// Returns true if `node` is a replica of `partition` in the newest assignment that any node has
+  /// reported. Only such replicas count toward a quorum.
+  bool is_current_replica(const std::string& node, const partition_name& partition) const;
 
   /// Runs `action` at `node` in all of `targets`. A partition without an element in `positions`
   /// gets the default position.
@@ -99,6 +102,7 @@ class agent_client {
                std::string_view records) const;
 
  private:
+  bool has_mixed_assignments() const;
   status add_description(const std::string& node, message::BackupReply::Reader reply);
 
   const transport& transport_;
@@ -107,6 +111,8 @@ class agent_client {
   std::vector<std::string> unreachable_;
   std::map<std::string, service_layout> services_;
   std::map<std::string, partition_set> stored_;  ///< Keyed by node.
+  /// For each partition, the assignment version under which each node has called itself a replica.
+  std::map<partition_name, std::map<std::string, std::uint64_t>> versions_;
   std::size_t write_bytes_max_ = 0;
 };
 

@@ -57,6 +57,8 @@ struct BackupReply {
     localPartitions @4 :List(UInt32);  # The partitions that the cluster view assigns to this node.
     replicas @5 :UInt32;     # The number of replicas of each partition (N).
     writeQuorum @6 :UInt32;  # The number of replicas that acknowledge a write (W).
+    localVersions @7 :List(UInt64);    # The assignment version of each element of localPartitions.
+    retiringPartitions @8 :List(UInt32);  # The partitions that are moving away from this node.
   }
 
   struct Result {

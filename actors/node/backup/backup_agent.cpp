@@ -1,10 +1,11 @@
 #include "actors/node/backup/backup_agent.hpp"
 
 #include "actors/client/gateway_client.hpp"
-#include "actors/node/partitions/replica_factory.hpp"
+#include "actors/node/partitions/partition_manager.hpp"
 #include "actors/replica/change_feed.hpp"
 #include "actors/replica/replica_position.hpp"
 #include "actors/replica/snapshots/snapshot_export.hpp"
+#include "runtime/cluster/controller_client.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/mutants.hpp"
@@ -165,8 +166,17 @@ class backup_agent final : public node_actor {
   void describe(const entities::hosted_service& owner, BackupReply::Service::Builder out) const {
     const auto view = node().view();
     std::vector<std::uint32_t> local;
-    for (std::uint32_t i = 0; i < owner.partitions; ++i)
-      if (std::ranges::count(view->replicas_of(owner.name(), i), node().id) > 0) local.push_back(i);
+    std::vector<std::uint64_t> versions;
+    std::vector<std::uint32_t> retiring;
+    for (std::uint32_t i = 0; i < owner.partitions; ++i) {
+      const auto* assigned = view->find_assignment(owner.name(), i);
+      if (assigned == nullptr || assigned->has_replica(node().id)) {
+        local.push_back(i);
+        versions.push_back(assigned ? assigned->version : 0);
+      } else if (std::ranges::count(assigned->retiring, node().id) > 0) {
+        retiring.push_back(i);
+      }
+    }
     const auto replicas = static_cast<std::uint32_t>(view->replicas_of(owner.name(), 0).size());
     const auto level = settings_of(*config_, owner.name()).acknowledge;
     out.setName(owner.name());
@@ -174,6 +184,8 @@ class backup_agent final : public node_actor {
     out.setIsMultiWriter(owner.is_multi_writer);
     out.setHasEntities(owner.has_entities());
     out.setLocalPartitions(kj::ArrayPtr<const std::uint32_t>{local.data(), local.size()});
+    out.setLocalVersions(kj::ArrayPtr<const std::uint64_t>{versions.data(), versions.size()});
+    out.setRetiringPartitions(kj::ArrayPtr<const std::uint32_t>{retiring.data(), retiring.size()});
     out.setReplicas(replicas);
     out.setWriteQuorum(level == acknowledgement::async    ? 1
                        : level == acknowledgement::quorum ? replicas / 2 + 1
@@ -315,6 +327,8 @@ class backup_agent final : public node_actor {
     const auto snapshot =
         std::make_shared<snapshot_export>(reserved_->budget, node().ports.random->next());
     reserved_->pins.erase(partition.name());
+    post(node().registry->find(partition_manager_key()),
+         hold_replica{partition.owner->name(), partition.index, snapshot});
     catch_up(partition, position, snapshot,
              [this, partition, snapshot, on_result,
               attempt_id = reserved_->attempt_id](result<std::string> outcome) {

@@ -21,6 +21,7 @@ namespace understudy {
 namespace {
 
 constexpr duration directory_retry_delay = std::chrono::seconds{1};
+constexpr duration hold_poll_interval = std::chrono::seconds{1};
 
 /// Describes the actor that represents a partition on this node.
 struct partition_actor {
@@ -46,6 +47,7 @@ struct managed_partition {
   std::optional<directory_state> stored = {};
   bool is_job_pending = false;
   std::optional<partition_actor> started = {};  ///< The actor that was started last.
+  std::weak_ptr<const void> holder = {};        ///< See hold_replica.
 
   bool runs_replica() const { return started && started->type == partition_actor::kind::replica; }
 };
@@ -100,6 +102,7 @@ class partition_manager final : public supervisor {
 
   local_handlers make_handlers() override {
     return {[this](const cluster_view& next) { adopt(next); },
+            [this](const hold_replica& request) { hold(request); },
             [this](const watch_view& request) { add_watcher(request.watcher); }};
   }
 
@@ -179,9 +182,26 @@ class partition_manager final : public supervisor {
     // A proxy keeps serving until the replica can start.
     const bool waits =
         wanted.type == kind::awaits_directory && partition.started->type == kind::proxy;
-    if (wanted != *partition.started && !waits) restart_child(index);
+    const bool is_held =
+        wanted.type == kind::proxy && partition.runs_replica() && !partition.holder.expired();
+    if (wanted != *partition.started && !waits && !is_held) restart_child(index);
     update_directory(index);
     return wanted == *partition.started;
+  }
+
+  void hold(const hold_replica& request) {
+    const auto first = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
+      return each.definition->name() == request.service;
+    });
+    if (first == partitions_.end() || request.partition >= first->id.count) return;
+    const auto index = static_cast<std::size_t>(first - partitions_.begin()) + request.partition;
+    partitions_[index].holder = request.holder;
+    await_release(index, request.holder);
+  }
+
+  void await_release(std::size_t index, const std::weak_ptr<const void>& holder) {
+    if (holder.expired()) return (void)reconcile(index);
+    after(hold_poll_interval, [this, index, holder] { await_release(index, holder); });
   }
 
   /// Runs for each start of a child, after the partition's previous actor has exited.

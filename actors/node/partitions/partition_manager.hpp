@@ -19,6 +19,14 @@
 
 namespace understudy {
 
+/// Asks the partition manager to keep a replica that the view no longer involves, for as long as
+/// `holder` exists. A backup thereby finishes reading a replica that has moved to another node.
+struct hold_replica {
+  std::string service;
+  std::uint32_t partition = 0;
+  std::weak_ptr<const void> holder;
+};
+
 /// Spawns the partition manager of `node`.
 caf::actor spawn_partition_manager(caf::actor_system& system, const node_ptr& node,
                                    replica_environment environment);

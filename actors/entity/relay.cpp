@@ -162,10 +162,16 @@ class relay final : public node_actor {
   /// Asks the local replica for the leader or, with several writers, asks the replicas up to the
   /// local replica whether they are serving.
   void query_replicas(std::uint32_t partition) {
+    const auto view = node().view();
+    if (const auto* assigned = view->find_assignment(owner_.name(), partition);
+        assigned != nullptr && !assigned->involves(node().id)) {
+      partitions_[partition].is_leader = false;
+      return partitions_[partition].replicas.clear();
+    }
     if (!owner_.is_multi_writer)
       return (void)send_frame<message::WatchLeader>(
           {node().id, replica_of(partition)}, {}, [](auto) {}, 4);
-    for (const auto replica : node().view()->replicas_of(owner_.name(), partition)) {
+    for (const auto replica : view->replicas_of(owner_.name(), partition)) {
       ++partitions_[partition].replicas[replica].unanswered;
       (void)send_frame<message::StatusRequest>(
           {replica, replica_of(partition)}, {}, [](auto) {}, 4);

@@ -100,8 +100,8 @@ void leader_tracker::tick() {
     return on_change_(true);
   }
   const auto& timing = self_.node().timing;
-  const duration patience = timing.heartbeat_timeout + timing.election_timeout_min;
-  if (unanswered_since_ && now - *unanswered_since_ >= patience)
+  const duration answer_timeout = timing.heartbeat_timeout + timing.election_timeout_min;
+  if (unanswered_since_ && now - *unanswered_since_ >= answer_timeout)
     set_leader({}, epoch_, /*may_have_crashed=*/true);
   const auto renewal = asked_at_ + tracker_renewal_interval;
   if (leader_.is_none() || unanswered_since_ || now >= renewal) return ask_all();

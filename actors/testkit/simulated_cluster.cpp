@@ -290,23 +290,30 @@ std::shared_ptr<detail::probe_state> simulated_cluster::probe_at(
 }
 
 std::uint64_t simulated_cluster::dead_letter_count() const {
-  std::uint64_t highest = 0;
+  std::map<std::pair<std::string, std::uint32_t>, std::uint64_t> highest;
   for (const auto& name : sim_.nodes()) {
     const auto& context = sim_.node(name).context();
     if (!context || !context->entity_host) continue;
-    std::uint64_t count = 0;
     for (const auto& each : context->entity_host->services())
-      count += each.index.status().dead_letters;
-    highest = std::max(highest, count);
+      for (std::uint32_t i = 0; i < each.partitions; ++i)
+        each.index.with(i, [&](const entities::partition_work& work) {
+          auto& count = highest[{each.name(), i}];
+          count = std::max<std::uint64_t>(count, work.dead_letters.size());
+        });
   }
-  return highest;
+  std::uint64_t total = 0;
+  for (const auto& [partition, count] : highest) total += count;
+  return total;
 }
 
 /// Describes an outbox of a member that is not empty, or returns an empty string. Only the node
 /// that delivers the messages knows why they wait.
 std::string simulated_cluster::describe_pending_messages() const {
   std::string description;
-  for (const auto& name : members()) {
+  std::set<std::string> names;
+  for (std::uint32_t i = 0; i < groups_.size(); ++i)
+    for (auto& name : members(i)) names.insert(std::move(name));
+  for (const auto& name : names) {
     const auto& context = sim_.node(name).context();
     if (!context || !context->entity_host) continue;
     for (const auto& each : context->entity_host->services()) {

@@ -1,5 +1,5 @@
 file(GLOB simulated_tests RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *.cpp)
-understudy_test(elastic_test LABEL sim SOURCES ${simulated_tests} LINK understudy::testkit understudy::checkers understudy::record_counter)
+understudy_test(elastic_test LABEL sim SOURCES ${simulated_tests} LINK understudy::testkit understudy::checkers understudy::record_counter courier_schemas)
 
 file(GLOB process_tests RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS cluster/*.cpp)
 if(TARGET kv AND process_tests)

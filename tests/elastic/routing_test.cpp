@@ -1,15 +1,20 @@
-// Tests the partition manager and the proxies under views that the tests pass by hand.
+// Tests the partition manager and the proxies: first under views that the tests pass by hand, and
+// then together with entities while the controller moves the replicas.
 
 #include <understudy/testing.hpp>
 
+#include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/partitions/partition_manager.hpp"
 #include "actors/node/partitions/replica_directory.hpp"
+#include "runtime/entity/entity_host.hpp"
+#include "tests/entity/courier_cluster.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "tests/support/record_counter.capnp.h"
 
@@ -176,7 +181,6 @@ TEST(PartitionManager, AProvisionalViewStartsNoReplicaOfASubsetAndDeletesNothing
   const auto node = run.follower();
   run.edit_view(
       node, [](assignment&) {}, /*is_provisional=*/true);
-  const auto waiting = run.start_add(node);
   run.cluster.advance(1s);
   EXPECT_FALSE(run.runs_replica(node));
   const auto rejected = run.start_add(node);
@@ -265,6 +269,58 @@ TEST(Proxy, AStaleLeaderCostsNoTimeout) {
   EXPECT_LT(run.cluster.now() - started_at, 50ms);
 }
 
+// cockroachdb/cockroach#15543
+TEST(Proxy, GivesUpALastKnownLeaderThatDropsAllFrames) {
+  counter_cluster run;
+  run.add(run.proxies[0]);
+  run.cluster.advance(7s);
+  run.cluster.network().isolate({run.cluster.leader()});
+  run.cluster.advance(2s);
+  const auto started_at = run.cluster.now();
+  EXPECT_EQ(run.add(run.proxies[0]), 2);
+  EXPECT_LT(run.cluster.now() - started_at, 50ms);
+}
+
+TEST(Proxy, SubscribesOnlyWhileClientsUseIt) {
+  counter_cluster run;
+  int subscriptions = 0;
+  run.cluster.network().set_observer([&](const sim::frame_event& sent) {
+    subscriptions += sent.type == capnp::typeId<message::WatchLeader>() ? 1 : 0;
+  });
+  const auto count_for = [&](duration length) {
+    subscriptions = 0;
+    run.cluster.advance(length);
+    return subscriptions;
+  };
+  run.cluster.advance(6s);  // The gateways have opened their sessions at the start.
+  EXPECT_EQ(count_for(2s), 0);
+  run.add(run.proxies[0]);
+  EXPECT_THAT(count_for(7s), testing::AllOf(testing::Gt(0), testing::Le(3 * 6)));
+  EXPECT_EQ(count_for(3s), 0);
+  run.cluster.network().set_observer({});
+}
+
+TEST(Proxy, PassesALeadershipTransferToTheCurrentLeader) {
+  counter_cluster run;
+  auto& node = run.cluster.node(run.proxies[0]);
+  run.add(node.name());
+  run.cluster.advance(7s);
+  ASSERT_TRUE(run.cluster.transfer_leadership(run.follower()));  // The idle proxy misses this.
+  run.cluster.advance(1s);
+  const auto target = run.follower();
+  std::optional<change_outcome> outcome;
+  node.call([&] {
+    post(node.context()->registry->find(admin_key()),
+         leader_transfer_command{
+             "counter", {}, {node_id_of(target), target}, 3s, [&](const change_outcome& result) {
+               outcome = result;
+             }});
+  });
+  ASSERT_TRUE(run.cluster.advance_until([&] { return outcome.has_value(); }, 5s));
+  EXPECT_EQ(outcome->status, change_outcome::kind::done) << outcome->text;
+  EXPECT_EQ(run.cluster.leader(), target);
+}
+
 TEST(Proxy, FindsALeaderThatItsViewDoesNotList) {
   counter_cluster run;
   const std::vector stale{node_id_of(run.proxies[1]), node_id_of(run.follower())};
@@ -332,6 +388,296 @@ TEST(Proxy, NeverRetriesALeaderLeaderWriteAtAnotherReplica) {
   EXPECT_EQ(run.await(in_doubt), -1);
   EXPECT_EQ(run.add("c"), 3);
 }
+
+// -- Moves
+
+using courier::courier_cluster;
+
+/// Calls `step` with a client of a random running node every `interval`, while the object exists.
+class random_load {
+ public:
+  random_load(simulated_cluster& cluster, duration interval,
+              std::function<void(simulated_client&, int)> step) {
+    cluster.run_every(interval, [&cluster, step, count = std::weak_ptr{count_}] {
+      const auto number = count.lock();
+      if (!number) return false;
+      const auto& nodes = cluster.nodes();
+      auto& node = cluster.node(nodes[cluster.world().random().between(0, nodes.size() - 1)]);
+      if (node.running() && !node.paused() && node.context()->registry->find(admin_key()))
+        step(cluster.client_at(node.name()), ++*number);
+      return true;
+    });
+  }
+
+ private:
+  std::shared_ptr<int> count_ = std::make_shared<int>(0);
+};
+
+/// Increments and reads counters, and checks that the replies are linearizable.
+class counter_history {
+ public:
+  explicit counter_history(simulated_cluster& cluster) : cluster_(cluster) {}
+
+  void start_call(simulated_client& client, int number) {
+    poll();
+    const auto name = std::to_string(number % 7);
+    const bool adds = number % 3 != 0;
+    const auto fill = [&](auto request) {
+      request.setName(name);
+      if constexpr (requires { request.setAmount(1); }) request.setAmount(1);
+    };
+    const submit_options reads{
+        .reads = {number % 2 == 0 ? read_policy{}.mode : read_policy::kind::bounded}};
+    auto& counter = counters_[name];
+    counter.started += adds ? 1 : 0;
+    pending_.push_back({adds ? client.call<counter::Add, counter::Total>(fill)
+                             : client.call<counter::Get, counter::Total>(fill, reads),
+                        name, adds, counter.seen});
+  }
+
+  /// Checks the completed calls. A reply must not be older than a reply that preceded the call, and
+  /// no two increments may return the same value.
+  void poll() {
+    std::erase_if(pending_, [this](const pending_call& each) {
+      if (!each.result.completed()) return false;
+      if (!each.result.done()) {
+        failures.push_back(each.result.error_message());
+        return true;
+      }
+      auto& counter = counters_[each.name];
+      const auto value = each.result.reply().getValue();
+      EXPECT_GE(value, each.seen_before + (each.adds ? 1 : 0)) << cluster_.now().count();
+      EXPECT_LE(value, counter.started);
+      EXPECT_TRUE(!each.adds || counter.returned.insert(value).second) << value;
+      counter.seen = std::max(counter.seen, value);
+      ++successes;
+      return true;
+    });
+  }
+
+  int successes = 0;
+  names failures;
+
+ private:
+  struct counter_state {
+    std::int64_t started = 0;  ///< The number of submitted increments.
+    std::int64_t seen = 0;     ///< The highest value of any reply.
+    std::set<std::int64_t> returned;
+  };
+  struct pending_call {
+    call_result<counter::Total> result;
+    std::string name;
+    bool adds = false;
+    std::int64_t seen_before = 0;
+  };
+
+  simulated_cluster& cluster_;
+  std::map<std::string, counter_state> counters_;
+  std::vector<pending_call> pending_;
+};
+
+/// Returns the number of partitions of `service` of which `node` has a log.
+std::size_t logs_at(simulated_cluster& cluster, const std::string& node,
+                    const std::string& service) {
+  const auto& disk = cluster.node(node).disk();
+  const auto directory = service + "/partitions";
+  return static_cast<std::size_t>(std::ranges::count_if(
+      disk.list(directory),
+      [&](const auto& each) { return disk.is_directory(directory + "/" + each + "/log"); }));
+}
+
+class LeaderFollowerMoves : public testing::TestWithParam<std::uint32_t> {};
+
+TEST_P(LeaderFollowerMoves, FailNoRequestWhileNodesJoinAndDrain) {
+  simulated_cluster cluster{
+      {.seed = test_seed(), .partitions = 4, .replicas = GetParam(), .elastic = true},
+      counter_service};
+  ASSERT_TRUE(cluster.wait_for_moves());
+  ASSERT_TRUE(cluster.wait_for_leader());
+  counter_history history{cluster};
+  {
+    const random_load load{cluster, 10ms, std::bind_front(&counter_history::start_call, &history)};
+    for (const auto* name : {"d", "e"}) cluster.join(name);
+    ASSERT_TRUE(cluster.wait_for_moves());
+    for (const auto* name : {"a", "b"}) cluster.set_membership(name, node_membership::draining);
+    ASSERT_TRUE(cluster.wait_for_moves());
+    cluster.advance(1s);
+  }
+  cluster.advance(6s);
+  history.poll();
+  EXPECT_EQ(history.failures, names{});
+  EXPECT_GT(history.successes, 100);
+  EXPECT_EQ(logs_at(cluster, "a", "counter"), 0u);
+  EXPECT_EQ(logs_at(cluster, "e", "counter"), 4u);
+}
+
+INSTANTIATE_TEST_SUITE_P(Routing, LeaderFollowerMoves, testing::Values(0u, 3u));
+
+// cockroachdb/cockroach#24067
+TEST(PartitionManager, ANodeThatWasDownWhileItsReplicasMovedFreesItsDisk) {
+  simulated_cluster cluster{
+      {.nodes = 4, .seed = test_seed(), .partitions = 2, .replicas = 3, .elastic = true},
+      counter_service};
+  ASSERT_TRUE(cluster.wait_for_moves());
+  ASSERT_TRUE(cluster.wait_for_leader());
+  ASSERT_GT(logs_at(cluster, "d", "counter"), 0u);
+  cluster.node("d").crash();
+  cluster.set_membership("d", node_membership::draining);
+  const auto is_assigned = [&](std::uint32_t partition) {
+    return cluster.view()->find_assignment("counter", partition)->involves(node_id_of("d"));
+  };
+  ASSERT_TRUE(cluster.advance_until([&] { return !is_assigned(0) && !is_assigned(1); }, 60s));
+  cluster.node("d").start();
+  EXPECT_TRUE(cluster.advance_until([&] { return logs_at(cluster, "d", "counter") == 0; }, 5s));
+}
+
+class EntityMoves : public testing::TestWithParam<replication_pattern> {
+ protected:
+  void set_membership(const std::string& node, node_membership next) {
+    cluster.set_membership(node, next);
+    ASSERT_TRUE(cluster.wait_for_moves()) << node;
+  }
+
+  courier_cluster cluster{{.nodes = 4,
+                           .seed = test_seed(),
+                           .partitions = 2,
+                           .replication = GetParam(),
+                           .replicas = GetParam() == replication_pattern::leader_leader ? 0u : 3u,
+                           .acknowledge = acknowledgement::quorum,
+                           .elastic = true}};
+};
+
+TEST_P(EntityMoves, KeepWatchesTimersAndDeadLetters) {
+  ASSERT_TRUE(cluster.wait_for_moves());
+  cluster.advance(1s);
+  std::uint64_t seen = 0;
+  auto watch = cluster.client_at("a").watch(ref<courier::sink>{"k"},
+                                            [&](const update<courier::Sink>& changed) {
+                                              EXPECT_FALSE(changed.is_stale());
+                                              if (changed.exists())
+                                                seen = changed.state().getCount();
+                                            });
+  const auto expect_update = [&](std::uint64_t count) {
+    EXPECT_TRUE(cluster.emit("from", "k").done());
+    EXPECT_TRUE(cluster.advance_until([&] { return seen >= count; }, 2s)) << count;
+  };
+  expect_update(1);
+  ASSERT_TRUE(cluster.arm("timer", 3000).done());
+  ASSERT_TRUE(cluster.emit("other", "bad", courier::Behavior::REJECT, /*as_note=*/true).done());
+  set_membership("a", node_membership::draining);
+  expect_update(2);
+  set_membership("a", node_membership::active);
+  set_membership("b", node_membership::draining);
+  expect_update(3);
+  cluster.advance(3s);
+  EXPECT_GE(cluster.state<courier::source>("timer").getRings(), 1u);
+  EXPECT_EQ(cluster.dead_letter_count(), 1u);
+  EXPECT_EQ(
+      cluster.node("b").context()->entity_host->services().front().index.status().dead_letters, 0u);
+  watch.cancel();
+}
+
+// scylladb/scylladb#16752
+TEST_P(EntityMoves, BringBackNoDeletedRecordAfterAPowerLoss) {
+  ASSERT_TRUE(cluster.wait_for_moves());
+  cluster.advance(1s);
+  const auto call_all = [&](auto start) {
+    for (int i = 0; i < 40; ++i)
+      (void)start(cluster.client_at("c"), ref<courier::sink>{std::to_string(i)});
+    cluster.advance(1s);
+  };
+  for (int round = 0; round < 3; ++round)
+    call_all([](simulated_client& client, const auto& to) {
+      return client.call<courier::Add>(to, [](auto add) { add.setAmount(1); });
+    });
+  set_membership("a", node_membership::draining);
+  call_all(
+      [](simulated_client& client, const auto& to) { return client.call<courier::Erase>(to); });
+  set_membership("a", node_membership::active);
+  set_membership("b", node_membership::draining);
+  cluster.node("a").crash();
+  cluster.node("a").start();
+  cluster.run_liveness_phase();
+  for (int i = 0; i < 40; ++i)
+    EXPECT_EQ(cluster.client_at("a")
+                  .read(ref<courier::sink>{std::to_string(i)})
+                  .wait()
+                  .reply()
+                  .getCount(),
+              0u);
+}
+
+INSTANTIATE_TEST_SUITE_P(Routing, EntityMoves,
+                         testing::Values(replication_pattern::leader_follower));
+
+// -- Sweeps
+
+/// The parameter is true if a node joins and another node drains during the faults.
+class ProxySweep : public testing::TestWithParam<bool> {
+ protected:
+  static cluster_options options() {
+    return {
+        .nodes = 5, .fault_duration = 4s, .partitions = 2, .replicas = 3, .elastic = GetParam()};
+  }
+
+  static void run_faults(simulated_cluster& cluster,
+                         std::function<void(simulated_client&, int)> step) {
+    ASSERT_TRUE(!GetParam() || cluster.wait_for_moves());
+    {
+      const random_load load{cluster, 25ms, std::move(step)};
+      if (GetParam()) cluster.join("f");
+      if (GetParam()) cluster.set_membership("b", node_membership::draining);
+      cluster.run_safety_phase();
+      cluster.world().heal_all();
+      ASSERT_TRUE(!GetParam() || cluster.wait_for_moves());
+    }
+    cluster.advance(6s);  // Lets the calls end and the timers fire.
+    cluster.run_liveness_phase(30s);
+  }
+};
+
+TEST_P(ProxySweep, IsLinearizable) {
+  sweep(options(), 3, [](const cluster_options& seeded) {
+    simulated_cluster cluster{seeded, counter_service};
+    counter_history history{cluster};
+    run_faults(cluster, std::bind_front(&counter_history::start_call, &history));
+    history.poll();
+    history.failures.clear();
+    int number = 0;
+    for (const auto& node : cluster.nodes())
+      for (int i = 0; i < 7; ++i) history.start_call(cluster.client_at(node), ++number);
+    cluster.advance(1s);
+    const auto before = history.successes;
+    history.poll();
+    EXPECT_EQ(history.successes - before, number) << testing::PrintToString(history.failures);
+  });
+}
+
+TEST_P(ProxySweep, HandlesMessagesAndTimersExactlyOnce) {
+  sweep(options(), 2, [](const cluster_options& seeded) {
+    courier_cluster cluster{seeded};
+    run_faults(cluster, [](simulated_client& client, int number) {
+      const ref<courier::source> from{std::to_string(number % 4)};
+      if (number % 3 != 0)
+        return (void)client.call<courier::Emit>(from,
+                                                [&](auto emit) { emit.setTo("to " + from.key()); });
+      (void)client.call<courier::Arm>(from, [&](auto arm) {
+        arm.setDelayMs(300);
+        arm.setName(std::to_string(number));
+      });
+    });
+    for (const std::string key : {"0", "1", "2", "3"}) {
+      const auto from = cluster.state<courier::source>(key);
+      const auto to = cluster.state<courier::sink>("to " + key);
+      EXPECT_EQ(to.getCount(), from.getSent());
+      EXPECT_EQ(from.getAnswered(), from.getSent());
+      EXPECT_EQ(to.getMisordered() + from.getMisordered(), 0u);
+      EXPECT_EQ(from.getRings(), from.getArmed());
+    }
+  });
+}
+
+INSTANTIATE_TEST_SUITE_P(Routing, ProxySweep, testing::Bool());
 
 }  // namespace
 }  // namespace understudy::routing_tests

@@ -220,6 +220,15 @@ TEST(OutsideClient, ExecutesEachCallOnceAndKeepsWatchingWhenTheLeaderIsKilled) {
   EXPECT_TRUE(seen.receive("fresh 2000"));
 }
 
+TEST(OutsideClient, LearnsTheOtherNodesFromItsOnlySeed) {
+  started_cluster cluster;
+  auto caller =
+      client::from_addresses({"127.0.0.1:" + std::to_string(cluster.admin_port("a"))}, patient);
+  EXPECT_EQ(value_of(caller.call<tally::Add>(visits, amount(1))), 1);
+  cluster.kill_hard("a");
+  EXPECT_EQ(value_of(caller.call<tally::Add>(visits, amount(1))), 2);
+}
+
 TEST(OutsideClient, LeavesAStoppedNodeWhoseLateRequestHasNoEffect) {
   const started_cluster cluster;
   const auto leader = cluster.wait_for_leader();

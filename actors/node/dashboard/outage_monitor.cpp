@@ -62,18 +62,13 @@ void outage_monitor::update_nodes() {
 
 void outage_monitor::subscribe(unsigned round) {
   if (self_.node().view() != log_.layout().view) update_nodes();
-  const auto& layout = log_.layout();
-  for (const auto& [key, partition] : replicated_) {
-    // A subscription would keep an idle proxy active.
-    if (const auto* assigned =
-            layout.view->find_assignment(layout.services[partition.service].name, partition.index);
-        assigned != nullptr && !assigned->involves(self_.node().id))
-      continue;
-    if ((round == 0 || !log_.is_served(partition.service, partition.index)) &&
+  // A subscription would make an idle proxy track its partition's leader.
+  for (const auto& [key, partition] : replicated_)
+    if (log_.is_local(partition.service, partition.index) &&
+        (round == 0 || !log_.is_served(partition.service, partition.index)) &&
         self_.node().registry->find(key))
       (void)self_.send_frame<message::WatchLeader>(
           {self_.node().id, key}, {}, [](auto) {}, 4);
-  }
   self_.after(subscription_tick,
               [this, round] { subscribe((round + 1) % ticks_per_subscription); });
 }

@@ -29,6 +29,7 @@ std::string forwarding_unready_reason(const node_view& view, const std::string& 
     const auto status = opened.body<message::ServiceStatus>();
     auto reason = replica_unready_reason(name, status);
     if (reason.empty() || status.getRole() == message::Role::REJECTING ||
+        (status.getRole() == message::Role::PROXY && status.getReason().size() > 0) ||
         status.getReason() == unfinished_restore_reason)
       return reason;
   }

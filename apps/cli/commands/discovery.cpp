@@ -132,7 +132,11 @@ result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster
                                              ", not to " + config.name +
                                              "; check --admin and --config"};
   config.name = found.cluster;
-  return with_nodes_of(found.view, std::move(config), {found});
+  auto cluster = with_nodes_of(found.view, std::move(config), {found});
+  // The operator's machine may reach only this node.
+  std::stable_partition(cluster.config.nodes.begin(), cluster.config.nodes.end(),
+                        [&](const node_config& each) { return each.name == found.seed.name; });
+  return cluster;
 }
 
 }  // namespace understudy

@@ -12,6 +12,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include <cstdlib>
+#include <filesystem>
 #include <functional>
 #include <string>
 
@@ -129,6 +131,13 @@ class command_parser {
   CLI::App* find_command(const char* name) const { return parser_.get_subcommand(name); }
   /// Returns true if the arguments select the subcommand `name`.
   bool is_selected(const char* name) const { return parser_.got_subcommand(name); }
+  /// Returns true if `--config` is given, or if UNDERSTUDY_CONFIG names an existing file.
+  bool names_config_file() const {
+    std::error_code ignored;
+    return parser_.get_subcommands().front()->count("--config") > 0 ||
+           (std::getenv("UNDERSTUDY_CONFIG") != nullptr &&
+            std::filesystem::exists(config_file_, ignored));
+  }
   const std::string& config_file() const { return config_file_; }
   /// Returns the log options. `fallback` is the level if `--log-level` is absent.
   logging_options logging(severity fallback) const {

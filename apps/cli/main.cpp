@@ -8,8 +8,6 @@
 #include "runtime/net/http/client_credentials.hpp"
 
 #include <algorithm>
-#include <cstdlib>
-#include <filesystem>
 #include <utility>
 
 namespace understudy {
@@ -121,11 +119,7 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
 /// Joins a cluster if necessary, and runs the node with the cluster's settings.
 int run_joined_node(const command_parser& parser, cli_options& cli, const app& application,
                     const app_factory& make_app) {
-  std::error_code ignored;
-  if (parser.find_command("run")->count("--config") > 0 ||
-      (std::getenv("UNDERSTUDY_CONFIG") != nullptr &&
-       std::filesystem::exists(parser.config_file(), ignored)))
-    cli.join.file = parser.config_file();
+  if (parser.names_config_file()) cli.join.file = parser.config_file();
   const auto config = join_cluster(cli.run.node, cli.join, config_language_of(application));
   if (!config)
     return report_failure(config.error().text,
@@ -206,7 +200,7 @@ void add_nodes_command(command_parser& parser, nodes_options& options, token_opt
       "drain moves all replicas off a node, and undrain makes the node usable again. remove "
       "drains\n"
       "a node, even a dead node, and then takes the node out of the cluster. Every action is safe\n"
-      "to repeat. To add a node, use run --join. With --admin, no configuration file is needed.");
+      "to repeat. To add a node, use run --join.");
 }
 
 void add_recover_command(command_parser& parser, recover_options& options) {
@@ -311,7 +305,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
                            "dead-letters", "losses"})
     parser.find_command(each)->add_option(
         "--admin", cli.admin,
-        "The admin address of any node, HOST:PORT (default: the nodes of the file)");
+        "The admin address of any node, HOST:PORT. Needs no configuration file");
 }
 
 local_nodes local_nodes_of(const command_parser& parser, const cli_options& cli) {
@@ -330,8 +324,9 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
   if (parser.is_selected("call") && cli.admin.empty() &&
       (cli.call.node.empty() || file.find_node(cli.call.node)))
     return call_service(application, file, cli.call, cli.call_args);
-  const auto found =
-      cli.admin.empty() ? discover_cluster(file) : discover_cluster_at(cli.admin, file);
+  const auto found = cli.admin.empty()
+                         ? discover_cluster(file)
+                         : discover_cluster_at(cli.admin, file, config_language_of(application));
   if (!found)
     return report_failure(found.error().text,
                           found.error().code == errc::invalid_config ? exit_usage : exit_failed);
@@ -368,8 +363,7 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   };
   if (parser.is_selected("certs")) return run_certs_command(cli.certs, load);
   if (parser.is_selected("users")) return run_users_command(cli.users, load);
-  if (parser.is_selected("nodes") && !cli.admin.empty() &&
-      parser.find_command("nodes")->count("--config") == 0)
+  if (!cli.admin.empty() && !parser.names_config_file())
     return call_cluster(parser, cli, application, {});
   auto config = load();
   if (!config) return usage_error(config.error().text);

@@ -6,6 +6,7 @@
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/config/received_config.hpp"
 
 #include <capnp/serialize.h>
 
@@ -117,7 +118,8 @@ discovered_cluster discover_cluster(cluster_config config) {
   return with_nodes_of(chosen->view, std::move(config), answers);
 }
 
-result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config) {
+result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,
+                                               const config_schema& schema) {
   const auto address = parse_endpoint(admin);
   if (!address) return failure{errc::invalid_config, "--admin: " + address.error().text};
   node_config seed;
@@ -131,7 +133,13 @@ result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster
     return failure{errc::invalid_config, admin + " belongs to the cluster " + found.cluster +
                                              ", not to " + config.name +
                                              "; check --admin and --config"};
-  config.name = found.cluster;
+  if (config.name.empty()) {
+    // A command reads the settings like a joining node. with_nodes_of() drops the stand-in node.
+    const own_settings stand_in{"command-line", {{"address", "127.0.0.1:1"}, {"data", "unused"}}};
+    auto received = received_config(found.view, stand_in, schema);
+    if (!received) return received.error();
+    config = std::move(*received);
+  }
   auto cluster = with_nodes_of(found.view, std::move(config), {found});
   // The operator's machine may reach only this node.
   std::stable_partition(cluster.config.nodes.begin(), cluster.config.nodes.end(),

@@ -19,9 +19,10 @@ struct discovered_cluster {
 /// nodes of another cluster with the same name.
 discovered_cluster discover_cluster(cluster_config config);
 
-/// Asks only the node with the admin address `admin` (HOST:PORT). `config` may be empty, and then
-/// gets the cluster's name. Errors: invalid_config for a malformed address or a node of another
-/// cluster, and unreachable.
-result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config);
+/// Asks only the node with the admin address `admin` (HOST:PORT). If `config` is empty, the result
+/// has the cluster's own settings, which `schema` describes. Errors: invalid_config for a malformed
+/// address or a node of another cluster or program, and unreachable.
+result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,
+                                               const config_schema& schema);
 
 }  // namespace understudy

@@ -2,6 +2,7 @@
 
 #include "apps/kv/commands/command_context.hpp"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -21,7 +22,7 @@ constexpr std::size_t expired_ratio_divisor = 10;
 bool expiry_sweep::run(understudy::records<Value>& records) {
   if (records.empty()) return false;
   const auto now = records.now_ms();
-  understudy::scan_budget budget{idle_ ? idle_steps : understudy::scan_budget::default_steps};
+  understudy::scan_budget budget{steps_per_run(records.partition().count)};
   std::vector<std::string> expired;
   std::size_t visited = 0;
   cursor_ = records.scan(cursor_, budget, [&](std::string_view key, Value::Reader value) {
@@ -35,7 +36,16 @@ bool expiry_sweep::run(understudy::records<Value>& records) {
   if (saw_expiring_key_) idle_ = false;
   if (cursor_ == 0) idle_ = !std::exchange(saw_expiring_key_, false);
   for (const auto& key : expired) records[key].erase();
-  return expired.size() * expired_ratio_divisor > visited;
+  is_behind_ = expired.size() * expired_ratio_divisor > visited;
+  return is_behind_;
+}
+
+/// Divides the work among the partitions, so that the sweeps of all partitions together cost as
+/// much as the sweep of one partition with all records.
+std::size_t expiry_sweep::steps_per_run(std::uint32_t partitions) const {
+  constexpr auto full_steps = understudy::scan_budget::default_steps;
+  if (is_behind_) return full_steps;
+  return std::max<std::size_t>((idle_ ? idle_steps : full_steps) / partitions, 1);
 }
 
 }  // namespace kv

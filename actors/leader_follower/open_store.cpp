@@ -5,6 +5,7 @@
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/storage/journal/sync_journal.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/log/segment_files.hpp"
@@ -34,13 +35,14 @@ class store_loader {
       : ports_(node_ports), directory_(std::move(directory)), limits_(limits), engine_(engine) {}
 
   result<std::unique_ptr<replica_store>> run() {
+    auto files = acquire_directory(ports_.disk, snapshot_directory(directory_));
+    // Opening the log syncs the common parent, which makes the snapshot directory durable too.
+    if (auto created = ports_.disk->make_directory(files->directory); !created)
+      return created.error();
     auto log =
         open_segmented_log(ports_.disk, ports_.executor, ports_.clock, directory_, limits_.log);
     if (!log) return log.error();
     store_->log = std::move(*log);
-    auto files = acquire_directory(ports_.disk, snapshot_directory(directory_));
-    if (auto created = make_log_directory(*ports_.disk, files->directory); !created)
-      return created.error();
     auto losses =
         loss_journal::open(ports_, loss_directory(directory_), limits_.loss_journal_bytes);
     if (!losses) return losses.error();
@@ -173,8 +175,9 @@ class startup_recovery {
   }
 
   result<std::unique_ptr<replica_store>> run() {
-    if (auto created = make_log_directory(*ports_.disk, directory_); !created)
-      return created.error();
+    // The log may be scanned and quarantined without being opened.
+    if (auto flushed = flush_journal(*ports_.disk, limits_.log.journal.get(), directory_); !flushed)
+      return flushed.error();
     auto recovery = load_recovery_state(*ports_.disk, recovery_path_);
     const auto load_error = recovery ? errc::none : recovery.error().code;
     if (load_error == errc::corrupted) return rebuild(recovery.error().text, false);

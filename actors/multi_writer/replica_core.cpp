@@ -92,10 +92,12 @@ void replica_core::enter(replica_phase next) {
 // -- Opening
 
 void replica_core::open(bool quarantine) {
+  auto journaled_group = group_;
+  journaled_group.limits.log.journal = self_.node().journal;
   self_.run_job(
       lane::log,
       [quarantine, ports = self_.node().ports, node = self_.node().name,
-       replica_group = group_]() -> result<std::unique_ptr<store>> {
+       replica_group = std::move(journaled_group)]() -> result<std::unique_ptr<store>> {
         if (quarantine)
           if (auto moved = quarantine_directory(*ports.disk, replica_group.directory); !moved)
             return moved.error();

@@ -23,6 +23,7 @@
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/node/data_directory_monitor.hpp"
 #include "runtime/node/memory_limit.hpp"
+#include "runtime/storage/journal/sync_journal.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -347,6 +348,7 @@ node_program make_program(const app& application, const cluster_config& config,
             *node, with_all_groups(*shared.config, shared.application, *node));
         !published)
       throw std::runtime_error{published.error().text};
+    node->journal = make_sync_journal(*node, shared.config->log.segment_bytes);
     auto plan = std::make_shared<node_plan>(shared);
     plan->application = attach_entities(shared.application, *shared.config, *node);
     describe_program(*node, plan->application.name, plan->application.version,

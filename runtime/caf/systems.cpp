@@ -1,5 +1,6 @@
 #include "runtime/caf/systems.hpp"
 
+#include "runtime/caf/call_on_loop.hpp"
 #include "runtime/caf/post.hpp"
 
 #include <caf/actor_system_config.hpp>
@@ -73,8 +74,11 @@ void handle_now(caf::execution_unit* unit, const caf::actor& receiver, Message m
 
 /// CAF 0.17 polls the sockets between two rounds of functions that were posted to the multiplexer.
 void post_after_poll(actor_loop& loop, caf::actor to, task msg) {
-  static_cast<caf::io::network::multiplexer&>(loop).post(
-      [to = std::move(to), msg = std::move(msg)] { post(to, msg); });
+  call_on_loop(loop, [to = std::move(to), msg = std::move(msg)] { post(to, msg); });
+}
+
+void call_on_loop(actor_loop& loop, std::function<void()> f) {
+  static_cast<caf::io::network::multiplexer&>(loop).post(std::move(f));
 }
 
 loop_system::loop_system()

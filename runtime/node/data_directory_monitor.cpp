@@ -1,6 +1,7 @@
 #include "runtime/node/data_directory_monitor.hpp"
 
 #include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/storage/journal/sync_journal.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -71,9 +72,11 @@ class data_directory_monitor final : public node_actor {
 
 caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node) {
   auto& disk = *node->ports.disk;
-  if (!disk.is_in_place())
+  if (!disk.is_in_place()) {
+    if (node->journal) node->journal->abandon_files();
     if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
       throw std::runtime_error{claimed.error().text};
+  }
   if (auto usable = check_recovery_marks(disk); !usable)
     throw std::runtime_error{usable.error().text};
   return system.spawn<data_directory_monitor>(node);

@@ -7,6 +7,7 @@
 #include "actors/node/health/heartbeat_monitor.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/storage/journal/sync_journal.hpp"
 #include "runtime/supervision/supervisor.hpp"
 #include "tests/leader_follower/append_service.hpp"
 
@@ -63,6 +64,8 @@ node_program program_with(const cluster_options& how, group_limits limits,
     for (const auto& [name, priority] : how.priorities)
       view.priorities[node_id_of(name)] = priority;
     node->views->publish(std::move(view));
+    node->journal = std::make_shared<sync_journal>(
+        node->ports, node->loop, journal_options{.bytes = 32u << 10, .saved_syncs_min = 4});
     auto monitor = std::make_shared<caf::actor>();
     supervisor_spec spec;
     spec.name = "node " + node->name;

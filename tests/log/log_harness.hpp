@@ -44,7 +44,7 @@ class manual_executor final : public executor {
     if (completions_.empty()) return false;
     auto next = std::move(completions_.front());
     completions_.pop_front();
-    if (!dead_.contains(next.receiver.id())) next.then();
+    if (!next.receiver || !dead(next.receiver)) next.then();
     return true;
   }
   bool run_one(lane where) {

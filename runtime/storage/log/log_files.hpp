@@ -11,6 +11,7 @@
 
 #include "runtime/ports/disk.hpp"
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -26,6 +27,12 @@ class job_gate {
   status enter(const Job& job) {
     std::lock_guard lock{mutex_};
     if (closed_) return failure{errc::wrong_owner, "the log was reopened by another owner"};
+    return job();
+  }
+  /// Runs `job` under the gate's lock, even if the gate is closed.
+  template <class Job>
+  status enter_even_if_closed(const Job& job) {
+    std::lock_guard lock{mutex_};
     return job();
   }
   void close() {
@@ -48,17 +55,26 @@ struct log_files {
   job_gate sync_gate;
   job_gate allocation_gate;
   std::optional<failure> sync_error;  ///< The error of the first failed sync. Guarded by sync_gate.
+  std::atomic<bool> is_closed = false;  ///< True once the sync journal knows that the log is gone.
 
   /// Syncs `target`. After one sync has failed, all later syncs fail too, because the data of a
   /// failed sync may never reach the disk even if a later sync succeeds. Syncs are serialized,
   /// because the kernel may report an error to only one of two concurrent syncs.
   status sync(file& target) {
-    return sync_gate.enter([&]() -> status {
-      if (sync_error) return *sync_error;
-      auto synced = target.sync();
-      if (!synced) sync_error = synced.error();
-      return synced;
-    });
+    return sync_gate.enter([&] { return sync_unless_failed(target); });
+  }
+  /// Syncs `target` like sync(), but also after the log was fenced. The next instance of the log
+  /// waits for the checkpoint of the sync journal before the instance uses any file.
+  status sync_for_checkpoint(file& target) {
+    return sync_gate.enter_even_if_closed([&] { return sync_unless_failed(target); });
+  }
+
+ private:
+  status sync_unless_failed(file& target) {
+    if (sync_error) return *sync_error;
+    auto synced = target.sync();
+    if (!synced) sync_error = synced.error();
+    return synced;
   }
 };
 

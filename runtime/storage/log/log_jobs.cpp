@@ -70,16 +70,26 @@ std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std:
 }
 
 void write_job::run() noexcept {
+  encode_and_write(sync);
+  if (buffer_.size() > retained_buffer_bytes_max) std::vector<std::byte>{}.swap(buffer_);
+}
+
+std::span<const std::byte> write_job::run_without_sync() noexcept {
+  ensure(bytes < large_payload_bytes, bytes);
+  encode_and_write(false);
+  return outcome ? slices_.front() : std::span<const std::byte>{};
+}
+
+void write_job::encode_and_write(bool syncs_target) noexcept {
   try {
     encode();
-    outcome = files->write_gate.enter([this] { return write(); });
-    if (buffer_.size() > retained_buffer_bytes_max) std::vector<std::byte>{}.swap(buffer_);
+    outcome = files->write_gate.enter([&] { return write(syncs_target); });
   } catch (const std::bad_alloc&) {
     outcome = out_of_memory(files->directory);
   }
 }
 
-status write_job::write() {
+status write_job::write(bool syncs_target) {
   if (previous_segment && !mutant(bug::previous_segment_not_synced))
     if (auto synced = files->sync(*previous_segment); !synced) return synced;
   auto position = offset;
@@ -88,7 +98,7 @@ status write_job::write() {
     if (!written && !mutant(bug::write_error_ignored)) return written;
     position += slice.size();
   }
-  return sync ? sync_segment(*files, *target) : done{};
+  return syncs_target ? sync_segment(*files, *target) : done{};
 }
 
 void sync_job::run() noexcept {

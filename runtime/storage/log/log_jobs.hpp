@@ -45,6 +45,7 @@ struct write_job {
   /// Otherwise null.
   std::shared_ptr<file> previous_segment;
   std::shared_ptr<file> target;
+  segment_name segment;  ///< The name of `target`.
   bool sync = true;
   std::uint64_t seed = 0;
   std::uint64_t offset = 0;
@@ -57,10 +58,14 @@ struct write_job {
   status outcome = done{};
 
   void run() noexcept;
+  /// Runs the job without syncing `target`, and returns the written bytes, which stay valid until
+  /// the job runs again. Requires `bytes` to be below 256 KiB.
+  std::span<const std::byte> run_without_sync() noexcept;
 
  private:
+  void encode_and_write(bool syncs_target) noexcept;
   void encode();
-  status write();
+  status write(bool syncs_target);
 
   /// The encoded log records of this write. Large payloads are not copied into this buffer.
   std::vector<std::byte> buffer_;

@@ -1,3 +1,4 @@
+#include "runtime/storage/journal/sync_journal.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/segmented_log.hpp"
 
@@ -35,6 +36,9 @@ result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> sto
                                                        std::string directory, log_options options) {
   // Fence the jobs of any earlier log instance in this directory.
   auto files = acquire_directory(std::move(storage), std::move(directory));
+  if (auto flushed = flush_journal(*files->storage, options.journal.get(), files->directory);
+      !flushed)
+    return flushed.error();
   if (auto created = make_log_directory(*files->storage, files->directory); !created)
     return created.error();
   auto recovered = scan_and_verify(*files, options.tail_state);

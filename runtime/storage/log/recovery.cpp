@@ -5,6 +5,7 @@
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
+#include <array>
 
 namespace understudy {
 namespace {
@@ -140,20 +141,54 @@ result<recovered_log> scan_log(disk& storage, const std::string& directory,
   return log;
 }
 
-result<bool> is_log_copied(disk& storage, const std::string& directory) {
+namespace {
+
+/// The first record of a segment. `handle` is null if no segment has a valid first record.
+struct segment_start {
+  segment_name name;
+  std::unique_ptr<file> handle;
+  log_record record;  ///< Without the payload.
+  segment_header header;
+};
+
+result<segment_start> open_newest_segment(disk& storage, const std::string& directory,
+                                          open_mode mode) {
   auto names = list_segments(storage, directory);
   if (!names) return names.error();
   for (auto name = names->rbegin(); name != names->rend(); ++name) {
-    auto opened = storage.open(path_in(directory, *name), open_mode::read);
+    auto opened = storage.open(path_in(directory, *name), mode);
     if (!opened) return opened.error();
     std::vector<std::byte> bytes(segment_header_bytes);
     if (auto count = read_fully(**opened, 0, bytes); !count) return count.error();
-    const auto first = decode_record(bytes, name->seed(), 0);
+    auto first = decode_record(bytes, name->seed(), 0);
     const auto header = first ? decode_segment_header(first->record.payload) : std::nullopt;
     if (!header) continue;  // The segment is preallocated but still unused.
-    return is_copy(**opened, header->file_id);
+    first->record.payload = {};
+    return segment_start{*name, std::move(*opened), first->record, *header};
   }
-  return false;
+  return segment_start{};
+}
+
+}  // namespace
+
+result<bool> is_log_copied(disk& storage, const std::string& directory) {
+  auto newest = open_newest_segment(storage, directory, open_mode::read);
+  if (!newest) return newest.error();
+  return newest->handle && is_copy(*newest->handle, newest->header.file_id);
+}
+
+status mark_log_as_copy(disk& storage, const std::string& directory) {
+  auto newest = open_newest_segment(storage, directory, open_mode::read_write);
+  if (!newest) return newest.error();
+  if (!newest->handle) return done{};
+  newest->header.file_id = foreign_file_id;
+  std::array<std::byte, segment_header_payload_bytes> payload{};
+  encode_segment_header(newest->header, payload.data());
+  newest->record.payload = payload;
+  std::array<std::byte, segment_header_bytes> bytes{};
+  encode_record(newest->record, {newest->name.seed(), 0, 0}, bytes.data());
+  if (auto written = newest->handle->write_at(0, bytes); !written) return written;
+  return newest->handle->sync();
 }
 
 namespace {

@@ -74,6 +74,9 @@ result<recovered_log> scan_log(disk& storage, const std::string& directory,
 status repair_log(disk& storage, const std::string& directory, const recovered_log& log,
                   unsynced_tail tail_state = unsynced_tail::none);
 
+/// Makes is_log_copied() return true for a log that may have lost durable records.
+status mark_log_as_copy(disk& storage, const std::string& directory);
+
 /// A buffer with bytes that were read from a file.
 class file_bytes {
  public:

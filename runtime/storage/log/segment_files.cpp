@@ -1,5 +1,7 @@
 #include "runtime/storage/log/segment_files.hpp"
 
+#include "runtime/storage/manifest.hpp"
+
 #include <xxhash.h>
 
 #include <algorithm>
@@ -87,7 +89,7 @@ result<std::vector<segment_name>> list_segments(disk& storage, const std::string
 
 status make_log_directory(disk& storage, const std::string& directory) {
   auto parent = parent_of(directory);
-  if (!parent.empty())
+  if (!parent.empty() && !storage.open(manifest_path(parent), open_mode::read))
     if (auto created = make_log_directory(storage, parent); !created) return created;
   if (auto created = storage.make_directory(directory); !created) return created;
   return storage.sync_directory(parent);
@@ -124,6 +126,7 @@ std::uint32_t file_id_of(const file& handle) {
 }
 
 bool is_copy(const file& handle, std::uint32_t recorded_id) {
+  if (recorded_id == foreign_file_id) return true;
   const auto current_id = file_id_of(handle);
   return current_id != 0 && recorded_id != 0 && current_id != recorded_id;
 }

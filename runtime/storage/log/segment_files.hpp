@@ -47,7 +47,8 @@ struct segment_file {
 /// Returns the segments in a directory, sorted by number. Ignores files with other names.
 result<std::vector<segment_name>> list_segments(disk& storage, const std::string& directory);
 
-/// Creates a directory and any missing parent directories, and makes the directories durable.
+/// Creates a directory and any missing parent directories, and makes the directories durable. A
+/// parent that holds a manifest counts as durable, because the manifest was written afterwards.
 status make_log_directory(disk& storage, const std::string& directory);
 
 /// Selects how a segment's space is preallocated. `zeroed` writes zeros, which makes later syncs
@@ -65,6 +66,8 @@ status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation 
 /// Returns a hash of the file's birth time, or 0 if the birth time is unknown. File headers store
 /// this id, so that a copy of the file can be detected.
 std::uint32_t file_id_of(const file& handle);
+/// A recorded file id that makes any file count as a copy. file_id_of() never returns this id.
+constexpr std::uint32_t foreign_file_id = 2;
 /// Returns true if the file is a copy, that is, if the file's id differs from `recorded_id` in the
 /// file's header. Returns false if either id is unknown.
 bool is_copy(const file& handle, std::uint32_t recorded_id);

@@ -3,6 +3,7 @@
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/storage/journal/sync_journal.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -78,6 +79,7 @@ segmented_log::segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<e
 
 segmented_log::~segmented_log() {
   if (attachment_) attachment_->log.store(nullptr, std::memory_order_release);
+  if (options_.journal) options_.journal->on_log_closed(files_);
 }
 
 status segmented_log::start(recovered_log recovered) {
@@ -315,8 +317,10 @@ void segmented_log::write_next_group() {
   }
   form_group();
   auto job = [job = write_job_] { job->run(); };
-  if (write_job_->sync || write_job_->previous_segment ||
-      write_job_->bytes > inline_write_bytes_max) {
+  if (uses_journal()) {
+    options_.journal->submit(write_job_, attachment_->owner, write_done_task_);
+  } else if (write_job_->sync || write_job_->previous_segment ||
+             write_job_->bytes > inline_write_bytes_max) {
     executor_->run(lane::log, std::move(job), attachment_->owner, write_done_task_);
   } else {
     executor_->try_run_inline(lane::log, std::move(job), attachment_->owner, write_done_task_);
@@ -339,7 +343,8 @@ bool segmented_log::has_room(std::uint64_t bytes) const {
 /// Switches to the preallocated segment. The next group starts with the segment's header record.
 void segmented_log::roll_segment() {
   if (current_) {
-    if (has_unsynced_data_ || syncing_) write_job_->previous_segment = current_->handle;
+    if (has_unsynced_data_ || syncing_ || uses_journal())
+      write_job_->previous_segment = current_->handle;
     sealed_bytes_ += segments_.back().bytes;
     segments_.back().filled_at = clock_->now();
   }
@@ -353,6 +358,7 @@ void segmented_log::roll_segment() {
 
 void segmented_log::form_group() {
   write_job_->target = current_->handle;
+  write_job_->segment = current_->name;
   write_job_->seed = current_->seed;
   write_job_->offset = current_end_;
   write_job_->records.clear();

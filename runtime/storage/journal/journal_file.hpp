@@ -1,0 +1,75 @@
+#pragma once
+/// The format of a file of the sync journal (sync_journal.hpp). All functions block.
+///
+/// A journal file is named, preallocated and encoded like a log segment (record_format.hpp). Each
+/// record starts at a multiple of 512 bytes, so an append never rewrites a sector of an earlier
+/// record. The record at offset 0 holds the format version. Every further record is a *batch* of
+/// writes to log segments. The payload of a batch repeats these fields:
+///
+///    u64 segment number, u64 segment salt, u64 offset in the segment,
+///    u32 length of the log's directory, u32 length of the data, the directory, the data
+///
+/// A file is reused. The `epoch` field of each record holds the file's *generation*, and only the
+/// records of the highest generation count. Rewriting the record at offset 0 with the next
+/// generation therefore empties the file.
+///
+/// A batch is appended only after the previous batch was synced. An invalid batch at the end is
+/// therefore a torn write, and an invalid batch before a valid batch is corruption.
+
+#include "runtime/storage/log/segment_files.hpp"
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace understudy {
+
+/// The directory of the journal's files in a data directory.
+inline constexpr const char* journal_directory = "_journal";
+
+/// One write to a log segment. The views refer to memory of the creator.
+struct journaled_write {
+  std::string_view directory;  ///< The directory of the log.
+  segment_name segment;
+  std::uint64_t offset = 0;
+  std::span<const std::byte> data;
+};
+
+/// Returns the bytes that a write of `data_bytes` to the log in `directory` adds to a batch.
+std::uint64_t journaled_bytes(std::string_view directory, std::uint64_t data_bytes);
+/// Appends `write` to the payload of a batch.
+void add_to_batch(std::string& batch, const journaled_write& write);
+
+/// Appends batches to one journal file. After any error, the file must not be used again.
+class journal_file {
+ public:
+  /// Creates an empty file with a capacity of `bytes` in journal_directory, which must exist.
+  static result<journal_file> create(disk& storage, const segment_name& name, std::uint64_t bytes);
+
+  /// Returns true if the remaining space can hold a batch with `batch_bytes` of payload.
+  bool fits(std::uint64_t batch_bytes) const;
+  /// Appends a batch that fits(). The batch is durable on return.
+  status append(std::string_view batch);
+  /// Discards all batches. The file is durably empty on return.
+  status clear();
+
+ private:
+  explicit journal_file(segment_file file) : file_(std::move(file)) {}
+
+  segment_file file_;
+  std::uint64_t generation_ = 0;
+  std::uint64_t end_ = 0;
+  std::vector<std::byte> buffer_;
+};
+
+/// The batches that a journal file holds.
+struct journal_content {
+  std::vector<journaled_write> writes;  ///< In file order. The writes point into the file's bytes.
+  bool is_damaged = false;              ///< True if a batch before the last batch is unreadable.
+};
+
+/// Decodes the bytes of the journal file `name`. Fails only with `newer_format`.
+result<journal_content> decode_journal_file(std::span<const std::byte> bytes,
+                                            const segment_name& name);
+
+}  // namespace understudy

@@ -34,6 +34,20 @@ TEST_F(SegmentedLog, WaitsForASegmentThatIsNotReady) {
   EXPECT_EQ(durable, 1u);
 }
 
+TEST_F(SegmentedLog, KeepsTheOnlyWrittenSegmentUntilTheNextSegmentRepeatsTheVote) {
+  log->store_vote({{7}, {1}}, nullptr);
+  append(1, std::string(3000, 'a'));
+  run();
+  append(1, std::string(3000, 'b'));  // Starts the second segment.
+  log->compact({1}, {.bytes = 0});
+  jobs->run_one(lane::bulk);
+  jobs->run_one(lane::bulk);
+  lose_power();
+  open();
+  EXPECT_EQ(log->vote().epoch.value, 7u);
+  EXPECT_EQ(log->last_index().value, 1u);
+}
+
 TEST_F(SegmentedLog, WritesOnlyIntoReservedSpace) {
   append(1, "a");
   run();

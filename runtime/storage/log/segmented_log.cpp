@@ -204,7 +204,10 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
   auto bytes = sealed_bytes_ + current_end_;
   const auto now = clock_->now();
   auto compacted_through = epochs_.first().previous();
-  while (segments_.size() > 1) {
+  // Until the header of a new segment is durable, only the previous segment holds the vote and the
+  // last index.
+  const std::size_t segments_min = writing_ && write_job_->offset == 0 ? 2 : 1;
+  while (segments_.size() > segments_min) {
     const auto& oldest = segments_.front();
     const auto end = locations_.first_after_segment(oldest.name.number).previous();
     const bool retained =

@@ -100,11 +100,10 @@ struct ClusterCommand {
     node @0 :ClusterNode;
     replaces @1 :Bool;       # True if the node takes the name of an unreachable node.
     isManual @2 :Bool;       # True if the operator adds the node to Raft groups with `members add`.
-    services @3 :List(Text); # The services and singletons of the node's program.
+    hosts @3 :List(Text);    # The DNS names and IP addresses for the certificate.
     tokenSecret @4 :Data;
     signingRequest @5 :Text;
     attemptId @6 :UInt64;    # Distinguishes a repeated join from another node with the same name.
-    hosts @7 :List(Text);    # The DNS names and IP addresses for the certificate.
   }
 
   struct Settings {

@@ -53,7 +53,7 @@ TEST_F(AddressForms, EveryLocalAddressOfANameListens) {
         prints("a", "dig +short +time=1 -p 5301 ns-a.example.test @" + server, "10.77.0.1\n"));
 }
 
-TEST_F(AddressForms, MemberWithAnotherAddressIsToldWhatToDo) {
+TEST_F(AddressForms, MemberWithAnotherAddressIsFound) {
   const auto first = kv_header + local_node("a", "127.0.0.1", 1);
   write("cluster.toml", first);
   write("d.toml", first + local_node("d", "127.0.0.1", 4));
@@ -66,11 +66,8 @@ TEST_F(AddressForms, MemberWithAnotherAddressIsToldWhatToDo) {
 
   write("d.toml", first + local_node("d", "127.0.0.1", 14));
   start("d", "a", "kv run --node d --config d.toml");
-  const std::string advice =
-      "node 'd' has the address 127.0.0.1:7114, but node 'a' dials 127.0.0.1:7104";
-  EXPECT_TRUE(logs("a", advice));
-  EXPECT_TRUE(logs("d", advice));
-  EXPECT_TRUE(prints("a", "curl -s 127.0.0.1:8114/readyz", advice));
+  EXPECT_TRUE(prints("a", "curl -s 127.0.0.1:8114/readyz", "\"ready\""));
+  EXPECT_TRUE(prints("a", "kv nodes list --json", "127.0.0.1:7114"));
 }
 
 TEST_F(AddressForms, Ipv4ClientsOfAnIpv6SocketHaveTheirOwnRateLimits) {

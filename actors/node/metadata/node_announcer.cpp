@@ -47,7 +47,11 @@ class node_announcer final : public node_actor {
     if (node().view()->is_provisional)
       return after(announce_retry_delay, [this] { await_committed_view(); });
     announce_node();
-    if (!cluster_->is_received) announce_settings();
+    // Any file with which a joined node starts later counts as a change.
+    if (cluster_->is_received)
+      remember_settings("received");
+    else
+      announce_settings();
     if (node().certificates) check_certificate();
   }
 

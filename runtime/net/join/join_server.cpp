@@ -10,6 +10,7 @@
 #include "runtime/net/links/link_hello.hpp"
 
 #include <algorithm>
+#include <future>
 
 namespace understudy {
 

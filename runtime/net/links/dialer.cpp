@@ -80,16 +80,16 @@ dialer::~dialer() {
 }
 
 bool dialer::run(std::function<void(int cancel)> job) {
-  std::erase_if(jobs_, [](const std::future<void>& each) {
-    return each.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
-  });
+  workers_.remove_if([](const worker& each) { return each.is_finished.load(); });
+  auto& started = workers_.emplace_back();
   try {
-    // The thread moves the job out of the future, which would otherwise keep the captures alive.
-    jobs_.push_back(std::async(
-        std::launch::async, [](std::function<void(int)> own, int cancel) { own(cancel); },
-        std::move(job), stop_.get()));
+    started.thread = std::jthread{[&started, own = std::move(job), cancel = stop_.get()] {
+      own(cancel);
+      started.is_finished = true;
+    }};
     return true;
   } catch (const std::system_error&) {
+    workers_.pop_back();
     return false;
   }
 }

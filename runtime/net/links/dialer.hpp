@@ -8,9 +8,10 @@
 
 #include "runtime/net/socket.hpp"
 
+#include <atomic>
 #include <functional>
-#include <future>
-#include <vector>
+#include <list>
+#include <thread>
 
 namespace understudy {
 
@@ -38,8 +39,13 @@ class dialer {
   [[nodiscard]] bool run(std::function<void(int cancel)> job);
 
  private:
+  struct worker {
+    std::atomic<bool> is_finished = false;
+    std::jthread thread;
+  };
+
   owned_socket stop_;  ///< An eventfd that becomes readable when the jobs must end.
-  std::vector<std::future<void>> jobs_;
+  std::list<worker> workers_;
 };
 
 }  // namespace understudy

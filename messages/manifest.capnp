@@ -13,7 +13,7 @@ struct Manifest {
     }
     clusterId @2 :UInt64;      # The directory "cluster_id".
     partitionCount @3 :UInt32; # The directory "partitions" of a service.
-    placement :group {         # The directory of a leaderless service; see placement.hpp.
+    unused :group {            # Never written. Cap'n Proto requires consecutive field numbers.
       version @4 :UInt64;
       partitions @5 :UInt32;
       replicas @6 :UInt64;

@@ -22,7 +22,7 @@ struct SyncStatus {
   baseHeartbeat @21 :UInt64;
   # The heartbeat to which durableVector is relative. 0 if fullVector is true.
   initialized @5 :Bool;
-  # False if the sender's data directory is new and the sender does not accept requests yet.
+  # False if the sender's data directory is new or joining, and counts toward no quorum yet.
   diskFull @6 :Bool;
   # True if the sender's disk is full. Peers should then send only entries that free space.
   offersSnapshot @7 :Bool;
@@ -47,9 +47,12 @@ struct SyncStatus {
   origin @16 :UInt64;
   # The origin (writer id) of the entries that the sender now creates. 0 if the sender has not
   # created an entry yet.
-  placementHash @17 :UInt64;
-  # Under leaderless replication, the same as ReplicaAvailability.placementHash. 0 under
-  # leader-leader replication.
+  assignmentVersion @22 :UInt64;
+  # The version of the partition's assignment that the sender follows. The message counts toward a
+  # quorum only at a receiver with the same version and the same replicasHash.
+  replicasHash @17 :UInt64;
+  # Identifies the replicas of that assignment. Nodes that start from different configuration files
+  # have different assignments with the same version.
   awaitsDurability @18 :Bool;
   # True if a client of the sender is waiting for the sender's entries to become durable elsewhere.
   # The receiver should request the entries that it lacks, and report them once they are durable.

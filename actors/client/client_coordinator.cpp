@@ -21,12 +21,15 @@ void client_coordinator::update(message::LeaderChanged::Routing::Reader notice) 
               .unavailable = notice.getUnavailable()};
   for (const auto each : notice.getReplicas()) routing_->replicas.push_back(read_replica_id(each));
   std::erase_if(acks_, [this](const auto& each) {
-    return !is_running({each.first, each.second.incarnation});
+    return std::ranges::count(routing_->replicas,
+                              replica_id{each.first, each.second.incarnation}) == 0;
   });
 }
 
 bool client_coordinator::is_running(const replica_id& replica) const {
-  return routing_ && std::ranges::find(routing_->replicas, replica) != routing_->replicas.end();
+  return routing_ && std::ranges::any_of(routing_->replicas, [&](const replica_id& each) {
+           return each == replica || (each.node == replica.node && each.incarnation == 0);
+         });
 }
 
 write_route client_coordinator::choose_route(std::size_t bytes) const {
@@ -53,24 +56,29 @@ void client_coordinator::hold(const frame& replies, message::ReplyBatch::Reader 
                    mutant(bug::first_ack_is_enough) ? std::size_t{1} : header.getAcksRequired()});
 }
 
-void client_coordinator::record_ack(message::WriteAck::Reader ack, node_id from) {
+void client_coordinator::record_ack(message::WriteAck::Reader ack, const sender& from) {
   auto bytes = text_of(ack.getDurableVector());
   const auto durable = crdt::version_vector::decode(bytes);
-  if (!durable || !is_running({from, ack.getIncarnation()})) return;
-  acks_[from].incarnation = ack.getIncarnation();
-  acks_[from].durable.merge(*durable);
+  const replica_id replica{from.node, ack.getIncarnation()};
+  if (!durable || !routing_ || std::ranges::count(routing_->replicas, replica) == 0) return;
+  auto& known = acks_[from.node];
+  if (from.epoch < known.assignment_version) return;
+  if (from.epoch > known.assignment_version) known = {replica.incarnation, from.epoch};
+  known.durable.merge(*durable);
 }
 
-std::size_t client_coordinator::count_acks(const crdt::dot& entry) const {
-  return static_cast<std::size_t>(std::ranges::count_if(
-      acks_, [&](const auto& each) { return each.second.durable.covers(entry); }));
+std::size_t client_coordinator::count_acks(const held_reply& held) const {
+  const auto version = held.replies.head().epoch;
+  return static_cast<std::size_t>(std::ranges::count_if(acks_, [&](const auto& each) {
+    return each.second.assignment_version == version && each.second.durable.covers(held.entry);
+  }));
 }
 
 std::vector<frame> client_coordinator::take_acknowledged(
     const std::function<bool(request_sequence)>& is_pending) {
   std::vector<frame> ready;
   std::erase_if(held_, [&](const held_reply& each) {
-    if (count_acks(each.entry) < each.acks_required) return !is_pending(each.first);
+    if (count_acks(each) < each.acks_required) return !is_pending(each.first);
     ready.push_back(each.replies);
     return true;
   });
@@ -80,7 +88,7 @@ std::vector<frame> client_coordinator::take_acknowledged(
 std::string client_coordinator::describe_quorum(request_sequence request) const {
   const auto held = std::ranges::find(held_, request, &held_reply::first);
   if (held == held_.end()) return {};
-  return replica_acks_text(count_acks(held->entry), held->acks_required);
+  return replica_acks_text(count_acks(*held), held->acks_required);
 }
 
 }  // namespace understudy

@@ -1,7 +1,7 @@
 #pragma once
-/// The client's part of leaderless replication: chooses the replica that a write names and, with
+/// The client's part of multi-writer replication: chooses the replica that a write names and, with
 /// `coordinator = "client"`, counts the write quorum. Inactive until a LeaderChanged message
-/// carries a routing, which only leaderless services send.
+/// carries a routing, which only leader-leader and leaderless services send.
 ///
 /// A write names one incarnation of one replica, and keeps that name while an attempt is in doubt.
 /// The write is therefore executed at most once.
@@ -9,10 +9,12 @@
 /// A coordinating client sends the first attempt of a write to all replicas. The named replica
 /// executes the write and replies with the id of the new entry. Each replica sends WriteAck once
 /// the entry is durable, and the client holds the reply until W replicas have done so. A retry goes
-/// only to the named replica, whose node then counts.
+/// only to the named replica, whose node then counts. An acknowledgement counts only if its epoch,
+/// which is the version of the partition's assignment, equals the epoch of the reply.
 
 #include "actors/client/client_channel.hpp"
 #include "actors/replica/replica_id.hpp"
+#include "messages/handlers.hpp"
 #include "runtime/crdt/version_vector.hpp"
 
 #include <cstddef>
@@ -39,7 +41,7 @@ class client_coordinator {
 
   /// Adopts the routing in `notice`, and drops the acknowledgements of replicas that have stopped.
   void update(message::LeaderChanged::Routing::Reader notice);
-  /// Returns the routing, or nullopt if the service is not known to be leaderless.
+  /// Returns the routing, or nullopt if the service is not known to have several writers.
   const std::optional<replica_routing>& routing() const { return routing_; }
   /// Returns true if `replica` is presumed to be running, and so may still reply.
   bool is_running(const replica_id& replica) const;
@@ -51,7 +53,7 @@ class client_coordinator {
 
   /// Holds a ReplyBatch frame whose field `acksRequired` is not 0.
   void hold(const frame& replies, message::ReplyBatch::Reader header);
-  void record_ack(message::WriteAck::Reader ack, node_id from);
+  void record_ack(message::WriteAck::Reader ack, const sender& from);
   /// Removes and returns the held frames that have reached their write quorum. Drops the frames
   /// whose first request has an outcome, according to `is_pending`.
   std::vector<frame> take_acknowledged(const std::function<bool(request_sequence)>& is_pending);
@@ -68,9 +70,10 @@ class client_coordinator {
   };
   struct replica_acks {
     std::uint64_t incarnation = 0;
-    crdt::version_vector durable;
+    understudy::epoch assignment_version = {};
+    crdt::version_vector durable = {};
   };
-  std::size_t count_acks(const crdt::dot& entry) const;
+  std::size_t count_acks(const held_reply& held) const;
 
   client_channel channel_;
   std::optional<replica_routing> routing_;

@@ -51,8 +51,6 @@ class pending_batch {
   frame encoded;  ///< The SubmitBatch frame, kept for retries.
   std::size_t requests_in_frame;
   write_route route;  ///< The route that the frame `encoded` states.
-  /// With leader-leader replication, the only node that can deduplicate a retry. Otherwise none.
-  node_id receiver;
   time_point deadline;
   attempt_history attempts;
 

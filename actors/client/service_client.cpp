@@ -42,11 +42,6 @@ bool rejection_is_conclusive(const pending_batch& batch) {
          batch.read_only;
 }
 
-/// Returns true if a leader-leader replica other than `leader` may have executed the batch.
-bool is_in_doubt_elsewhere(const pending_batch& batch, node_id leader) {
-  return batch.attempts.any_in_doubt() && !batch.receiver.is_none() && batch.receiver != leader;
-}
-
 }  // namespace
 
 std::shared_ptr<service_client> service_client::make(node_ptr node, caf::actor host, actor_key key,
@@ -84,11 +79,11 @@ std::vector<typed_handler> service_client::handlers() {
       }),
       on<message::WriteAck>([self, replica](auto ack, const sender& from) {
         if (from.actor != replica) return;
-        self->coordinator_.record_ack(ack, from.node);
+        self->coordinator_.record_ack(ack, from);
         self->release_acknowledged();
       }),
       on<message::LeaderChanged>([self, replica](auto notice, const sender& from) {
-        if (from.actor == replica) self->on_leader_changed(notice, from.epoch);
+        if (from.actor == replica) self->on_leader_changed(notice);
       }),
   };
   for (auto& handler : result) handler.is_shared = true;
@@ -134,10 +129,6 @@ request_sequence service_client::submit(
 void service_client::send(pending_batch& batch) {
   if (batch.needs_session && batch.session.is_none()) return;
   if (batch.is_complete() || batch.attempts.is_poison()) return;
-  if (has_own_sessions_ && !batch.read_only) {
-    if (is_in_doubt_elsewhere(batch, leader_.node)) return;
-    batch.receiver = leader_.node;
-  }
   const auto now = channel_.now();
   if (batch.attempts.was_sent()) coverage_mark(coverage_point::client_retried);
   batch.attempts.record_send(now, transmit(batch) == errc::none);
@@ -152,7 +143,7 @@ errc service_client::transmit(pending_batch& batch) {
   return coordinator_.send(route, batch.encoded);
 }
 
-/// A leaderless write keeps its replica while an attempt is in doubt. A read names no replica.
+/// A multi-writer write keeps its replica while an attempt is in doubt. A read names no replica.
 write_route service_client::choose_route(const pending_batch& batch, std::size_t bytes) const {
   if (batch.read_only) return {};
   if (batch.attempts.any_in_doubt() && !mutant(bug::write_rerouted)) return {batch.route.executor};
@@ -173,8 +164,7 @@ void service_client::watch_leader() {
       channel_.node().id, [](auto) {}, 4);
 }
 
-void service_client::on_leader_changed(message::LeaderChanged::Reader notice,
-                                       understudy::epoch epoch) {
+void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
   no_leader_reason_ = notice.getReason().cStr();
   replica_id leader{{notice.getLeader()}};
   if (notice.hasRouting()) {
@@ -188,8 +178,6 @@ void service_client::on_leader_changed(message::LeaderChanged::Reader notice,
       if (batch.route.executor.is_none()) batch.attempts.record_leader_crash();
   leader_ = leader;
   if (leader.is_none()) return;
-  has_own_sessions_ = !notice.hasRouting() && epoch.is_none();
-  if (changed) abandon_writes_at_other_nodes();
   session_.open();
   // Every WatchLeader triggers a notice, even without a change. A batch that is on its way to the
   // same leader is not sent again, because a second attempt would make a rejection inconclusive.
@@ -197,18 +185,8 @@ void service_client::on_leader_changed(message::LeaderChanged::Reader notice,
     if ((changed && batch.route.executor.is_none()) || !batch.attempts.was_sent()) send(batch);
 }
 
-/// The loop uses an index, because an outcome callback may add batches.
-void service_client::abandon_writes_at_other_nodes() {
-  for (std::size_t i = 0; i < batches_.size(); ++i)
-    if (is_in_doubt_elsewhere(batches_[i], leader_.node))
-      complete_remaining(
-          batches_[i],
-          failure_outcome(outcome_kind::unknown, message::Reason::UNREACHABLE, replica_lost_text));
-  batches_.drop_completed();
-}
-
-/// Updates the writes of a leaderless service. The loop uses an index, because an outcome callback
-/// may add batches.
+/// Updates the writes of a multi-writer service. The loop uses an index, because an outcome
+/// callback may add batches.
 void service_client::on_routing_changed() {
   for (std::size_t i = 0; i < batches_.size(); ++i) {
     auto& batch = batches_[i];

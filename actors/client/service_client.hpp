@@ -15,9 +15,9 @@
 /// This class decides when to retry and which outcome a reply means. The other jobs are delegated:
 /// - `client_session` opens the session.
 /// - `pending_batches` holds the batches, each with its deadline and its `attempt_history`.
-/// - `client_coordinator` routes the writes of a leaderless service. Such a write is never retried
-///   at another replica, so its outcome is unknown if its replica fails. The same holds for a
-///   leader-leader write that a proxy has forwarded.
+/// - `client_coordinator` routes the writes of a multi-writer service. Such a write is never
+/// retried
+///   at another replica, so its outcome is unknown if its replica fails.
 ///
 /// Sends WatchLeader and SubmitBatch. Receives SessionOpened, LeaderChanged, ReplyBatch
 /// and WriteAck.
@@ -111,8 +111,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
 
   // Leader and session changes
   void watch_leader();
-  void on_leader_changed(message::LeaderChanged::Reader notice, understudy::epoch epoch);
-  void abandon_writes_at_other_nodes();
+  void on_leader_changed(message::LeaderChanged::Reader notice);
   void on_routing_changed();
   void on_session_opened(message::SessionOpened::Reader reply);
   void on_session_expired(pending_batch& batch, bool conclusive);
@@ -142,8 +141,6 @@ class service_client : public std::enable_shared_from_this<service_client> {
   replica_id leader_;
   /// Why the local replica knows no leader. Used in error messages.
   std::string no_leader_reason_;
-  /// True if the leader has no epoch, and so does not share its sessions with other nodes.
-  bool has_own_sessions_ = false;
   std::uint64_t tick_count_ = 0;
   bool tick_scheduled_ = false;
 };

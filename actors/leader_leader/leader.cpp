@@ -3,17 +3,20 @@
 #include "actors/leader_leader/session_barrier.hpp"
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/multi_writer/requests/write_quorum.hpp"
+#include "actors/multi_writer/routing/request_router.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/periodic_tasks.hpp"
 
 #include <caf/actor_system.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace understudy::leader_leader {
 
 namespace {
 
+using multi_writer::readiness;
 using multi_writer::replica_phase;
 
 constexpr duration catch_up_timeout = std::chrono::seconds{1};
@@ -24,13 +27,14 @@ class leader final : public node_actor {
       : node_actor(config, std::move(context)), group_(std::move(replica_group)) {
     set_stop_handler([this] {
       core_->stop();
-      watchers_.notify(make_notice());
+      update_routing();
     });
   }
 
   const char* name() const override { return "leader-leader replica"; }
 
   void on_exit() override {
+    if (router_) router_->on_exit();
     node_actor::on_exit();
     if (core_ && core_->is_open()) stop_inspection(core_->inspection());
     barrier_.reset();
@@ -45,29 +49,20 @@ class leader final : public node_actor {
         multi_writer::replica_core::events{[this] { on_opened(); }, [this] { advance(); }});
     barrier_.emplace(*this, *core_, group_.limits.pending_request_bytes,
                      std::bind_front(&leader::execute, this));
-    // Requests are dropped until the leader serves. The clients retry them.
-    dispatch_table table{
-        {on_frame<message::SubmitBatch>([this](const frame& batch, const understudy::sender& from) {
-           if (!core_->is_serving()) return;
-           barrier_->submit(batch, from);
-           core_->record_activity();
-         }),
-         on<message::OpenSession>([this](auto request, const understudy::sender& from) {
-           if (core_->is_serving()) core_->open_session(request, from);
-         }),
-         on<message::WatchLeader>(
-             [this](auto, const understudy::sender& from) { watchers_.add(from, make_notice()); }),
-         on<message::StatusRequest>(
-             [this](auto, const understudy::sender& from) { send_status(from); })}};
+    router_.emplace(*this, group_, /*client_coordinates=*/false, [] {});
+    update_routing();
+    dispatch_table table{router_->handlers()};
+    table.add(on_frame<message::SubmitBatch>(std::bind_front(&leader::submit, this)));
+    table.add(on_frame<message::OpenSession>(std::bind_front(&leader::open_session, this)));
+    table.add(on<message::StatusRequest>(
+        [this](auto, const understudy::sender& from) { send_status(from); }));
     for (auto& each : core_->peer_handlers()) table.add(std::move(each));
     for (auto& each : multi_writer::unsupported_command_handlers(*this, group_))
       table.add(std::move(each));
     return serve(std::move(table),
                  {[this](const export_snapshot& request) { core_->run_export_step(request); },
-                  [this](const view_changed& change) {
-                    if (!group_.matches(*change.view))
-                      send_exit(handle(), caf::exit_reason::user_shutdown);
-                  }});
+                  [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
+                  [this](const node_status_changed& change) { router_->on_node_changed(change); }});
   }
 
  private:
@@ -85,21 +80,61 @@ class leader final : public node_actor {
   void advance() {
     check_for_foreign_nodes();
     if (core_->phase() == replica_phase::catching_up) try_start_serving();
+    update_routing();
     barrier_->release_ready();
     if (!write_quorum_.empty()) write_quorum_.release(core_->replication().progress(), now());
     if (core_->is_drained()) quit();
   }
 
+  void adopt(assignment next) {
+    if (next == group_.assignment) return;
+    const auto previous = std::exchange(group_.assignment, std::move(next));
+    router_->on_assignment_changed();
+    core_->on_assignment_changed(previous);
+  }
+
+  /// Returns true if a move keeps the leader from serving, so that other leaders serve the node.
+  bool forwards_requests() const {
+    const auto& nodes = group_.assignment;
+    return !core_->is_serving() &&
+           (!nodes.has_replica(node().id) || std::ranges::count(nodes.joining, node().id) > 0);
+  }
+
+  void update_routing() {
+    router_->set_local(
+        {.incarnation = core_->is_open() ? core_->replication().peers().incarnation() : 0,
+         .readiness = core_->is_serving() ? readiness::READY : readiness::UNAVAILABLE,
+         .is_exclusive = !forwards_requests(),
+         .waiting_reason = waiting_reason()});
+  }
+
+  void open_session(const frame& request, const understudy::sender& from) {
+    if (!router_->route_session(request, from) || !core_->is_serving()) return;
+    opened_frame opened{request};
+    core_->open_session(opened.body<message::OpenSession>(), from);
+  }
+
+  void submit(const frame& request, const understudy::sender& from) {
+    opened_frame opened{request};
+    if (!router_->route(request, opened.body<message::SubmitBatch>(), from, false)) return;
+    if (!core_->is_serving()) return execute(request, from, std::nullopt);
+    barrier_->submit(request, from);
+    core_->record_activity();
+  }
+
   void execute(const frame& request, const understudy::sender& from,
                std::optional<rejection> reason) {
-    if (!core_->is_serving()) return;
     opened_frame opened{request};
     const auto batch = opened.body<message::SubmitBatch>();
+    if (!core_->is_serving()) {
+      if (batch.getReadOnly()) return;  // The client retries a read by itself.
+      reason = multi_writer::rerouted_rejection();
+    }
     const auto level = acknowledgement_of(batch, group_.acknowledge);
     const bool weak_read = batch.getReads() != message::ReadMode::LEADER;
     // "all" does not wait for unreachable leaders, but never accepts less than a majority.
     multi_writer::execute_options options{
-        .required = {.copies = level == acknowledgement::async ? 1 : group_.majority(),
+        .required = {.level = level == acknowledgement::all ? acknowledgement::quorum : level,
                      .all_reachable = level == acknowledgement::all,
                      .deadline = multi_writer::reply_deadline(node(), batch, request.size())},
         .read_only = weak_read || batch.getReadOnly(),
@@ -124,10 +159,9 @@ class leader final : public node_actor {
 
   void try_start_serving() {
     const auto peers = core_->replication().peers().summarize();
-    const bool ready = core_->time_in_phase() >= catch_up_timeout ||
+    const bool ready = core_->time_in_phase() >= catch_up_timeout || core_->is_switching_in() ||
                        (peers.caught_up && peers.uncontacted.empty());
-    if (ready && foreign_cluster_reason_.empty() && core_->try_start_serving(peers))
-      return watchers_.notify(make_notice());
+    if (ready && foreign_cluster_reason_.empty() && core_->try_start_serving(peers)) return;
     core_->log_waiting_reason(waiting_reason());
   }
 
@@ -148,9 +182,7 @@ class leader final : public node_actor {
     if (!foreign_cluster_reason_.empty()) return;
     if (core_->is_serving() && foreign_nodes < group_.majority()) return;
     foreign_cluster_reason_ = std::move(reason);
-    if (!core_->is_serving()) return;
-    core_->stop_serving();
-    watchers_.notify(make_notice());
+    if (core_->is_serving()) core_->stop_serving();
   }
 
   std::string waiting_reason() {
@@ -159,16 +191,11 @@ class leader final : public node_actor {
     return core_->bootstrap_reason(core_->replication().peers().summarize());
   }
 
-  leader_notice make_notice() {
-    return {.leader = core_->is_serving() ? node().id : node_id{},
-            .reason = waiting_reason(),
-            .graceful = is_stopping()};
-  }
-
   void send_status(const understudy::sender& to) {
     const auto fill = [this](message::ServiceStatus::Builder status) {
       core_->fill_status(status);
-      if (core_->is_serving()) status.setLeader(node().name);
+      if (const auto executor = router_->executor(); !executor.is_none())
+        status.setLeader(node().name_of(executor));
       if (const auto reason = waiting_reason(); !reason.empty()) status.setReason(reason);
     };
     (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 128);
@@ -180,7 +207,7 @@ class leader final : public node_actor {
   multi_writer::write_quorum write_quorum_{
       [this](node_id client, const frame& reply) { (void)node().send(client, reply); },
       commit_histogram(node().metrics.get(), group_.service.name())};
-  leader_watchers watchers_{*this};
+  std::optional<multi_writer::request_router> router_;
   std::string foreign_cluster_reason_;  ///< Why this node seems to belong to another cluster.
 };
 

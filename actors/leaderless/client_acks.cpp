@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "messages/request.capnp.h"
 
@@ -26,6 +27,10 @@ void client_acks::subscribe(const understudy::address& client, time_point deadli
 void client_acks::on_progress(std::uint64_t incarnation,
                               const multi_writer::replication_progress& progress) {
   incarnation_ = incarnation;
+  // The client discards the acknowledgements of an earlier assignment.
+  if (std::exchange(assignment_version_, progress.assignment_version) !=
+      progress.assignment_version)
+    acknowledged_ = progress.stable;
   std::erase_if(subscribers_, [this](const auto& each) { return each.second <= self_.now(); });
   for (const auto& [client, deadline] : subscribers_)
     send(client, progress.durable.difference(acknowledged_));
@@ -41,7 +46,8 @@ void client_acks::send(const understudy::address& client,
     ack.setIncarnation(incarnation_);
     ack.setDurableVector(data_of(bytes));
   };
-  (void)self_.send_frame<message::WriteAck>(client, {}, fill, 8 + bytes.size() / 8);
+  (void)self_.send_frame<message::WriteAck>(client, {assignment_version_}, fill,
+                                            8 + bytes.size() / 8);
 }
 
 }  // namespace understudy::leaderless

@@ -4,7 +4,7 @@
 ///
 /// A client's batch subscribes the client until the batch's deadline. Each WriteAck names the
 /// entries that have become durable since the previous one. If a WriteAck is lost, a later WriteAck
-/// or the client's retry completes the request.
+/// or the client's retry completes the request. The epoch of a WriteAck is the assignment version.
 
 #include <understudy/actor.hpp>
 
@@ -30,6 +30,7 @@ class client_acks {
 
   node_actor& self_;
   std::uint64_t incarnation_ = 0;
+  std::uint64_t assignment_version_ = 0;
   crdt::version_vector acknowledged_;
   std::map<understudy::address, time_point> subscribers_;
 };

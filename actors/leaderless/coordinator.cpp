@@ -1,14 +1,15 @@
 // A request takes five steps. Each step is one section of the class below.
 //
-// 1. Route. The coordinator tells its node's clients which replica to name in new writes: the local
-//    replica if it is ready, otherwise the first healthy replica of the preference list. A batch
-//    goes to the replica that it names, also when retried, so a write is executed at most once.
+// 1. Route. The request_router passes a batch to the replica that the batch names.
 // 2. Admit. The coordinator of the named replica determines R and W.
 // 3. Read quorum. For R > 1, the batch waits for a round of status queries that started after the
 //    batch arrived. The first R - 1 answers whose entries the replica has applied form the quorum.
 // 4. Execute. The replica runs the handlers once, and sends the new entries to all other replicas.
 // 5. Write quorum. The reply waits until W replicas have stored the entries. For R > 1, the reply
 //    also waits until a majority has stored the versions that the handlers read.
+//
+// A new assignment makes the batches in steps 3 and 5 count their answers anew. A retiring replica
+// reroutes the batches in step 3, and completes the batches in step 5.
 #include "actors/leaderless/coordinator.hpp"
 
 #include "actors/leaderless/client_acks.hpp"
@@ -16,9 +17,9 @@
 #include "actors/leaderless/quorum_levels.hpp"
 #include "actors/leaderless/read_quorum.hpp"
 #include "actors/leaderless/replica.hpp"
-#include "actors/leaderless/replica_tracker.hpp"
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/multi_writer/requests/write_quorum.hpp"
+#include "actors/multi_writer/routing/request_router.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/replica_interface.hpp"
 #include "actors/replica/wait_queue.hpp"
@@ -34,6 +35,9 @@
 namespace understudy::leaderless {
 
 namespace {
+
+using multi_writer::readiness;
+using multi_writer::rerouted_rejection;
 
 /// A new round waits for the previous round, so that one round serves many batches. On slow links,
 /// rounds overlap after this time.
@@ -53,8 +57,7 @@ class coordinator final : public node_actor {
   const char* name() const override { return "leaderless coordinator"; }
 
   void on_exit() override {
-    tracker_.set_local(0, readiness::UNAVAILABLE);
-    watchers_.notify({.graceful = true, .routing = replica_routing{}});
+    if (router_) router_->on_exit();
     if (replica_) kill_now(std::exchange(replica_, nullptr));
     node_actor::on_exit();
   }
@@ -63,40 +66,29 @@ class coordinator final : public node_actor {
   caf::behavior make_behavior() override {
     using from_type = const understudy::sender&;
     register_as(replica_key(group_.service.name(), group_.partition));
-    if (const auto heartbeats = node().registry->find(monitor_key()))
-      post(heartbeats, watch_nodes{handle(), /*early=*/true});
-    if (std::ranges::find(group_.replicas, node().id) != group_.replicas.end()) start_replica();
-    tick();
-    dispatch_table table{multi_writer::unsupported_command_handlers(*this, group_)};
+    router_.emplace(*this, group_, settings_.client_coordinates, [this] { advance(); });
+    start_replica();
+    dispatch_table table{router_->handlers()};
+    for (auto& each : multi_writer::unsupported_command_handlers(*this, group_))
+      table.add(std::move(each));
     table.add(on_frame<message::SubmitBatch>(std::bind_front(&coordinator::route, this)));
-    table.add(on_frame<message::OpenSession>(std::bind_front(&coordinator::route_session, this)));
-    table.add(
-        on<message::WatchLeader>([this](auto, from_type from) { watchers_.add(from, notice_); }));
-    table.add(on<message::StatusRequest>([this](auto, from_type from) { send_status(from); }));
-    table.add(on<message::WatchReplica>([this](auto, from_type from) { tracker_.on_watch(from); }));
-    table.add(on<message::ReplicaAvailability>([this](auto report, from_type from) {
-      tracker_.on_availability(report, from);
-      advance();
+    table.add(on_frame<message::OpenSession>([this](const frame& request, from_type from) {
+      if (router_->route_session(request, from)) post(replica_, request);
     }));
+    table.add(on<message::StatusRequest>([this](auto, from_type from) { send_status(from); }));
     return serve(std::move(table),
                  {[this](const replica_state& update) { on_replica_state(update); },
                   [this](const multi_writer::executed_batch& batch) { on_executed(batch); },
                   [this](const task_finished& done) { schedule_task(done.task, done.has_more); },
                   [this](const export_snapshot& request) { post(replica_, request); },
-                  [this](const view_changed& change) {
-                    if (!group_.matches(*change.view))
-                      send_exit(handle(), caf::exit_reason::user_shutdown);
-                  },
-                  [this](const node_status_changed& change) {
-                    tracker_.on_node_changed(change);
-                    advance();
-                  }});
+                  [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
+                  [this](const node_status_changed& change) { router_->on_node_changed(change); }});
   }
 
  private:
   /// A batch or a periodic task between steps 2 and 4.
   struct waiting_request {
-    quorum_levels levels;
+    quorum_levels levels = {};
     std::uint64_t round = 0;  ///< The first round that starts after the request's arrival.
     crdt::version_vector client_vector = {};  ///< The entries that the client has seen.
     execute_batch command = {};
@@ -104,31 +96,6 @@ class coordinator final : public node_actor {
   };
 
   // -- 1. Route
-
-  /// Tells the local clients about changes of the executing replica and of the running replicas.
-  void update_routing() {
-    if (replica_) tracker_.set_local(state_.incarnation, local_readiness());
-    replica_routing routing{tracker_.executor(), tracker_.running_replicas(),
-                            settings_.client_coordinates};
-    leader_notice next{.leader = tracker_.first_replica(),
-                       .graceful = !tracker_.has_crashed(notice_.routing->executor.node)};
-    if (routing.executor.is_none()) {
-      // A node without a replica rejects requests once its last replica has been gone for a while.
-      routing.unavailable = !replica_ && routing.replicas.empty() &&
-                            now() - last_routed_at_ >= 2 * node().timing.heartbeat_timeout;
-      next.reason =
-          replica_ ? state_.waiting_reason
-                   : "0 of " + std::to_string(group_.replicas.size()) + " replicas are serving";
-    } else {
-      last_routed_at_ = now();
-    }
-    next.routing = std::move(routing);
-    if (next.leader == notice_.leader && next.routing == notice_.routing &&
-        next.reason == notice_.reason)
-      return;
-    notice_ = std::move(next);
-    watchers_.notify(notice_);
-  }
 
   readiness local_readiness() const {
     if (!is_serving()) return readiness::UNAVAILABLE;
@@ -143,60 +110,13 @@ class coordinator final : public node_actor {
   void route(const frame& request, const understudy::sender& from) {
     opened_frame opened{request};
     const auto batch = opened.body<message::SubmitBatch>();
-    const auto named = read_replica_id(batch.getExecutor());
     if (batch.getClientCoordinates() && is_serving())
       client_acks_.subscribe(from.reply_address(), multi_writer::reply_deadline(node(), batch, 0),
                              state_.progress);
-    if (batch.getReadOnly()) {
-      // A read may run anywhere, and more than once. A replica with a full disk gets no new
-      // entries.
-      const bool runs_here = from.node != node().id ||
-                             notice_.routing->executor.node == node().id ||
-                             (levels_for(batch).reads == 1 && !state_.progress.disk_full);
-      if (runs_here && is_serving()) return admit(request, batch, from);
-      return forward(notice_.routing->executor.node, request, from);
-    }
-    if (named.is_none()) return watchers_.add(from, notice_);  // The client lacks the routing.
-    if (named.node != node().id) {
-      // A coordinating client has already sent the batch to all replicas.
-      return forward(batch.getClientCoordinates() ? node_id{} : named.node, request, from);
-    }
-    if (state_.incarnation == 0) return;
-    if (named.incarnation == state_.incarnation || mutant(bug::other_incarnation_executed))
-      return admit(request, batch, from);
-    reply_restarted(batch, from);
-  }
-
-  /// Passes a local client's frame to the coordinator on `to`, which replies directly to the
-  /// client.
-  void forward(node_id to, const frame& request, const understudy::sender& from) {
-    if (from.node != node().id || to == node().id) return;
-    tracker_.on_forward();
-    if (!to.is_none()) (void)node().send(to, request);
-    update_routing();
-  }
-
-  void route_session(const frame& request, const understudy::sender& from) {
-    const auto executor = notice_.routing->executor.node;
-    if (from.node != node().id || executor == node().id) return post(replica_, request);
-    forward(executor, request, from);
-  }
-
-  /// The named incarnation may have executed the batch, and its deduplication table is gone.
-  void reply_restarted(message::SubmitBatch::Reader batch, const understudy::sender& from) {
-    std::vector<request_reply> replies;
-    for (const auto each : batch.getRequests())
-      replies.push_back({{each.getSequence()},
-                         message::Outcome::UNKNOWN,
-                         message::Reason::UNREACHABLE,
-                         replica_lost_text,
-                         {}});
-    for (const auto& each :
-         encode_replies({node().id, key()}, from, {}, {{batch.getSession()}, {}, {}}, replies,
-                        group_.limits.frame_bytes / 4))
-      (void)node().send(from.node, each);
-    watchers_.add(from, notice_);
-    if (from.node != node().id) tracker_.on_watch({from.node, key(), {}});
+    // A replica with a full disk gets no new entries.
+    const bool prefers_local_read =
+        batch.getReadOnly() && levels_for(batch).reads == 1 && !state_.progress.disk_full;
+    if (router_->route(request, batch, from, prefers_local_read)) admit(request, batch, from);
   }
 
   // -- 2. Admit
@@ -205,15 +125,14 @@ class coordinator final : public node_actor {
              const understudy::sender& from) {
     if (from.node != node().id) last_remote_request_at_ = now();
     const auto deadline = multi_writer::reply_deadline(node(), batch, request.size());
-    waiting_request next{levels_for(batch)};
-    next.command = {request, from, {}};
-    auto& options = next.command.options;
-    options.read_only = batch.getReadOnly();
-    options.required = {.copies = next.levels.writes,
-                        .reads_on_majority = next.levels.reads > 1,
-                        .counted_by_client = batch.getClientCoordinates(),
-                        .deadline = deadline};
-    options.staleness = next.levels.reads > 1 ? duration{0} : staleness();
+    waiting_request next{.command = {request, from, {}}};
+    next.command.options.read_only = batch.getReadOnly();
+    // During a move, acknowledgements may name several assignments, which only a node can count.
+    next.command.options.required = {
+        .level = acknowledgement_of(batch, group_.acknowledge),
+        .counted_by_client = batch.getClientCoordinates() && !group_.assignment.is_moving(),
+        .deadline = deadline};
+    set_levels(next, batch);
     if (auto bytes = text_of(batch.getMinVector()); !bytes.empty()) {
       auto seen = crdt::version_vector::decode(bytes);
       if (!seen)
@@ -226,10 +145,17 @@ class coordinator final : public node_actor {
     enqueue(std::move(next), request.size(), deadline);
   }
 
+  void set_levels(waiting_request& request, message::SubmitBatch::Reader batch) const {
+    request.levels = levels_for(batch);
+    auto& options = request.command.options;
+    options.required.reads_on_majority = request.levels.reads > 1;
+    options.staleness = request.levels.reads > 1 ? duration{0} : staleness();
+  }
+
   /// Runs a periodic task on the first replica, under the same R and W as the service's requests.
   void schedule_task(std::size_t task, bool has_more) {
     after(group_.service.periodic_tasks()[task].next_delay(has_more), [this, task] {
-      if (notice_.leader != node().id || !is_serving()) return schedule_task(task, false);
+      if (router_->first_replica() != node().id || !is_serving()) return schedule_task(task, false);
       const auto levels =
           mutant(bug::periodic_task_without_quorum) ? quorum_levels{} : service_levels();
       enqueue({.levels = levels, .task = task}, 0, now() + node().timing.request_timeout);
@@ -266,6 +192,7 @@ class coordinator final : public node_actor {
     const auto expected = availability_.expected(now());
     const bool awaits_replicas =
         !read_only && availability_.available() < writes && expected >= writes && !overdue;
+    if (is_adopting() && !overdue) return false;
     if (!is_serving())
       execute(request, rerouted_rejection());
     else if (confirmed >= reads && has_client_vector && !awaits_replicas)
@@ -281,7 +208,7 @@ class coordinator final : public node_actor {
       execute(request, {{message::Reason::UNREACHABLE,
                          "no reachable replica has all writes that this client has seen"}});
     else if ((reads > 1 || !read_only) && request.command.client.node == node().id &&
-             notice_.routing->executor.node != node().id)
+             router_->executor() != node().id)
       execute(request,
               rerouted_rejection());  // The local replica is degraded, and another is ready.
     else
@@ -318,26 +245,48 @@ class coordinator final : public node_actor {
   void on_replica_state(const replica_state& update) {
     const bool started = update.serving && !state_.serving;
     state_ = update;
-    read_quorum_.update(state_.progress, now());
+    if (!is_adopting()) read_quorum_.update(state_.progress, now());
     if (started) availability_.restart_grace(now());
     if (state_.serving) client_acks_.on_progress(state_.incarnation, state_.progress);
-    if (!state_.serving) {
-      tracker_.query_placement();
-      post(replica_,
-           placement_status{tracker_.has_placement_quorum(), tracker_.find_placement_mismatch()});
-    }
     advance();
   }
 
   /// Moves every waiting request as far as the known state allows.
   void advance() {
     availability_.update(
-        state_.progress, [this](node_id id) { return tracker_.is_suspected(id); }, now());
-    update_routing();
+        state_.progress, [this](node_id id) { return router_->is_suspected(id); }, now());
+    router_->set_local({.incarnation = state_.incarnation,
+                        .readiness = local_readiness(),
+                        .waiting_reason = state_.waiting_reason});
     waiting_.release(now(), std::bind_front(&coordinator::try_execute, this));
     start_round_if_due();
     write_quorum_.release(state_.progress, now());
     if (!waiting_.empty()) arm_timer(deadline_timer_armed_, node().timing.leader_heartbeat);
+  }
+
+  // -- Moves
+
+  void adopt(assignment next) {
+    if (next == group_.assignment) return;
+    group_.assignment = std::move(next);
+    post(replica_, adopt_assignment{group_.assignment});
+    read_quorum_ = {};
+    waiting_.release(now(), [this](waiting_request& each, bool) {
+      if (each.task) {
+        set_levels(each, {});
+      } else {
+        opened_frame opened{each.command.batch};
+        set_levels(each, opened.body<message::SubmitBatch>());
+      }
+      return false;
+    });
+    router_->on_assignment_changed();
+  }
+
+  /// Returns true until the replica has reported its progress under the coordinator's assignment.
+  bool is_adopting() const {
+    return state_.incarnation != 0 &&
+           state_.progress.assignment_version != group_.assignment.version;
   }
 
   // -- Life cycle and status
@@ -352,17 +301,10 @@ class coordinator final : public node_actor {
   /// Announces the stop first. Batches that other nodes have already forwarded are then rerouted,
   /// and their outcome does not become unknown. The coordinator quits when the replica has drained.
   void stop() {
-    if (!replica_) return quit();
     advance();
     const bool forwarded = now() - last_remote_request_at_ < std::chrono::seconds{1};
     after(forwarded ? duration{node().timing.heartbeat} : duration{0},
           [this] { caf::anon_send_exit(replica_, caf::exit_reason::user_shutdown); });
-  }
-
-  void tick() {
-    tracker_.tick();
-    update_routing();
-    after(std::chrono::seconds{1}, [this] { tick(); });
   }
 
   /// Calls advance() after `delay`, unless the timer that `armed` stands for is already running.
@@ -375,25 +317,16 @@ class coordinator final : public node_actor {
   }
 
   void send_status(const understudy::sender& to) {
-    const auto executor = notice_.routing->executor.node;
+    const auto executor = router_->executor();
     const auto [reads, writes] = service_levels();
     const auto needed = std::max(reads, writes);
-    const auto available = replica_ ? availability_.available() : notice_.routing->replicas.size();
-    const bool rejects = available < needed && (!replica_ || executor == node().id);
+    const auto available = availability_.available();
+    const bool rejects = available < needed && executor == node().id;
     const auto reason =
-        rejects ? quorum_unavailable_text(needed, group_.replicas.size(), available) : "";
-    if (replica_)
-      return post(replica_,
-                  report_status{to, executor, reason,
-                                available >= writes && availability_.check_write(writes, false)});
-    const auto fill = [&](message::ServiceStatus::Builder status) {
-      multi_writer::fill_settings(status, node(), group_);
-      status.setRole(message::Role::PROXY);
-      status.setCaughtUp(true);
-      if (rejects || executor.is_none()) return status.setReason(rejects ? reason : notice_.reason);
-      status.setLeader(node().name_of(executor));
-    };
-    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 64);
+        rejects ? multi_writer::quorum_unavailable_text(needed, group_.replicas().size(), available)
+                : "";
+    post(replica_, report_status{to, executor, reason,
+                                 available >= writes && availability_.check_write(writes, false)});
   }
 
   bool is_serving() const { return state_.serving && !is_stopping(); }
@@ -408,13 +341,10 @@ class coordinator final : public node_actor {
 
   multi_writer::group group_;
   settings settings_;
-  caf::actor replica_;   ///< Null on a node that does not store the partition.
+  caf::actor replica_;
   replica_state state_;  ///< The last report of `replica_`.
 
-  replica_tracker tracker_{*this, group_.replicas, group_.placement_hash};
-  leader_watchers watchers_{*this};
-  leader_notice notice_{.routing = replica_routing{}};  ///< The last notice to the local clients.
-  time_point last_routed_at_ = now();
+  std::optional<multi_writer::request_router> router_;
   time_point last_remote_request_at_{};
 
   wait_queue<waiting_request> waiting_{group_.limits.pending_request_bytes};
@@ -433,6 +363,17 @@ class coordinator final : public node_actor {
 };
 
 }  // namespace
+
+multi_writer::proxy_settings proxy_settings_of(const settings& options,
+                                               acknowledgement acknowledge) {
+  using level = read_policy::kind;
+  const auto reads = options.reads.mode;
+  const bool reads_locally = reads == level::local || reads == level::configured;
+  const bool needs_quorum = acknowledge == acknowledgement::async && !reads_locally;
+  return {options.client_coordinates, reads == level::all ? acknowledgement::all
+                                      : needs_quorum      ? acknowledgement::quorum
+                                                          : acknowledge};
+}
 
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,
                              multi_writer::group replica_group, settings options) {

@@ -1,11 +1,11 @@
 #pragma once
-/// The coordinator of leaderless replication (Dynamo, section 4.5). Every node runs one coordinator
-/// per partition, and any coordinator accepts any request. On a node in the partition's preference
-/// list, the coordinator also starts the replica (replica.hpp), and the two actors fail together.
+/// The coordinator of leaderless replication (Dynamo, section 4.5). Every node in a partition's
+/// assignment runs one coordinator, and the other nodes run a proxy (multi_writer/routing/). The
+/// coordinator also starts the replica (replica.hpp), and the two actors fail together.
 /// coordinator.cpp shows the protocol from top to bottom.
 ///
 /// Receives OpenSession, SubmitBatch, WatchLeader and StatusRequest from clients, WatchReplica and
-/// ReplicaAvailability from other coordinators, and node_status_changed from the heartbeat monitor.
+/// ReplicaAvailability from other nodes, and node_status_changed from the heartbeat monitor.
 ///
 /// Guarantees: a write is executed at most once. With R = W = 1, one live replica suffices. With
 /// R + W > N, a request sees every acknowledged write, and reads with R > 1 never go back.
@@ -13,6 +13,7 @@
 #include <understudy/actor.hpp>
 
 #include "actors/multi_writer/group.hpp"
+#include "actors/multi_writer/routing/proxy.hpp"
 #include "runtime/service/read_policy.hpp"
 
 namespace understudy::leaderless {
@@ -24,8 +25,12 @@ struct settings {
   bool client_coordinates = false;  ///< True if clients count the acknowledgements of writes.
 };
 
-/// Spawns the coordinator of one partition. The coordinator drains and exits if a new cluster view
-/// changes the partition's replicas.
+/// Returns the settings of the proxies of a service whose default W is `acknowledge`.
+multi_writer::proxy_settings proxy_settings_of(const settings& options,
+                                               acknowledgement acknowledge);
+
+/// Spawns the coordinator of one partition. The coordinator follows new assignments while it runs.
+/// The caller must stop the coordinator when an assignment no longer involves the node.
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,
                              multi_writer::group replica_group, settings options);
 

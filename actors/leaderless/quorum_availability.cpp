@@ -1,27 +1,36 @@
 #include "actors/leaderless/quorum_availability.hpp"
 
+#include "actors/multi_writer/reporting.hpp"
 #include "actors/multi_writer/requests/request_executor.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace understudy::leaderless {
 
-std::string quorum_unavailable_text(std::size_t needed, std::size_t replicas,
-                                    std::size_t reachable) {
-  return std::to_string(needed) + " of " + std::to_string(replicas) + " replicas needed, " +
-         std::to_string(reachable) + " reachable";
-}
-
 void quorum_availability::update(const multi_writer::replication_progress& progress,
                                  const std::function<bool(node_id)>& is_suspected, time_point now) {
-  peers_.resize(progress.peers.size());
+  if (!std::ranges::equal(peers_, progress.peers, {}, &peer_availability::node,
+                          &multi_writer::peer_progress::node)) {
+    // A new assignment keeps the state of the replicas that stay.
+    std::vector<peer_availability> next;
+    for (const auto& each : progress.peers) {
+      const auto known = std::ranges::find(peers_, each.node, &peer_availability::node);
+      next.push_back(known != peers_.end() ? *known : peer_availability{each.node});
+    }
+    peers_ = std::move(next);
+  }
   for (std::size_t i = 0; i < peers_.size(); ++i) {
     const auto& reported = progress.peers[i];
     auto& known = peers_[i];
     const bool reachable = reported.reachable && !is_suspected(reported.node);
     const bool serves = reachable && reported.serving;
     const bool changed = reachable != known.reachable || serves != known.available;
-    known = {reachable, serves, reported.disk_full, reported.reserve_exhausted,
+    known = {reported.node,
+             reachable,
+             serves,
+             reported.disk_full,
+             reported.reserve_exhausted,
              changed ? now : known.changed_at};
   }
 }
@@ -49,7 +58,7 @@ std::size_t quorum_availability::count_available_without(bool peer_availability:
 
 rejection quorum_availability::too_few(std::size_t needed, std::size_t reached) const {
   return {message::Reason::UNREACHABLE,
-          quorum_unavailable_text(needed, peers_.size() + 1, reached)};
+          multi_writer::quorum_unavailable_text(needed, peers_.size() + 1, reached)};
 }
 
 std::optional<rejection> quorum_availability::check_write(std::size_t copies,

@@ -10,14 +10,9 @@
 
 #include <functional>
 #include <optional>
-#include <string>
 #include <vector>
 
 namespace understudy::leaderless {
-
-/// Returns a message such as "2 of 3 replicas needed, 1 reachable".
-std::string quorum_unavailable_text(std::size_t needed, std::size_t replicas,
-                                    std::size_t reachable);
 
 class quorum_availability {
  public:
@@ -41,6 +36,7 @@ class quorum_availability {
 
  private:
   struct peer_availability {
+    node_id node = {};
     bool reachable = false;
     bool available = false;
     bool disk_full = false;

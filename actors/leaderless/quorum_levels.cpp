@@ -33,7 +33,7 @@ quorum_levels levels_of(message::SubmitBatch::Reader batch,
       (policy.mode == level::bounded && staleness && *staleness <= policy.staleness);
   return {
       .reads = local                       ? 1
-               : policy.mode == level::all ? replica_group.replicas.size()
+               : policy.mode == level::all ? replica_group.replicas().size()
                                            : replica_group.majority(),
       .writes = replica_group.required_acks(acknowledgement_of(batch, replica_group.acknowledge))};
 }

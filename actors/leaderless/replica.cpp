@@ -2,6 +2,7 @@
 
 #include "actors/multi_writer/replica_core.hpp"
 #include "actors/multi_writer/reporting.hpp"
+#include "actors/multi_writer/routing/request_router.hpp"
 #include "runtime/mutants.hpp"
 
 #include <caf/actor_system.hpp>
@@ -49,7 +50,9 @@ class replica final : public node_actor {
         {[this](const execute_batch& command) { execute(command); },
          [this](const start_round& command) { core_->replication().start_round(command.round); },
          [this](const run_task& command) { run(command.task); },
-         [this](const placement_status& status) { placement_ = status; },
+         [this](const adopt_assignment& command) {
+           core_->on_assignment_changed(std::exchange(group_.assignment, command.next));
+         },
          [this](const export_snapshot& request) { core_->run_export_step(request); },
          [this](const report_status& command) { send_status(command); }});
   }
@@ -62,7 +65,7 @@ class replica final : public node_actor {
   void execute(execute_batch command) {
     if (!can_execute()) {
       if (command.options.read_only) return;  // The client retries a read by itself.
-      command.options.reject_all = rerouted_rejection();
+      command.options.reject_all = multi_writer::rerouted_rejection();
     }
     try {
       post(coordinator_, core_->execute(command.batch, command.client, command.options));
@@ -136,9 +139,11 @@ class replica final : public node_actor {
     if (peers.rollback_reported && is_initialized())
       distrust_disk("a peer detected that the disk was restored from an older copy");
     if (!core_->is_serving() && !peers.rollback_reported &&
-        (is_initialized() ? has_caught_up(peers) : may_join(peers)))
+        (is_initialized() ? has_caught_up(peers) : core_->is_switching_in() || may_join(peers)))
       (void)core_->try_start_serving(peers);
-    waiting_reason_ = is_initialized() ? std::string{} : describe_wait(peers);
+    const bool is_moving =
+        core_->role() != multi_writer::replica_role::replica || core_->is_switching_in();
+    waiting_reason_ = is_initialized() || is_moving ? std::string{} : describe_wait(peers);
     core_->log_waiting_reason(waiting_reason_);
   }
 
@@ -151,24 +156,20 @@ class replica final : public node_actor {
     return peers.caught_up_with_reachable && peers.acked + 1 >= group_.majority();
   }
 
-  /// Returns true if an uninitialized replica has contacted enough peers. A majority of the other
+  /// Returns true if an uninitialized replica has merged with enough peers. A majority of the other
   /// replicas intersects every write quorum that included this replica's lost disk. If some peers
   /// are missing, the replica first waits until its old acknowledgements have expired there.
   bool may_join(const multi_writer::peer_table::summary& peers) const {
-    if (peers.initialized == 0 && !placement_.has_quorum) return false;
-    if (peers.uncontacted.empty() || mutant(bug::lost_disk_trusted)) return true;
+    if (peers.unmerged.empty() || mutant(bug::lost_disk_trusted)) return true;
     const auto ack_lifetime = multi_writer::contact_timeout(node().timing);
-    return peers.serving >= group_.majority() && core_->time_in_phase() >= 2 * ack_lifetime;
+    return peers.merged_serving >= group_.majority() && core_->time_in_phase() >= 2 * ack_lifetime;
   }
 
   /// Returns the condition that an uninitialized replica waits for, or an empty string.
   std::string describe_wait(const multi_writer::peer_table::summary& peers) const {
-    if (!placement_.mismatch.is_none())
+    if (!peers.misconfigured.is_none())
       return "the configuration files of " + node().name + " and " +
-             node().name_of(placement_.mismatch) + " differ in nodes, replicas or partitions";
-    if (peers.uncontacted.empty() && peers.initialized == 0 && !placement_.has_quorum)
-      return "a new cluster starts once a majority of all nodes has the same nodes, replicas and "
-             "partitions in its configuration";
+             node().name_of(peers.misconfigured) + " differ in nodes or replicas";
     if (peers.uncontacted.empty() || peers.initialized == 0) return core_->bootstrap_reason(peers);
     return waiting_for_nodes_text(multi_writer::names_of(node(), peers.uncontacted),
                                   "the directory of " + node().name +
@@ -179,16 +180,11 @@ class replica final : public node_actor {
   multi_writer::group group_;
   caf::actor coordinator_;
   std::optional<multi_writer::replica_core> core_;
-  placement_status placement_;
   std::string waiting_reason_;
   bool publish_scheduled_ = false;
 };
 
 }  // namespace
-
-rejection rerouted_rejection() {
-  return {message::Reason::SESSION_EXPIRED, "the replica no longer accepts requests"};
-}
 
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
                          multi_writer::group replica_group, caf::actor coordinator) {

@@ -6,7 +6,8 @@
 /// A replica with a new, copied or rolled-back directory may have lost acknowledged writes. Such a
 /// replica executes nothing, and counts for neither R nor W, until it has merged with a majority of
 /// the other replicas. A replica with an intact directory serves once it has caught up with the
-/// reachable peers, or alone after the heartbeat timeout.
+/// reachable peers, or alone after the heartbeat timeout. A joining replica follows the rules of
+/// multi_writer/moves/ instead.
 
 #include <understudy/actor.hpp>
 
@@ -25,7 +26,7 @@ struct start_round {
 };
 
 /// Makes the replica execute a SubmitBatch frame and reply with a multi_writer::executed_batch. If
-/// the replica is not serving, the requests are rejected with rerouted_rejection().
+/// the replica is not serving, the requests are rejected with multi_writer::rerouted_rejection().
 struct execute_batch {
   frame batch;
   sender client;
@@ -37,10 +38,9 @@ struct run_task {
   std::size_t task = 0;  ///< The position in service::periodic_tasks().
 };
 
-/// Tells a replica with a new directory whether the other nodes have the same placement.
-struct placement_status {
-  bool has_quorum = false;
-  node_id mismatch;  ///< A node with a different placement, or none.
+/// Makes the replica follow a new assignment, which still involves the node.
+struct adopt_assignment {
+  assignment next;
 };
 
 /// Makes the replica send a ServiceStatus to `client`, including the coordinator's view.
@@ -65,9 +65,6 @@ struct task_finished {
   std::size_t task = 0;
   bool has_more = false;
 };
-
-/// Returns the rejection that makes a client resend a batch to another replica, in a new session.
-rejection rerouted_rejection();
 
 /// Spawns the replica of one partition. The replica reports to the local actor `coordinator`.
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,

@@ -1,6 +1,6 @@
 #pragma once
-/// The immutable configuration of one multi-writer partition: its replicas, limits and
-/// acknowledgement settings.
+/// The configuration of one multi-writer partition: its replicas, limits and acknowledgement
+/// settings. Each actor owns a copy, and replaces the assignment when the cluster view changes.
 
 #include <understudy/commit_hook.hpp>
 #include <understudy/service.hpp>
@@ -43,14 +43,27 @@ struct limits {
   std::size_t request_bytes() const { return frame_bytes / 8 * 5; }
 };
 
+/// Returns the number of replicas, out of `replicas`, that must store a write at `level`.
+inline std::size_t required_acks(acknowledgement level, std::size_t replicas) {
+  return level == acknowledgement::async    ? 1
+         : level == acknowledgement::quorum ? replicas / 2 + 1
+                                            : replicas;
+}
+
+/// Returns the assignment of a partition. A service without a placement runs on all nodes.
+inline assignment assignment_in(const cluster_view& view, std::string_view service,
+                                const partition_id& partition) {
+  const auto* found = view.find_assignment(service, partition.index);
+  return found != nullptr ? *found
+                          : assignment{.replicas = view.replicas_of(service, partition.index)};
+}
+
 struct group {
   understudy::service service;
   partition_id partition = {};
   multi_writer::limits limits = {};
-  /// The nodes that store the partition, in the order of preference for background work.
-  std::vector<node_id> replicas = {};
-  /// Identifies the assignment of partitions to nodes. A replica ignores peers with another hash.
-  std::uint64_t placement_hash = 0;
+  /// The nodes of the partition. The replicas are in the order of preference for background work.
+  understudy::assignment assignment = {};
   pattern_labels words = {};
   message::Role serving_role = message::Role::LEADER;    ///< The role of a serving replica.
   acknowledgement acknowledge = acknowledgement::async;  ///< The default for requests.
@@ -61,17 +74,15 @@ struct group {
 
   std::string losses_directory() const { return parent_of(directory) + "/losses"; }
   std::string snapshot_directory() const { return parent_of(directory) + "/snapshots"; }
-  std::size_t majority() const { return replicas.size() / 2 + 1; }
+  const std::vector<node_id>& replicas() const { return assignment.replicas; }
+  std::size_t majority() const { return replicas().size() / 2 + 1; }
   /// Returns W, the number of replicas that must store a write before the reply is sent.
   std::size_t required_acks(acknowledgement level) const {
-    return level == acknowledgement::async    ? 1
-           : level == acknowledgement::quorum ? majority()
-                                              : replicas.size();
+    return multi_writer::required_acks(level, replicas().size());
   }
-  /// Returns true if `view` assigns the partition to the same nodes as this group, under the same
-  /// placement hash.
-  bool matches(const cluster_view& view) const {
-    return view.replicas_of(service.name(), partition.index) == replicas;
+  /// Returns the partition's assignment in `view`.
+  understudy::assignment assignment_in(const cluster_view& view) const {
+    return multi_writer::assignment_in(view, service.name(), partition);
   }
   std::string name() const { return group_name(service.name(), partition); }
   /// Returns the labels of the partition's metrics, plus `extra`.

@@ -56,6 +56,7 @@ replica_core::components::components(replica_core& core, std::unique_ptr<store> 
               std::bind_front(&replica_core::on_merge_ended, &core)),
       executor(core.self_.node(), core.group_, *data),
       lost_writes(core.self_, core.group_, *data, replication.peers()),
+      move(core.self_, core.group_, *data, replication.peers(), lost_writes),
       inspection(core.self_.node().id, core.group_, *data, [&core] { return core.is_serving(); }) {}
 
 /// Messages that arrive before the store is open are dropped. The peers repeat them.
@@ -69,7 +70,8 @@ std::vector<typed_handler> replica_core::peer_handlers() {
             if (open_ && !is_merging()) handle_entries(entries, from);
           }),
           on<message::SnapshotRequest>([this](auto request, const sender& from) {
-            if (open_) open_->provider.handle_request(request, from.node);
+            if (open_ && open_->replication.may_provide_snapshots())
+              open_->provider.handle_request(request, from.node);
           }),
           on<message::SnapshotReply>([this](auto reply, const sender& from) {
             if (open_) open_->provider.handle_reply(reply, from.node);
@@ -132,6 +134,9 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
                       {on_durable, [this](const failure& reason) { self_.fail(reason.text); }},
                       &open_->feed);
   for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
+  // The original of a copied directory may have counted since the copy was made.
+  if (auto& log = open_->data->log(); log.is_copied() && log.directory_id() != 0)
+    log.mark_uninitialized();
   enter(replica_phase::catching_up);
   events_.on_opened();
   tick();
@@ -141,7 +146,7 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
 /// operator must decide.
 void replica_core::rebuild_if_possible(message::SyncStatus::Reader status, const sender& from) {
   if (phase_ != replica_phase::damaged || !status.getInitialized()) return;
-  if (std::ranges::find(group_.replicas, from.node) == group_.replicas.end()) return;
+  if (!is_source(group_.assignment, from.node)) return;
   enter(replica_phase::opening);
   log_event(self_.node().name + ": data of " + name_ +
             " is damaged and will be rebuilt from the other replicas; the old log is kept in a "
@@ -154,10 +159,15 @@ void replica_core::rebuild_if_possible(message::SyncStatus::Reader status, const
 bool replica_core::try_start_serving(const peer_table::summary& peers) {
   const auto& log = open_->data->log();
   if (bootstrapping_ || is_merging() || log.is_installing()) return false;
+  if (role() != replica_role::replica) return false;
   if (log.is_initialized()) {
     enter(replica_phase::serving);
     log_event(self_.node().name + " is serving requests for " + name_);
     return true;
+  }
+  if (is_switching_in()) {
+    if (open_->move.has_merged() || (peers.unmerged.empty() && peers.initialized > 0)) initialize();
+    return false;
   }
   // After a restore of all directories, no replica is initialized, although the logs have data.
   const bool lacks_data = group_.existing && log.last_index().is_none();
@@ -170,19 +180,23 @@ void replica_core::bootstrap() {
   const auto& node = self_.node();
   if (open_->data->records().applied().empty()) {
     // One event covers all partitions that have the same replicas.
-    const bool spread = group_.replicas.size() < node.nodes().size();
+    const bool spread = group_.replicas().size() < node.nodes().size();
     const bool reports = group_.partition.index < (spread ? node.nodes().size() : 1) &&
-                         group_.replicas.front() == node.id;
+                         group_.replicas().front() == node.id;
     node.ports.log->write(reports ? severity::event : severity::info,
                           starts_empty_text(spread ? name_ : group_.service.name()));
   } else if (const auto with_data = open_->replication.peers().summarize().initialized;
-             with_data > 0 && group_.replicas.size() - with_data >= group_.majority()) {
+             with_data > 0 && group_.replicas().size() >= group_.majority() + with_data) {
     log_event(node.name + ": a majority of the disks of " + name_ +
               " is new or was lost. Writes that only those disks had are lost, even if "
               "acknowledged; the service continues with the data of the remaining replicas");
   }
+  initialize();
+}
+
+void replica_core::initialize() {
   bootstrapping_ = true;
-  open_->data->log().mark_initialized(node.id, [this] {
+  open_->data->log().mark_initialized(self_.node().id, [this] {
     bootstrapping_ = false;
     notify();
   });
@@ -194,6 +208,7 @@ void replica_core::stop_serving() {
 
 std::string replica_core::bootstrap_reason(const peer_table::summary& peers) const {
   const auto& log = open_->data->log();
+  if (role() != replica_role::replica || is_switching_in()) return {};
   if (log.is_initialized() || peers.initialized > 0) return {};
   const bool empty = log.last_index().is_none();
   if (peers.uncontacted.empty())
@@ -212,6 +227,19 @@ void replica_core::log_waiting_reason(const std::string& reason) {
   if (!reason.empty() && group_.partition.index == 0) log_event(self_.node().name + ": " + reason);
 }
 
+// -- Moves
+
+void replica_core::on_assignment_changed(const assignment& previous) {
+  for (const auto each : previous.replicas)
+    if (each != self_.node().id && !group_.assignment.has_replica(each))
+      clear_peer_metrics(self_.node(), group_, each);
+  if (!open_) return;
+  open_->replication.on_assignment_changed();
+  open_->move.on_assignment_changed();
+  if (is_serving() && role() != replica_role::replica) stop_serving();
+  tick();
+}
+
 // -- Heartbeats
 
 void replica_core::tick() {
@@ -225,6 +253,7 @@ void replica_core::tick() {
   open_->provider.tick();
   if (!snapshotting_) write_snapshot();
   if (!is_merging()) open_->lost_writes.tick();
+  if (!is_merging()) open_->move.tick();
   report_disk_and_metrics();
   events_.on_progress();
   track_catch_up();
@@ -248,7 +277,8 @@ void replica_core::track_catch_up() {
   if (catch_up_.is_caught_up() || awaits_peers) return;
   crdt::version_vector wanted;
   for (const auto& each : peers.all())
-    if (peers.is_reachable(each)) wanted.merge(each.durable_vector);
+    if (peers.is_reachable(each) && each.role == replica_role::replica)
+      wanted.merge(each.durable_vector);
   catch_up_.update(wanted, self_.now(), [this](const crdt::version_vector& target) {
     return open_->data->log().durable_vector().covers(target);
   });
@@ -320,7 +350,9 @@ executed_batch replica_core::execute(const frame& batch, const sender& from,
   auto result = open_->executor.execute(opened.body<message::SubmitBatch>(), from, options,
                                         replication.stable_vector());
   replication.allow_on_full_disks(open_->executor.last_delete_index());
-  if (options.required.copies > 1) replication.await_durability(result.write_index);
+  open_->move.record_request();
+  if (options.required.level != acknowledgement::async)
+    replication.await_durability(result.write_index);
   if (options.required.reads_on_majority &&
       result.read_index > replication.peers().majority_index())
     replication.await_durability(result.read_index);
@@ -372,8 +404,11 @@ void replica_core::on_merge_ended(bool installed) {
   notify();
 }
 
+/// A retiring replica completes the exports that have started before the switch.
 void replica_core::run_export_step(const export_snapshot& request) {
-  if (!is_serving())
+  const bool is_retiring = role() == replica_role::retiring && open_ && !is_merging() &&
+                           open_->data->log().is_initialized();
+  if (!is_serving() && !is_retiring)
     return request.completion->finish(failure{errc::unreachable, "the replica is not serving"});
   request.completion->finish(
       request.step(open_->feed, {.vector = open_->data->records().applied()}));
@@ -394,6 +429,12 @@ void replica_core::fill_status(message::ServiceStatus::Builder status) const {
   }
   if (!open_) return;
   fill_state(status, self_.node(), *open_->data, open_->replication.peers());
+  if (role() != replica_role::replica || is_switching_in()) {
+    status.setRole(role() == replica_role::retiring ? message::Role::RETIRING
+                                                    : message::Role::JOINING);
+    status.setCaughtUp(true);  // The node forwards its requests.
+    return;
+  }
   status.setCaughtUp(is_serving() && catch_up_.is_caught_up());
   if (!status.getCaughtUp() && phase_ != replica_phase::stopping)
     status.setReason(catch_up_reason());

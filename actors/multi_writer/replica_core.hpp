@@ -1,16 +1,18 @@
 #pragma once
 /// The part of a multi-writer replica that does not depend on the replication pattern: the store,
-/// anti-entropy, snapshots, the loss journal and the life cycle. The actors of leader-leader and
-/// leaderless replication each own one core, and decide when it serves and what it executes.
+/// anti-entropy, snapshots, moves, the loss journal and the life cycle. The actors of leader-leader
+/// and leaderless replication each own one core, and decide when it serves and what it executes.
 ///
 /// Life cycle: opening -> catching_up <-> serving -> stopping. A replica with a corrupted log stays
 /// `damaged` until an initialized peer is reachable, then quarantines the log and opens an empty
 /// one. A replica with a new directory serves only after catching up with its peers or, if no peer
-/// has data, after contacting all peers. A disk failure terminates the owning actor.
+/// has data, after contacting all peers. A disk failure terminates the owning actor. Joining and
+/// retiring replicas stay in the phase `catching_up` (moves/move_participant.hpp).
 ///
 /// Receives SyncStatus, EntryBatches and the messages of snapshot transfers from peers.
 
 #include "actors/multi_writer/conflicts/lost_write_tracker.hpp"
+#include "actors/multi_writer/moves/move_participant.hpp"
 #include "actors/multi_writer/replica_inspection.hpp"
 #include "actors/multi_writer/replication/anti_entropy.hpp"
 #include "actors/multi_writer/requests/request_executor.hpp"
@@ -57,6 +59,9 @@ class replica_core {
   void fill_status(message::ServiceStatus::Builder status) const;
   /// Runs a step of an export, or rejects the request unless the replica is serving.
   void run_export_step(const export_snapshot& request);
+  /// Follows the group's new assignment, which replaces `previous`.
+  void on_assignment_changed(const assignment& previous);
+  replica_role role() const { return role_in(group_.assignment, self_.node().id); }
   /// Starts to drain. The owning actor should quit once is_drained() returns true.
   void stop();
   /// Returns true if the replica is stopping, its log is durable and the reachable peers have its
@@ -67,8 +72,11 @@ class replica_core {
   store& local_store() { return *open_->data; }
   anti_entropy& replication() { return open_->replication; }
   const inspectable& inspection() const { return open_->inspection; }
+  /// See move_participant::is_switching_in().
+  bool is_switching_in() const { return open_->move.is_switching_in(); }
 
-  /// Starts to serve, unless the directory is new and the peers do not allow that yet. A new
+  /// Starts to serve, unless the node is joining or retiring, or the directory is new and the peers
+  /// do not allow that yet. A new
   /// directory is first marked as initialized; call the function again after the next progress.
   /// Returns true if the replica is now serving. Requires the phase `catching_up`.
   bool try_start_serving(const peer_table::summary& peers);
@@ -102,6 +110,7 @@ class replica_core {
     snapshot_fetcher fetcher;
     request_executor executor;
     lost_write_tracker lost_writes;
+    move_participant move;
     replica_inspection inspection;
   };
 
@@ -110,6 +119,7 @@ class replica_core {
   void rebuild_if_possible(message::SyncStatus::Reader status, const sender& from);
   void enter(replica_phase next);
   void bootstrap();
+  void initialize();
   void tick();
   void track_catch_up();
   std::string catch_up_reason() const;

@@ -13,17 +13,20 @@ replica_view replica_inspection::view() const {
   const auto& applied = store_.records().applied();
   std::string vector;
   applied.encode(vector);
+  const auto role = role_in(group_.assignment, self_);
   return {.service = name_,
-          .role = store_.is_merging() ? "merging"
-                  : is_serving_()     ? "leader"
-                                      : "catching up",
-          .epoch = {1},
+          .role = store_.is_merging()              ? "merging"
+                  : is_serving_()                  ? "leader"
+                  : role == replica_role::joining  ? "joining"
+                  : role == replica_role::retiring ? "retiring"
+                                                   : "catching up",
+          .epoch = {group_.assignment.version},
           .leader = self_,
           .commit_index = {},
           .applied_index = {entry_count(applied)},
           .last_index = store_.log().last_index(),
-          .members = group_.replicas,
-          .voters = group_.replicas.size(),
+          .members = group_.replicas(),
+          .voters = group_.replicas().size(),
           .entries_digest = XXH3_64bits(vector.data(), vector.size()) | 1};
 }
 

@@ -2,6 +2,7 @@
 
 #include "runtime/telemetry/telemetry.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <string_view>
 
@@ -36,20 +37,32 @@ std::string_view name_of(crdt::conflict_kind kind) {
 /// A reachable peer that lags for this long causes an event.
 constexpr duration lag_warning_threshold = std::chrono::seconds{10};
 
+struct lag_gauges {
+  metrics::gauge entries;
+  metrics::gauge bytes;
+  metrics::gauge seconds;
+};
+
+lag_gauges lag_gauges_of(const node_context& node, const group& replica_group, node_id peer) {
+  const auto labels = replica_group.labels({{"peer", node.name_of(peer)}});
+  const auto gauge = [&](const char* metric_name, const char* help) {
+    return node.metrics->make_gauge(metric_name, help, labels);
+  };
+  return {gauge("understudy_peer_lag_entries", "Entries of this replica that the peer lacks"),
+          gauge("understudy_peer_lag_bytes", "Bytes of retained log entries that the peer lacks"),
+          gauge("understudy_peer_lag_seconds",
+                "Seconds since the peer last had all entries of this replica")};
+}
+
 void update_lag_metrics(const node_context& node, const group& replica_group,
                         const store& local_store, const peer_table& peers, const peer_state& peer) {
   const auto name = node.name_of(peer.id);
-  const auto gauge = [&](const char* metric_name, const char* help) {
-    return node.metrics->make_gauge(metric_name, help, replica_group.labels({{"peer", name}}));
-  };
+  auto gauges = lag_gauges_of(node, replica_group, peer.id);
   const auto entries = count_missing(peer.durable_vector, local_store.records().applied());
-  gauge("understudy_peer_lag_entries", "Entries of this replica that the peer lacks")
-      .set(static_cast<double>(entries));
-  gauge("understudy_peer_lag_bytes", "Bytes of retained log entries that the peer lacks")
-      .set(static_cast<double>(
-          local_store.log().directory().bytes_not_covered_by(peer.durable_vector)));
-  auto seconds = gauge("understudy_peer_lag_seconds",
-                       "Seconds since the peer last had all entries of this replica");
+  gauges.entries.set(static_cast<double>(entries));
+  gauges.bytes.set(
+      static_cast<double>(local_store.log().directory().bytes_not_covered_by(peer.durable_vector)));
+  auto& seconds = gauges.seconds;
   const auto threshold = std::chrono::duration<double>(lag_warning_threshold).count();
   const auto before = seconds.value();
   const auto now = std::chrono::duration<double>(peers.lag_of(peer)).count();
@@ -75,14 +88,20 @@ std::vector<std::string> names_of(const node_context& node, const std::vector<no
   return names;
 }
 
+std::string quorum_unavailable_text(std::size_t needed, std::size_t replicas,
+                                    std::size_t reachable) {
+  return std::to_string(needed) + " of " + std::to_string(replicas) + " replicas needed, " +
+         std::to_string(reachable) + " reachable";
+}
+
 void fill_settings(message::ServiceStatus::Builder status, const node_context& node,
                    const group& replica_group) {
   understudy::fill_settings(status, replica_group.service.name(), replica_group.partition,
                             replica_group.acknowledge, replica_group.limits.log.sync_interval);
   status.setMembersCommitted(true);
-  auto members = status.initMembers(static_cast<unsigned>(replica_group.replicas.size()));
+  auto members = status.initMembers(static_cast<unsigned>(replica_group.replicas().size()));
   for (unsigned i = 0; i < members.size(); ++i) {
-    members[i].setName(node.name_of(replica_group.replicas[i]));
+    members[i].setName(node.name_of(replica_group.replicas()[i]));
     members[i].setKind(std::string{replica_group.words.follower_role});
   }
 }
@@ -94,7 +113,8 @@ void fill_state(message::ServiceStatus::Builder status, const node_context& node
   status.setAppliedIndex(entry_count(applied));
   status.setCommitIndex(entry_count(local_store.log().durable_vector()));
   status.setRecords(local_store.records().size());
-  auto list = status.initReplicas(static_cast<unsigned>(peers.all().size()));
+  const auto count = std::ranges::count(peers.all(), replica_role::replica, &peer_state::role);
+  auto list = status.initReplicas(static_cast<unsigned>(count));  // The replicas come first.
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& remote = peers.all()[i];
     list[i].setNode(node.name_of(remote.id));
@@ -115,7 +135,13 @@ void update_metrics(const node_context& node, const group& replica_group, store&
       .set(static_cast<double>(unresolved));
   update_loss_metrics(metrics, replica_group.labels(), local_store.losses());
   for (const auto& peer : peers.all())
-    update_lag_metrics(node, replica_group, local_store, peers, peer);
+    if (peer.role == replica_role::replica)
+      update_lag_metrics(node, replica_group, local_store, peers, peer);
+}
+
+void clear_peer_metrics(const node_context& node, const group& replica_group, node_id peer) {
+  auto gauges = lag_gauges_of(node, replica_group, peer);
+  for (auto* each : {&gauges.entries, &gauges.bytes, &gauges.seconds}) each->set(0);
 }
 
 void count_conflict(const node_context& node, const group& replica_group,

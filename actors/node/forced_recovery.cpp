@@ -1,7 +1,6 @@
 #include "actors/node/forced_recovery.hpp"
 
 #include "actors/leader_follower/recovery/sole_member.hpp"
-#include "actors/leaderless/placement.hpp"
 #include "actors/node/partitions/replica_factory.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
@@ -149,8 +148,7 @@ status forced_recovery::describe_multi_writer(const service_config& settings,
   return done{};
 }
 
-/// Returns the partitions without a log on this node. Fails if the configuration file takes a
-/// stored partition away from this node.
+/// Returns the partitions without a log on this node.
 result<std::vector<std::uint32_t>> forced_recovery::find_missing_partitions(
     const service_config& settings) const {
   std::vector<std::uint32_t> missing;
@@ -158,14 +156,7 @@ result<std::vector<std::uint32_t>> forced_recovery::find_missing_partitions(
     auto files = ports_.disk->list(
         log_directory_of(service_directory_name(settings), {i, settings.partitions}));
     if (!files) return files.error();
-    if (files->empty())
-      missing.push_back(i);
-    else if (settings.replication == replication_pattern::leaderless &&
-             !configured_placement(config_, settings).stores(node_, i))
-      return unfit_survivor(fmt::format(
-          "{} stores partition {} of {}, but the configuration places the partition on other "
-          "nodes: restore the previous nodes, or raise replicas",
-          node_, i, settings.name));
+    if (files->empty()) missing.push_back(i);
   }
   return missing;
 }
@@ -200,9 +191,6 @@ std::vector<std::string> forced_recovery::next_steps() const {
 // -- Running
 
 status forced_recovery::recover_service(const service_config& settings) const {
-  if (settings.replication == replication_pattern::leaderless)
-    return leaderless::store_placement(*ports_.disk, service_directory_name(settings),
-                                       configured_placement(config_, settings));
   if (settings.replication != replication_pattern::leader_follower) return done{};
   const auto address = to_string(config_.find_node(node_)->address);
   for (std::uint32_t i = 0; i < settings.partitions; ++i)

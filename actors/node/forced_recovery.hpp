@@ -4,8 +4,8 @@
 /// run() takes four steps. After a crash in any step, the node does not start until the recovery
 /// has been repeated.
 /// 1. Mark the data directory as unfinished (recovery_marks.hpp).
-/// 2. Make the node the only member of each Raft group (sole_member.hpp), and give each leaderless
-///    service the placement of the configuration file. Leader-leader replicas need no change.
+/// 2. Make the node the only member of each Raft group (sole_member.hpp). Multi-writer replicas
+///    need no change.
 /// 3. Store a successor of the cluster id, which turns all other nodes into former members
 ///    (cluster_identity.hpp).
 /// 4. Remove the mark.

@@ -5,7 +5,6 @@
 
 #include <understudy/app.hpp>
 
-#include "actors/leaderless/placement.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
@@ -42,16 +41,12 @@ void validate_services(const app& application);
 /// belongs to the built-in HTTP API. See app::pages.
 void validate_pages(const app& application);
 
-/// Returns the placement that `config` gives the leaderless service `service`.
-leaderless::placement configured_placement(const cluster_config& config,
-                                           const service_config& service);
-
 /// Fails if the data directory holds `service` under another replication pattern or partition
 /// count.
 status validate_service_data(const service_config& service, disk& data);
 
-/// Checks that the data directory holds each service with the configured replication pattern,
-/// partition count and placement. A new directory records these settings for the next start.
+/// Checks that the data directory holds each service with the configured replication pattern and
+/// partition count. A new directory records these settings for the next start.
 /// @returns an error that names the configuration file if a setting differs or the disk fails.
 status validate_data_directory(const cluster_config& config, disk& data);
 

@@ -1,17 +1,9 @@
 // Checks that the data directory of a node matches the configuration of the services.
-#include "actors/leaderless/placement.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 
 namespace understudy {
-
-leaderless::placement configured_placement(const cluster_config& config,
-                                           const service_config& service) {
-  std::vector<std::string> nodes;
-  for (const auto& each : config.nodes) nodes.push_back(each.name);
-  return leaderless::make_placement(std::move(nodes), service.replicas, service.partitions);
-}
 
 /// Patterns cannot read each other's files, so the service would appear empty, also with
 /// replication "none".
@@ -35,11 +27,7 @@ status validate_service_data(const service_config& service, disk& data) {
 status validate_data_directory(const cluster_config& config, disk& data) {
   if (auto usable = check_recovery_marks(data); !usable) return usable;
   for (const auto& service : config.services) {
-    auto valid = validate_service_data(service, data);
-    if (valid && service.replication == replication_pattern::leaderless)
-      valid = leaderless::store_or_verify_placement(
-          data, traits_of(service.replication).directory(service.name),
-          configured_placement(config, service));
+    const auto valid = validate_service_data(service, data);
     if (!valid && valid.error().code == errc::corrupted)
       return failure{errc::corrupted, data.real_path("") + ": " + valid.error().text +
                                           "; copy this file from another node or, if the other "

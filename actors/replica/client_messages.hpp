@@ -39,7 +39,8 @@ struct leader_notice {
   /// True if the previous leader did not crash. The client then does not suspect its pending
   /// requests of causing a crash, and may resend the requests to any number of nodes.
   bool graceful = false;
-  /// Set only by a leaderless service, whose `leader` is the replica that runs background work.
+  /// Set only by a multi-writer service. With leaderless replication, `leader` is the replica that
+  /// runs background work.
   std::optional<replica_routing> routing = {};
 };
 

@@ -77,10 +77,8 @@ void leader_tracker::ask_all() {
     ask(leader_);
     unanswered_since_ = unanswered_since_.value_or(asked_at_);
   }
-  // Without epochs there are no elections, so the other replicas have nothing to report.
-  if (leader_.is_none() || !epoch_.is_none())
-    for (const auto each : assigned_nodes())
-      if (each != leader_) ask(each);
+  for (const auto each : assigned_nodes())
+    if (each != leader_) ask(each);
   wake_at(asked_at_ + self_.node().timing.election_timeout_min);
 }
 

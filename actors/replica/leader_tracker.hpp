@@ -6,9 +6,7 @@
 /// While clients use the partition, the tracker subscribes to all replicas of the assignment. A new
 /// leader therefore notifies the tracker as early as it notifies its followers. The tracker
 /// believes only a node that names itself as the leader. Any other name is a hint about whom to
-/// ask, which also finds a leader that a stale cluster view does not list. With leader-leader
-/// replication, every replica names itself, and the tracker stays with the replica that has
-/// answered first.
+/// ask, which also finds a leader that a stale cluster view does not list.
 ///
 /// An idle tracker has no timer and sends nothing. The tracker remembers the last leader, so the
 /// first request after a pause does not wait for the subscription.

@@ -541,10 +541,16 @@ bool simulated_cluster::other_replicas_agree(const std::string& name,
   std::erase_if(others, [&](const auto& each) { return each.first == name; });
   if (others.empty()) return false;
   const auto first = others.front().second->view();
-  return others.size() + 1 >= first.members.size() &&
+  const auto is_covered = [&](node_id member) {
+    return member == node_id_of(name) || std::ranges::any_of(others, [&](const auto& each) {
+             return node_id_of(each.first) == member;
+           });
+  };
+  return std::ranges::all_of(first.members, is_covered) &&
          std::ranges::all_of(others, [&](const auto& each) {
            const auto view = each.second->view();
-           return view.role == "leader" && view.entries_digest == first.entries_digest;
+           return view.role == "leader" && view.epoch == first.epoch &&
+                  view.entries_digest == first.entries_digest;
          });
 }
 

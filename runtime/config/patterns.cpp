@@ -92,8 +92,7 @@ constexpr pattern_labels leader_leader_labels{
     "leads",
     "LEADER",
     "is led by every node: there is no single leader to select",
-    "runs on the nodes listed in the configuration file: edit the file and restart the nodes one "
-    "at a time"};
+    "runs on all nodes: add a node with `run --join`, and remove a node with `nodes remove`"};
 
 constexpr pattern_labels leaderless_labels{
     "replica",
@@ -101,7 +100,8 @@ constexpr pattern_labels leaderless_labels{
     "serves",
     "LEADER",
     "is leaderless: every replica accepts requests, and there is no leader to select",
-    "has a fixed placement: its replicas cannot be moved to other nodes"};
+    "gets its replicas from the cluster: add a node with `run --join`, and remove a node with "
+    "`nodes remove`"};
 
 constexpr std::array<pattern_traits, 4> patterns{{
     {replication_pattern::none, "none", acknowledgement::quorum, none_rejects, std::nullopt,

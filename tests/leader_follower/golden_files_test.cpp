@@ -3,7 +3,6 @@
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
-#include "actors/leaderless/placement.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/storage/log/record_format.hpp"
@@ -168,15 +167,9 @@ TEST_F(GoldenFiles, ContainIdentityMembersAndLosses) {
   EXPECT_EQ(losses.front().body, "put z cut off   ");
 }
 
-TEST_F(GoldenFiles, ContainClusterIdPartitionCountAndPlacement) {
+TEST_F(GoldenFiles, ContainClusterIdAndPartitionCount) {
   EXPECT_EQ(load_cluster_id(*disk_), cluster_id{0xc1d});
   EXPECT_EQ(*stored_partition_count(*disk_, "tags/replicas"), 8u);
-  const auto verify = [this](std::size_t replicas) {
-    return leaderless::store_or_verify_placement(
-        *disk_, "tags/replicas", leaderless::make_placement({"a", "b", "c"}, replicas, 8));
-  };
-  EXPECT_EQ(verify(3).error().code, errc::invalid_config);
-  EXPECT_TRUE(verify(2));
 }
 
 // -- the generator of the golden directory
@@ -266,8 +259,6 @@ TEST(GoldenFilesGenerator, DISABLED_Regenerate) {
   ASSERT_TRUE(claim_directory(**disk, "demo", "a"));
   ASSERT_TRUE(store_cluster_id(**disk, {0xc1d}));
   ASSERT_TRUE(ensure_partition_count(**disk, "tags", 8, "tags/replicas"));
-  ASSERT_TRUE(leaderless::store_or_verify_placement(
-      **disk, "tags/replicas", leaderless::make_placement({"a", "b", "c"}, 2, 8)));
   for (const auto* folder : {"/kv/log", "/kv/snapshots", "/kv/losses"})
     std::filesystem::create_directories(root + folder);
   const auto write = [&](const std::string& path, const std::string& bytes) {

@@ -1,9 +1,11 @@
 // Tests session guarantees for clients that switch leaders, staleness bounds, idle leaders and
 // malformed requests.
+#include "actors/replica/replica_id.hpp"
 #include "messages/frame.hpp"
 #include "runtime/caf/post.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
 
+#include <caf/actor_system.hpp>
 #include <capnp/any.h>
 
 #include <cstring>
@@ -17,7 +19,7 @@ namespace {
 using namespace std::chrono_literals;
 
 call_result<counter::Total> get(simulated_cluster& cluster, const std::string& node,
-                                   const std::string& name, const read_policy& how) {
+                                const std::string& name, const read_policy& how) {
   return cluster.client_at(node).call<counter::Get, counter::Total>(
       [&](counter::Get::Builder to) { to.setName(name); }, {.reads = how});
 }
@@ -116,13 +118,34 @@ TEST(LeaderLeaderSessions, IdleLeadersDetectACrashedPeerPromptly) {
       << "the write must wait only for live replicas";
 }
 
+/// Asks the local leader which replica a write must name, as a client does.
+class executor_probe final : public node_actor {
+ public:
+  executor_probe(caf::actor_config& config, node_ptr context, replica_id* found)
+      : node_actor(config, std::move(context)), found_(found) {}
+
+ private:
+  caf::behavior make_behavior() override {
+    register_as(actor_key_of("executor probe"));
+    (void)send_frame<message::WatchLeader>({node().id, replica_key("counter")}, {}, [](auto) {});
+    return serve(
+        dispatch_table{{on<message::LeaderChanged>([this](auto notice, const understudy::sender&) {
+          *found_ = read_replica_id(notice.getRouting().getExecutor());
+          quit();
+        })}});
+  }
+
+  replica_id* found_;
+};
+
 /// Builds an Add request with a capability pointer in an unknown field. A capability is valid only
 /// on a live RPC connection. The handler never reads the field, but copying the request fails.
-frame hostile_addition(const address& from, std::int64_t now_ms, std::uint64_t sequence,
-                       std::uint64_t once) {
+frame hostile_addition(const address& from, const replica_id& executor, std::int64_t now_ms,
+                       std::uint64_t sequence, std::uint64_t once) {
   const std::string mark(76, '.');
   const auto sound = make_frame<message::SubmitBatch>(
       {0, from, replica_key("counter"), {}}, [&](message::SubmitBatch::Builder batch) {
+        write_replica_id(batch.initExecutor(), executor);
         batch.setSession(77);
         batch.setFirstPending(1);
         batch.setFirstSentAt(static_cast<std::uint64_t>(now_ms) << 16);
@@ -157,11 +180,17 @@ TEST(LeaderLeaderSessions, RequestThatCannotBeCopiedIsRejected) {
     answers += seen.type == capnp::typeId<message::ReplyBatch>() ? 1 : 0;
   });
   auto& node = cluster.node("a");
+  replica_id executor;
+  node.call([&] {
+    auto& actors = node.context()->registry->find(replica_key("counter"))->home_system();
+    actors.spawn<executor_probe>(node.context(), &executor);
+  });
+  cluster.advance(10ms);
   for (const std::uint64_t sequence : {1, 2}) {
     node.call([&] {
       post(node.context()->registry->find(replica_key("counter")),
-           hostile_addition({node_id_of("b"), actor_key{99}}, node.context()->cluster_time_ms(),
-                            sequence, sequence - 1));
+           hostile_addition({node_id_of("b"), actor_key{99}}, executor,
+                            node.context()->cluster_time_ms(), sequence, sequence - 1));
     });
     cluster.advance(1s);
   }

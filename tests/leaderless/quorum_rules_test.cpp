@@ -112,7 +112,7 @@ class QuorumLevels : public testing::Test {
   std::string levels(acknowledgement acknowledge, const read_policy& reads = {},
                      std::optional<duration> staleness = {}) {
     const multi_writer::group replica_group{.service = counter_service(),
-                                            .replicas = {{1}, {2}, {3}, {4}, {5}},
+                                            .assignment = {.replicas = {{1}, {2}, {3}, {4}, {5}}},
                                             .acknowledge = acknowledge,
                                             .directory = {}};
     const auto result = levels_of(batch_.asReader(), replica_group, reads, staleness);
@@ -180,7 +180,7 @@ class WriteQuorum : public testing::Test {
 };
 
 TEST_F(WriteQuorum, CountsTheFastestReplicasEvenWithoutTheLocalDisk) {
-  hold({.copies = 2}, first_entry);
+  hold({.level = acknowledgement::quorum}, first_entry);
   progress_.peers[0].durable.advance_to(first_entry);
   EXPECT_EQ(release(), "");
   progress_.peers[1].durable.advance_to(first_entry);
@@ -189,7 +189,7 @@ TEST_F(WriteQuorum, CountsTheFastestReplicasEvenWithoutTheLocalDisk) {
 }
 
 TEST_F(WriteQuorum, ReportsAnOverdueWriteAsUnknownWithTheNumbers) {
-  hold({.copies = 3}, first_entry);
+  hold({.level = acknowledgement::all}, first_entry);
   progress_.durable.advance_to(first_entry);
   for (auto& each : progress_.peers) each.durable.advance_to(first_entry);
   progress_.peers[1].counts_for_writes = false;

@@ -247,8 +247,9 @@ TEST(PeerTable, ForgetsTheVectorWhenADeltaHasAnUnknownBase) {
   context.id = node_id_of("a");
   context.ports.clock = a.clock;
   context.ports.random = std::make_shared<seeded_random>(1);
-  const group partition{
-      .service = service{"n"}, .replicas = {context.id, node_id_of("b")}, .directory = {}};
+  const group partition{.service = service{"n"},
+                        .assignment = {.replicas = {context.id, node_id_of("b")}},
+                        .directory = {}};
   const heartbeat_history history;
   peer_table peers{context, partition, *a.data, history};
   const auto vector_known_after = [&](std::uint64_t incarnation, std::uint64_t heartbeat,

@@ -54,8 +54,9 @@ result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(
 }  // namespace
 
 void log_salvage::tick() {
-  if (phase_ == phase::reading || phase_ == phase::finished || !store_.log().is_initialized())
-    return;
+  if (phase_ == phase::reading || phase_ == phase::finished) return;
+  // A retiring replica is never initialized again.
+  if (!store_.log().is_initialized() && peers_.local_role() != replica_role::retiring) return;
   if (self_.now() < retry_at_) return;
   final_pass_ = has_all_peer_entries();
   if (phase_ == phase::waiting && !final_pass_) return;
@@ -64,9 +65,10 @@ void log_salvage::tick() {
   read_segment(0);
 }
 
-/// Returns true if all peers are serving and this replica has applied all their entries.
+/// Returns true if all other replicas are serving and this replica has applied all their entries.
 bool log_salvage::has_all_peer_entries() const {
   return std::ranges::all_of(peers_.all(), [this](const peer_state& each) {
+    if (each.role != replica_role::replica) return true;
     return peers_.is_reachable(each) && each.vector_known_since && each.serving &&
            each.acked_heartbeat > 0 && store_.records().applied().covers(each.applied_vector);
   });
@@ -116,6 +118,7 @@ void log_salvage::salvage_batch(const entry_bytes& batch) {
   for_each_uncovered(*batch, before, [&](const crdt::entry& each) {
     if (now.covers(each.id)) {
       ++recovered_count_;
+      salvaged_vector_.advance_to(each.id);
       return;
     }
     if (!decode_metadata(each.metadata)) return;

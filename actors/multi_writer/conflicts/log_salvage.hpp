@@ -44,6 +44,9 @@ class log_salvage {
 
   /// Starts a pass over the quarantined log if a pass is due. Must be called on each heartbeat.
   void tick();
+  bool is_finished() const { return phase_ == phase::finished; }
+  /// Returns the entries that the salvage has recovered.
+  const crdt::version_vector& salvaged_vector() const { return salvaged_vector_; }
 
  private:
   enum class phase : unsigned char { unread, reading, waiting, finished };
@@ -62,6 +65,7 @@ class log_salvage {
   phase phase_ = phase::unread;
   bool final_pass_ = false;  ///< True if no peer can supply further dependencies.
   std::deque<entry_bytes> batches_;
+  crdt::version_vector salvaged_vector_;
   std::size_t recovered_count_ = 0;    ///< Entries that were applied.
   std::size_t unrecovered_count_ = 0;  ///< Entries that the current pass could not apply.
   time_point retry_at_{};              ///< The earliest time of the next pass.

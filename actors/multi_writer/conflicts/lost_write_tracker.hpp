@@ -45,6 +45,11 @@ class lost_write_tracker {
 
   /// Returns the number of records whose lost writes are not yet determined.
   std::size_t unresolved_count() const { return unresolved_.size(); }
+  /// Returns true if the loss journal has all lost writes among `entries`.
+  bool has_decided(const crdt::version_vector& entries) const {
+    return resolved_vector_.covers(entries);
+  }
+  const log_salvage& salvage() const { return salvage_; }
 
  private:
   struct unresolved_conflict {

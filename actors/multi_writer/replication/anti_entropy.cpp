@@ -1,6 +1,7 @@
 #include "actors/multi_writer/replication/anti_entropy.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/cluster/controller_client.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
@@ -32,14 +33,31 @@ anti_entropy::anti_entropy(node_actor& self, const group& replica_group, store& 
       store_(local_store),
       peers_(self.node(), replica_group, local_store, history_),
       causal_buffer_(local_store, replica_group.limits.causal_buffer_bytes) {
+  open_channels();
+}
+
+void anti_entropy::open_channels() {
   for (const auto& each : peers_.all())
-    channels_.push_back(
-        {each, {self, replica_group, local_store, peers_, history_, urgency_, each}});
+    channels_.push_back({each, {self_, group_, store_, peers_, history_, urgency_, each}});
+}
+
+void anti_entropy::on_assignment_changed() {
+  channels_.clear();
+  peers_.on_assignment_changed();
+  open_channels();
+  record_activity();
+  status_changed_heartbeat_ = history_.number() + 1;
+  announced_index_ = urgency_.awaited;
+  flush();
+  send_local_entries();
+  for (auto& each : channels_) send_status(each);
 }
 
 replication_progress anti_entropy::progress() const {
   const auto& log = store_.log();
-  return {.applied = store_.records().applied(),
+  return {.assignment_version = group_.assignment.version,
+          .is_replica = peers_.local_role() == replica_role::replica,
+          .applied = store_.records().applied(),
           .durable = log.durable_vector(),
           .stable = stable_vector_,
           .durable_index = log.changes().durable_index(),
@@ -75,13 +93,14 @@ void anti_entropy::record_heartbeat() {
 
 bool anti_entropy::can_quiesce() const {
   if (history_.number() - last_active_heartbeat_ < quiesce_after_heartbeats) return false;
+  if (group_.assignment.step == move_step::switching) return false;
   const auto& applied = store_.records().applied();
   const auto& newest = history_.newest_first().front();
   if (newest.last_index != store_.log().last_index() || newest.durable_vector != applied)
     return false;
   return std::ranges::all_of(channels_, [&](const channel& each) {
-    return peers_.is_reachable(each.remote) && each.remote.durable_vector == applied &&
-           each.entries.is_idle();
+    if (!peers_.is_reachable(each.remote)) return each.remote.role != replica_role::replica;
+    return each.remote.durable_vector == applied && each.entries.is_idle();
   });
 }
 
@@ -109,6 +128,9 @@ void anti_entropy::set_serving(bool serving) {
 }
 
 void anti_entropy::send_status(channel& to) {
+  if (mutant(bug::retiring_replica_stops_at_switch) &&
+      peers_.local_role() == replica_role::retiring && group_.assignment.is_moving())
+    return;
   const auto& remote = to.remote;
   const auto& log = store_.log();
   const auto& applied = store_.records().applied();
@@ -122,7 +144,8 @@ void anti_entropy::send_status(channel& to) {
   applied.difference(log.durable_vector()).encode(unsynced);
   const auto fill = [&](message::SyncStatus::Builder status) {
     status.setIncarnation(peers_.incarnation());
-    status.setPlacementHash(group_.placement_hash);
+    status.setAssignmentVersion(group_.assignment.version);
+    status.setReplicasHash(replicas_hash(group_.assignment));
     status.setOrigin(store_.origin().value);
     status.setHeartbeat(history_.number());
     status.setRound(round_);
@@ -146,10 +169,11 @@ void anti_entropy::send_status(channel& to) {
                            remote.acked_heartbeat < status_changed_heartbeat_);
   };
   (void)self_.send_frame<message::SyncStatus>({remote.id, self_.key()}, {}, fill,
-                                              24 + (durable.size() + unsynced.size()) / 8);
+                                              26 + (durable.size() + unsynced.size()) / 8);
 }
 
 void anti_entropy::handle_status(message::SyncStatus::Reader status, const sender& from) {
+  check_for_newer_view(status, from.node);
   const auto index = peers_.index_of(from.node);
   if (!index) return;
   auto& source = channels_[*index];
@@ -158,6 +182,7 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
   const bool knew_vector = !restarted && remote.vector_known_since.has_value();
   const auto round_before = restarted ? 0 : remote.round;
   const auto acked_before = restarted ? 0 : remote.acked_round;
+  const bool has_adopted = remote.assignment_version < status.getAssignmentVersion();
   if (!peers_.update(*index, status)) return;
   if (restarted) {
     source.entries.rewind();
@@ -172,18 +197,30 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
     source.awaited.merge(remote.applied_vector);
   }
   source.wanted.merge(remote.answer_vector);
+  if (group_.assignment.step == move_step::switching && remote.adoption_vector)
+    source.wanted.merge(*remote.adoption_vector);
   if (remote.acked_round > acked_before) {
     source.rounds_in_flight =
         remote.acked_round >= source.sent_round ? 0 : std::max(source.rounds_in_flight, 1u) - 1;
     send_round(source);
   }
-  const bool handshake = status.getAckedIncarnation() != peers_.incarnation() ||
+  const bool handshake = status.getAckedIncarnation() != peers_.incarnation() || has_adopted ||
                          (!knew_vector && remote.vector_known_since);
   if (handshake || remote.round > round_before || needs_ack(source)) send_status(source);
   request_missing_entries(source);
   source.entries.on_status();
   if (!lingering_) source.entries.send_local();
   source.entries.send_relayed();
+}
+
+/// Requests wait while the replicas follow different versions, so the node fetches the view at
+/// once.
+void anti_entropy::check_for_newer_view(message::SyncStatus::Reader status, node_id from) {
+  if (status.getAssignmentVersion() <= group_.assignment.version ||
+      self_.now() < next_view_request_at_)
+    return;
+  next_view_request_at_ = self_.now() + self_.node().timing.heartbeat;
+  post(self_.node().registry->find(view_agent_key()), newer_view_seen{from});
 }
 
 /// Detects a rollback of this replica's memory, such as a restored virtual machine snapshot.
@@ -198,11 +235,16 @@ void anti_entropy::check_own_origin(const peer_state& remote) {
   for (auto& each : channels_) each.entries.rewind();
 }
 
+/// A retiring replica may have the only copy of some entries, and is never initialized again.
+bool anti_entropy::may_provide_snapshots() const {
+  return store_.log().is_initialized() || peers_.local_role() == replica_role::retiring;
+}
+
 /// Offers a snapshot only after this replica has applied the peer's entries. An old copy of a disk
 /// may hold counter increments that were reset here long ago, and merging a snapshot first would
 /// count these increments again. The wait is bounded, because the peer may have compacted its log.
 bool anti_entropy::should_offer_snapshot(const channel& to) const {
-  if (!store_.log().is_initialized() || !to.entries.needs_snapshot()) return false;
+  if (!may_provide_snapshots() || !to.entries.needs_snapshot()) return false;
   const auto& peer_entries = to.remote.first_contact_vector;
   return (peer_entries && store_.records().applied().covers(*peer_entries)) ||
          self_.now() - *to.remote.vector_known_since >=
@@ -256,15 +298,17 @@ bool anti_entropy::has_orphaned_entries(const peer_state& remote) const {
 
 /// Polls the sockets once before asking, because the entries have usually arrived on another link.
 void anti_entropy::request_missing_entries(channel& source) {
-  const auto lacks_entries = [this, &source] {
-    return !store_.records().applied().covers(source.wanted);
-  };
-  if (!lacks_entries() || std::exchange(source.request_scheduled, true)) return;
-  self_.after_poll([this, &source, lacks_entries] {
-    source.request_scheduled = false;
-    if (!lacks_entries() || source.requested.covers(source.wanted)) return;
-    source.requested = source.wanted;
-    send_status(source);
+  if (store_.records().applied().covers(source.wanted) ||
+      std::exchange(source.request_scheduled, true))
+    return;
+  self_.after_poll([this, node = source.remote.id] {
+    const auto index = peers_.index_of(node);
+    if (!index) return;
+    auto& to = channels_[*index];
+    to.request_scheduled = false;
+    if (store_.records().applied().covers(to.wanted) || to.requested.covers(to.wanted)) return;
+    to.requested = to.wanted;
+    send_status(to);
   });
 }
 

@@ -33,6 +33,8 @@ class anti_entropy {
   /// Returns the entries that were durable on all replicas at a recent heartbeat.
   const crdt::version_vector& stable_vector() const { return stable_vector_; }
   replication_progress progress() const;
+  /// Returns true if peers may fetch a snapshot of this replica.
+  bool may_provide_snapshots() const;
 
   // -- Events
   /// Starts the next heartbeat, and repeats whatever the peers have not acknowledged.
@@ -42,6 +44,9 @@ class anti_entropy {
   std::vector<crdt::conflict> handle_entries(const frame& entries_frame, const sender& from);
   /// Acknowledges the entries that peers are waiting for. Call after each sync of the log.
   void on_durable();
+  /// Continues with the peers of the group's new assignment. Rounds and writes in progress collect
+  /// their answers anew.
+  void on_assignment_changed();
 
   // -- Commands
   /// Announces whether this replica accepts requests.
@@ -80,12 +85,14 @@ class anti_entropy {
     bool request_scheduled = false;
   };
 
+  void open_channels();
   void record_heartbeat();
   bool can_quiesce() const;
   bool needs_status(const channel& to) const;
   void send_status(channel& to);
   void send_round(channel& to);
   bool needs_ack(const channel& to) const;
+  void check_for_newer_view(message::SyncStatus::Reader status, node_id from);
   void check_own_origin(const peer_state& remote);
   bool needs_entries_from(const channel& source) const;
   bool has_orphaned_entries(const peer_state& remote) const;
@@ -103,6 +110,7 @@ class anti_entropy {
   std::deque<channel> channels_;  ///< In the order of peer_table::all().
   causal_buffer causal_buffer_;
   crdt::version_vector stable_vector_;
+  time_point next_view_request_at_{};
   bool serving_ = false;
   bool quiescent_ = false;
   std::uint64_t status_changed_heartbeat_ = 0;  ///< The first heartbeat with the current status.

@@ -1,5 +1,6 @@
 #include "actors/multi_writer/replication/entry_sender.hpp"
 
+#include "actors/replica/snapshots/transfer_budget.hpp"
 #include "messages/text.hpp"
 
 #include <algorithm>
@@ -56,6 +57,12 @@ log_index entry_sender::send_limit(const stream& flow) const {
   return old == nullptr ? requested_index_ : std::max(requested_index_, old->last_index);
 }
 
+/// Returns the budget that limits the next entries of `flow`, or null. New entries are not limited,
+/// because a joining peer could otherwise never catch up with a busy partition.
+transfer_budget* entry_sender::budget_for(const stream& flow) const {
+  return flow.next <= backlog_end_ ? self_.node().move_budget.get() : nullptr;
+}
+
 void entry_sender::send_missing(stream& flow) {
   if (!to_.vector_known_since || !peers_.is_reachable(to_) || needs_snapshot()) return;
   auto& log = store_.log();
@@ -66,18 +73,23 @@ void entry_sender::send_missing(stream& flow) {
     while (flow.next <= last && (next_action = action_for(flow, flow.next)) == action::skip)
       flow.next = flow.next.next();
     if (next_action != action::send) return;
+    if (const auto* budget = budget_for(flow); budget && budget->available_at() > self_.now())
+      return;
     if (const auto cached = log.changes().read_cached(flow.next, entries_frame_bytes);
         !cached.empty()) {
       if (!send_frame(flow, cached)) return;
       continue;
     }
     flow.reading = true;
-    log.read(flow.next, entries_frame_bytes, [this, &flow](result<std::vector<log_entry>> read) {
-      flow.reading = false;
-      const bool current = read && !read->empty() && read->front().index == flow.next &&
-                           flow.next >= store_.log().directory().first();
-      if (current && send_frame(flow, *read)) send_missing(flow);
-    });
+    log.read(
+        flow.next, entries_frame_bytes,
+        [this, &flow, lifetime = std::weak_ptr{lifetime_}](result<std::vector<log_entry>> read) {
+          if (lifetime.expired()) return;
+          flow.reading = false;
+          const bool current = read && !read->empty() && read->front().index == flow.next &&
+                               flow.next >= store_.log().directory().first();
+          if (current && send_frame(flow, *read)) send_missing(flow);
+        });
   }
 }
 
@@ -107,6 +119,7 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
       self_.send_frame<message::EntryBatches>({to_.id, self_.key()}, {}, fill,
                                               16 + 2 * chosen.size() + bytes / 8) != errc::none)
     return false;
+  if (auto* budget = budget_for(flow)) budget->consume(bytes, self_.now());
   flow.next = next;
   if (flow.inflight.empty()) flow.last_progress_at = self_.now();
   for (const auto* each : chosen)

@@ -8,13 +8,15 @@
 /// (backpressure) and retransmit after a timeout. A slow peer therefore delays no other peer.
 ///
 /// A peer with a full disk receives only deletes. A peer that lacks compacted entries receives
-/// nothing, and needs a snapshot.
+/// nothing, and needs a snapshot. The backlog of a joining peer counts against the node's budget
+/// for moves.
 
 #include <understudy/actor.hpp>
 
 #include "actors/multi_writer/replication/peer_table.hpp"
 
 #include <deque>
+#include <memory>
 #include <vector>
 
 namespace understudy::multi_writer {
@@ -39,7 +41,9 @@ class entry_sender {
         peers_(peers),
         history_(history),
         urgency_(urgent),
-        to_(to) {}
+        to_(to),
+        backlog_end_(to.role == replica_role::joining ? local_store.log().last_index()
+                                                      : log_index{}) {}
 
   /// Sends the local entries that the window allows.
   void send_local() { send_missing(local_); }
@@ -80,6 +84,7 @@ class entry_sender {
 
   action action_for(const stream& flow, log_index index) const;
   log_index send_limit(const stream& flow) const;
+  transfer_budget* budget_for(const stream& flow) const;
   void send_missing(stream& flow);
   bool send_frame(stream& flow, const std::vector<log_entry>& candidates);
   void retransmit_if_due(stream& flow);
@@ -91,8 +96,11 @@ class entry_sender {
   const heartbeat_history& history_;
   const urgency& urgency_;
   const peer_state& to_;
+  log_index backlog_end_;  ///< The end of the log when the peer began to join, or none.
   stream local_;
   stream relay_;
+  /// Expires with the sender, which a new assignment may replace during a disk read.
+  std::shared_ptr<const bool> lifetime_ = std::make_shared<const bool>();
   log_index requested_index_;   ///< The end of the log at the peer's last request.
   bool large_backlog_ = false;  ///< True if the peer then lacked more than one window.
 };

@@ -1,6 +1,7 @@
 #include "actors/multi_writer/replication/peer_table.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -23,8 +24,23 @@ peer_table::peer_table(const node_context& node, const group& replica_group,
       history_(history),
       incarnation_(node.ports.random->next() | 1),
       opened_at_(now()) {
-  for (const auto each : replica_group.replicas)
-    if (each != node.id) peers_.push_back({each});
+  on_assignment_changed();
+}
+
+void peer_table::on_assignment_changed() {
+  const auto& nodes = group_.assignment;
+  local_role_ = role_in(nodes, node_.id);
+  replicas_hash_ = replicas_hash(nodes);
+  std::vector<peer_state> next;
+  for (const auto each : nodes.involved_nodes()) {
+    if (each == node_.id) continue;
+    const auto known = index_of(each);
+    auto& remote = next.emplace_back(known ? std::move(peers_[*known]) : peer_state{each});
+    remote.role = role_in(nodes, each);
+    remote.answered_round = 0;
+    remote.adoption_vector.reset();
+  }
+  peers_ = std::move(next);
 }
 
 std::optional<std::size_t> peer_table::index_of(node_id node) const {
@@ -41,10 +57,12 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
   const auto durable = crdt::version_vector::decode(durable_bytes);
   const auto unsynced = crdt::version_vector::decode(unsynced_bytes);
   if (!durable || !unsynced || status.getIncarnation() == 0) return false;
-  if (status.getPlacementHash() != group_.placement_hash) return false;
 
   auto& remote = peers_[index];
   if (remote.incarnation != status.getIncarnation()) reset(remote, status.getIncarnation());
+  if (status.getAssignmentVersion() < remote.assignment_version) return false;
+  remote.assignment_version = status.getAssignmentVersion();
+  remote.replicas_hash = status.getReplicasHash();
   remote.last_contact = now();
   // After a reset by a delayed message, the delta may be relative to a vector that was discarded.
   if (status.getBaseHeartbeat() > remote.heartbeat)
@@ -69,6 +87,7 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
 /// reset, and the next message of the current incarnation causes another reset.
 void peer_table::reset(peer_state& remote, std::uint64_t new_incarnation) const {
   peer_state fresh{.id = remote.id,
+                   .role = remote.role,
                    .incarnation = new_incarnation,
                    .previous_vector = std::move(remote.previous_vector),
                    .caught_up_at = remote.caught_up_at,
@@ -83,6 +102,7 @@ void peer_table::reset(peer_state& remote, std::uint64_t new_incarnation) const 
 
 void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader status) const {
   remote.origin = {status.getOrigin()};
+  if (remote.initialized != status.getInitialized()) remote.adoption_vector.reset();
   remote.initialized = status.getInitialized();
   remote.serving = status.getServing();
   remote.disk_full = status.getDiskFull();
@@ -110,6 +130,8 @@ void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader sta
   if (!remote.vector_known_since) return;
   // The peer has now discarded the acknowledgements of this replica's earlier incarnations.
   if (!remote.first_contact_vector) remote.first_contact_vector = remote.durable_vector;
+  if (!is_current(remote)) return;
+  if (!remote.adoption_vector) remote.adoption_vector = remote.durable_vector;
   // An answer counts only after both replicas have checked each other for a disk rollback.
   const bool trusted = knows_vector && !remote.rolled_back && !remote.reports_rollback;
   if (!trusted || !remote.serving || status.getAckedRound() <= remote.answered_round) return;
@@ -119,7 +141,7 @@ void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader sta
 
 void peer_table::update_times(peer_state& remote) const {
   const auto* acked = history_.find(remote.acked_heartbeat);
-  if (acked != nullptr && remote.vector_known_since &&
+  if (acked != nullptr && remote.vector_known_since && is_current(remote) &&
       store_.records().applied().covers(remote.durable_vector))
     remote.caught_up_at = std::max(remote.caught_up_at, acked->recorded_at);
   for (const auto& each : history_.newest_first()) {
@@ -156,13 +178,25 @@ bool peer_table::is_reachable(const peer_state& remote) const {
           (quiescent_ || is_recent(quiescence_changed_at_)));
 }
 
+bool peer_table::is_current(const peer_state& remote) const {
+  return (remote.assignment_version == group_.assignment.version &&
+          remote.replicas_hash == replicas_hash_) ||
+         mutant(bug::other_assignment_counted);
+}
+
+/// The acknowledgements of an unreachable peer expire, because the peer may have lost its disk and
+/// rejoined through other replicas.
+bool peer_table::is_trusted(const peer_state& remote) const {
+  return remote.initialized && is_current(remote) && is_reachable(remote);
+}
+
 bool peer_table::is_reachable_origin(crdt::origin_id origin) const {
   return std::ranges::any_of(
       peers_, [&](const peer_state& each) { return each.origin == origin && is_reachable(each); });
 }
 
 bool peer_table::is_first_reachable() const {
-  const auto position = std::ranges::find(group_.replicas, node_.id) - group_.replicas.begin();
+  const auto position = std::ranges::find(group_.replicas(), node_.id) - group_.replicas().begin();
   return std::none_of(peers_.begin(), peers_.begin() + position, [this](const peer_state& each) {
     return is_reachable(each) && each.initialized;
   });
@@ -179,15 +213,24 @@ peer_table::summary peer_table::summarize() const {
   summary all;
   for (const auto& each : peers_) {
     const bool reachable = is_reachable(each);
-    all.reachable += reachable ? 1 : 0;
+    const bool is_replica = each.role == replica_role::replica;
     all.rollback_reported = all.rollback_reported || (reachable && each.reports_rollback);
+    if (!is_source(group_.assignment, each.id)) continue;
+    all.reachable += reachable && is_replica ? 1 : 0;
+    if (reachable && each.assignment_version == group_.assignment.version && !is_current(each))
+      all.misconfigured = each.id;
+    const bool serves = each.serving && reachable && is_replica;
+    if (each.adoption_vector && store_.log().durable_vector().covers(*each.adoption_vector))
+      all.merged_serving += serves ? 1 : 0;
+    else
+      all.unmerged.push_back(each.id);
     if (!each.first_contact_vector) {
       all.uncontacted.push_back(each.id);
       continue;
     }
     all.initialized += each.initialized ? 1 : 0;
-    all.serving += each.serving && reachable ? 1 : 0;
-    all.acked += each.acked_heartbeat > 0 ? 1 : 0;
+    all.serving += serves ? 1 : 0;
+    all.acked += each.acked_heartbeat > 0 && is_replica ? 1 : 0;
     const bool covered = store_.log().durable_vector().covers(*each.first_contact_vector);
     all.caught_up = all.caught_up && covered;
     all.caught_up_with_reachable = all.caught_up_with_reachable && (covered || !reachable);
@@ -195,20 +238,22 @@ peer_table::summary peer_table::summarize() const {
   return all;
 }
 
+/// A retiring peer may still have concurrent entries. A joining peer writes only after a switch,
+/// and then has the stable entries.
 std::optional<crdt::version_vector> peer_table::compute_stable_vector() const {
   auto stable = store_.log().durable_vector();
   for (const auto& each : peers_) {
-    if (!each.vector_known_since || !store_.records().applied().covers(each.durable_vector))
+    if (each.role == replica_role::joining) continue;
+    if (!each.vector_known_since || !is_current(each) ||
+        !store_.records().applied().covers(each.durable_vector))
       return std::nullopt;
     stable.intersect(each.durable_vector);
   }
   return stable;
 }
 
-/// The acknowledgements of an unreachable peer expire, because the peer may have lost its disk and
-/// rejoined through other replicas.
 bool peer_table::counts_for_writes(const peer_state& remote) const {
-  return remote.initialized && is_reachable(remote);
+  return remote.role == replica_role::replica && is_trusted(remote);
 }
 
 log_index peer_table::majority_index() const {
@@ -218,8 +263,8 @@ log_index peer_table::majority_index() const {
     const auto remote = std::ranges::count_if(peers_, [&](const peer_state& each) {
       return each.durable_vector.covers(entries) && counts_for_writes(each);
     });
-    return static_cast<std::size_t>(remote) + (log.durable_vector().covers(entries) ? 1 : 0) >=
-           group_.majority();
+    const bool local = local_role_ == replica_role::replica && log.durable_vector().covers(entries);
+    return static_cast<std::size_t>(remote) + (local ? 1 : 0) >= group_.majority();
   };
   // The compacted vector covers the entries that came from snapshots or have left the log.
   if (!on_majority(log.directory().compacted_vector())) return majority_index_;
@@ -232,7 +277,8 @@ log_index peer_table::majority_index() const {
 
 std::optional<time_point> peer_table::synchronized_at() const {
   auto oldest = now();
-  for (const auto& each : peers_) oldest = std::min(oldest, each.caught_up_at);
+  for (const auto& each : peers_)
+    if (each.role == replica_role::replica) oldest = std::min(oldest, each.caught_up_at);
   return oldest == time_point{} ? std::nullopt : std::optional{oldest};
 }
 
@@ -240,16 +286,17 @@ std::vector<peer_progress> peer_table::progress() const {
   std::vector<peer_progress> all;
   all.reserve(peers_.size());
   for (const auto& each : peers_)
-    all.push_back({.node = each.id,
-                   .incarnation = each.incarnation,
-                   .reachable = is_reachable(each),
-                   .serving = each.serving && !each.rolled_back,
-                   .counts_for_writes = counts_for_writes(each),
-                   .disk_full = each.disk_full,
-                   .reserve_exhausted = each.reserve_exhausted,
-                   .answered_round = each.answered_round,
-                   .answer = each.answer_vector,
-                   .durable = each.durable_vector});
+    if (each.role == replica_role::replica)
+      all.push_back({.node = each.id,
+                     .incarnation = each.incarnation,
+                     .reachable = is_reachable(each),
+                     .serving = each.serving && !each.rolled_back,
+                     .counts_for_writes = counts_for_writes(each),
+                     .disk_full = each.disk_full,
+                     .reserve_exhausted = each.reserve_exhausted,
+                     .answered_round = each.answered_round,
+                     .answer = each.answer_vector,
+                     .durable = each.durable_vector});
   return all;
 }
 

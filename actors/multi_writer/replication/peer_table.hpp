@@ -6,7 +6,12 @@
 /// messages are harmless. A new incarnation resets the peer's state, because the peer may have lost
 /// entries. If the new incarnation lacks entries that an earlier incarnation reported as durable,
 /// the peer's disk was rolled back.
+///
+/// The peers are all other nodes of the assignment, including joining and retiring nodes. Entries
+/// flow between any assignment versions, but a peer counts only while both nodes follow the same
+/// version.
 
+#include "actors/multi_writer/moves/move_rules.hpp"
 #include "actors/multi_writer/replication/heartbeat_history.hpp"
 #include "actors/multi_writer/replication/replication_progress.hpp"
 #include "actors/multi_writer/storage/store.hpp"
@@ -25,9 +30,12 @@ duration contact_timeout(const timing& intervals);
 
 struct peer_state {
   node_id id;
-  std::uint64_t incarnation = 0;  ///< 0 until the first status arrives.
+  replica_role role = replica_role::replica;  ///< According to the local assignment.
+  std::uint64_t incarnation = 0;              ///< 0 until the first status arrives.
   time_point last_contact{};
-  crdt::origin_id origin = {};  ///< The origin of the entries that the peer now creates.
+  crdt::origin_id origin = {};           ///< The origin of the entries that the peer now creates.
+  std::uint64_t assignment_version = 0;  ///< The assignment that the peer follows.
+  std::uint64_t replicas_hash = 0;
 
   std::uint64_t heartbeat = 0;        ///< The peer's newest heartbeat.
   std::uint64_t acked_heartbeat = 0;  ///< The newest local heartbeat that the peer has received.
@@ -51,6 +59,9 @@ struct peer_state {
   crdt::version_vector previous_vector = {};  ///< The durable vectors of earlier incarnations.
   /// The durable vector when the peer first acknowledged the local incarnation.
   std::optional<crdt::version_vector> first_contact_vector = {};
+  /// Like `first_contact_vector`, but taken anew when both nodes have adopted an assignment, and
+  /// when the peer's directory has been initialized. See replica_entries::at_adoption.
+  std::optional<crdt::version_vector> adoption_vector = {};
   /// When the peer last reported new entries, by origin.
   std::map<crdt::origin_id, time_point> last_advance_at = {};
 
@@ -71,8 +82,13 @@ class peer_table {
   /// Returns the position of `node` in all(), or nullopt if `node` is not a peer.
   std::optional<std::size_t> index_of(node_id node) const;
 
-  /// Merges a status of the peer at `index`. Returns false if the status is malformed or belongs
-  /// to another placement.
+  /// Adopts the group's assignment, and discards the answers that counted under the previous
+  /// assignment. Invalidates all references to peers.
+  void on_assignment_changed();
+  replica_role local_role() const { return local_role_; }
+
+  /// Merges a status of the peer at `index`. Returns false if the status is malformed or names an
+  /// older assignment than an earlier status.
   bool update(std::size_t index, message::SyncStatus::Reader status);
   /// Records that entries arrived from the peer at `index`, which is therefore reachable.
   void record_contact(std::size_t index) { peers_[index].last_contact = now(); }
@@ -82,24 +98,33 @@ class peer_table {
   duration quiescent_interval() const;
 
   bool is_reachable(const peer_state& remote) const;
+  /// Returns true if the peer follows the same assignment as the local replica.
+  bool is_current(const peer_state& remote) const;
+  /// Returns true if the peer is reachable, initialized and current, so that its entries count.
+  bool is_trusted(const peer_state& remote) const;
   /// Returns true if a reachable peer creates the entries of `origin`.
   bool is_reachable_origin(crdt::origin_id origin) const;
-  /// Returns true if no reachable, initialized peer precedes this node in group::replicas.
+  /// Returns true if no reachable, initialized replica precedes this node in group::replicas().
   bool is_first_reachable() const;
   /// Returns for how long the peer has lacked a local entry, or 0 if the peer lacks nothing.
   duration lag_of(const peer_state& remote) const;
 
-  /// The facts that decide whether a starting replica may serve requests.
+  /// The facts that decide whether a starting replica may serve requests. Covers the other
+  /// replicas and, during a switch, the previous replicas.
   struct summary {
     /// True if the entries that each contacted peer had at first contact are durable here.
     bool caught_up = true;
     bool caught_up_with_reachable = true;  ///< Like `caught_up`, but ignores unreachable peers.
     bool rollback_reported = false;        ///< True if a peer detected a local disk rollback.
     std::vector<node_id> uncontacted = {};
-    std::size_t reachable = 0;
+    std::size_t reachable = 0;    ///< The number of reachable replicas.
     std::size_t initialized = 0;  ///< The number of contacted peers that have data.
     std::size_t serving = 0;      ///< The number of reachable peers that accept requests.
     std::size_t acked = 0;        ///< The number of peers that have seen the local vector.
+    /// The peers whose `adoption_vector` is unknown, or is not durable here.
+    std::vector<node_id> unmerged = {};
+    std::size_t merged_serving = 0;  ///< The number of serving peers that are not in `unmerged`.
+    node_id misconfigured = {};      ///< A peer with other replicas under the same version.
   };
   summary summarize() const;
 
@@ -110,7 +135,7 @@ class peer_table {
   log_index majority_index() const;
   /// See replication_progress::synchronized_at.
   std::optional<time_point> synchronized_at() const;
-  /// Returns the progress of all peers.
+  /// Returns the progress of the other replicas.
   std::vector<peer_progress> progress() const;
 
   /// Returns a peer from which to fetch a snapshot, or nullopt if no peer offers a snapshot.
@@ -133,7 +158,9 @@ class peer_table {
   const heartbeat_history& history_;
   std::uint64_t incarnation_;
   time_point opened_at_;
-  std::vector<peer_state> peers_;
+  std::vector<peer_state> peers_;  ///< The replicas come first, in the order of preference.
+  replica_role local_role_ = replica_role::none;
+  std::uint64_t replicas_hash_ = 0;
   bool quiescent_ = false;
   time_point quiescence_changed_at_{};
   mutable log_index majority_index_;  ///< Caches the last result of majority_index().

@@ -5,6 +5,7 @@
 #include "messages/frame.hpp"
 #include "runtime/crdt/version_vector.hpp"
 #include "runtime/ports/clock.hpp"
+#include "runtime/service/acknowledgement.hpp"
 
 #include <vector>
 
@@ -12,8 +13,9 @@ namespace understudy::multi_writer {
 
 /// The condition under which a reply may be sent.
 struct durability {
-  /// W, the number of replicas that must store the write. With 1, the local replica must store it.
-  std::size_t copies = 1;
+  /// Determines W, which follows the number of replicas while the batch waits. With `async`, the
+  /// local replica must store the write.
+  acknowledgement level = acknowledgement::async;
   /// If true, the local replica and every reachable peer must also store the write.
   bool all_reachable = false;
   /// If true, the versions that the handlers read must be durable on a majority, so that a later

@@ -78,9 +78,7 @@ void prefetch_records(const service& target, const store& local_store,
 
 /// Returns a predicate that is true for the nodes that store the partition.
 auto stores_partition(const group& replica_group) {
-  return [&replicas = replica_group.replicas](node_id node) {
-    return std::ranges::find(replicas, node) != replicas.end();
-  };
+  return [&nodes = replica_group.assignment](node_id node) { return nodes.has_replica(node); };
 }
 
 }  // namespace
@@ -157,7 +155,7 @@ executed_batch request_executor::execute(message::SubmitBatch::Reader requests, 
     result.written_at = node_.ports.clock->now();
   }
   // A majority that stores a new entry also stores all versions that the batch has read.
-  if (!result.written.none() && !batch.repeated && options.required.copies >= group_.majority())
+  if (!result.written.none() && !batch.repeated && options.required.level != acknowledgement::async)
     result.read_index = {};
 
   std::string token;
@@ -167,9 +165,12 @@ executed_batch request_executor::execute(message::SubmitBatch::Reader requests, 
   // Replicas send no WriteAck for an old entry, so the node counts the copies of a repeated reply.
   if (batch.repeated) result.required.counted_by_client = false;
   if (result.required.counted_by_client && !result.written.none())
-    header.awaited = {options.required.copies, result.written.origin.value, result.written.number};
-  result.replies = encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)},
-                                  from, {}, header, replies, group_.limits.frame_bytes / 4);
+    header.awaited = {group_.required_acks(options.required.level), result.written.origin.value,
+                      result.written.number};
+  // The epoch tells a coordinating client under which assignment the acknowledgements count.
+  result.replies =
+      encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)}, from,
+                     {group_.assignment.version}, header, replies, group_.limits.frame_bytes / 4);
   for (const auto& each : result.replies) result.bytes += each.size();
   produced_reply_bytes_ += result.bytes;
   return result;
@@ -192,9 +193,12 @@ std::optional<rejection> request_executor::check_batch(const batch_context& batc
 /// Deduplicates the request. Clears `reply.sequence` if the client no longer needs a reply.
 crdt::dot request_executor::execute_once(batch_context& batch, const request_reader& request,
                                          request_reply& reply) {
-  if (batch.options.read_only)
-    return batch.reject_all ? reject(reply, *batch.reject_all)
-                            : run_handler(batch, request, 0, reply);
+  if (batch.options.read_only) {
+    const auto entry =
+        batch.reject_all ? reject(reply, *batch.reject_all) : run_handler(batch, request, 0, reply);
+    reply.is_final = reply.outcome != message::Outcome::DONE;  // No attempt can have an effect.
+    return entry;
+  }
   auto& known = store_.requests();
   switch (known.state_of(batch.session(), reply.sequence, {batch.requests.getFirstSentAt()})) {
     case request_state::acknowledged: reply.sequence = {}; return {};

@@ -1,5 +1,6 @@
 #include "actors/multi_writer/requests/write_quorum.hpp"
 
+#include "actors/multi_writer/group.hpp"
 #include "actors/replica/replies.hpp"
 #include "runtime/mutants.hpp"
 
@@ -9,16 +10,20 @@ namespace understudy::multi_writer {
 
 namespace {
 
+std::size_t copies_needed(const executed_batch& batch, const replication_progress& progress) {
+  return required_acks(batch.required.level, progress.replica_count());
+}
+
 bool is_write_durable(const executed_batch& batch, const replication_progress& progress) {
   const auto& required = batch.required;
   if (batch.written.none() || required.counted_by_client) return true;
-  if ((required.copies == 1 || required.all_reachable) && !progress.durable.covers(batch.written))
-    return false;
+  if (required.level == acknowledgement::async) return progress.durable.covers(batch.written);
+  if (required.all_reachable && !progress.durable.covers(batch.written)) return false;
   const auto lags = [&](const peer_progress& each) {
     return each.reachable && !each.durable.covers(batch.written);
   };
   if (required.all_reachable && std::ranges::any_of(progress.peers, lags)) return false;
-  return progress.copies_of(batch.written) >= required.copies ||
+  return progress.copies_of(batch.written) >= copies_needed(batch, progress) ||
          mutant(bug::replied_before_write_quorum);
 }
 
@@ -52,7 +57,7 @@ void write_quorum::report_unknown(const executed_batch& batch,
   const auto text =
       is_write_durable(batch, progress)
           ? "too few replicas have stored the data that the request read"
-          : replica_acks_text(progress.copies_of(batch.written), batch.required.copies);
+          : replica_acks_text(progress.copies_of(batch.written), copies_needed(batch, progress));
   for (const auto& each : batch.replies) {
     opened_frame opened{each};
     const auto held = opened.body<message::ReplyBatch>();

@@ -2,8 +2,6 @@
 
 #include "messages/text.hpp"
 
-#include <algorithm>
-
 namespace understudy::multi_writer {
 
 namespace {
@@ -15,8 +13,7 @@ constexpr duration receiver_timeout = std::chrono::seconds{10};
 void snapshot_provider::handle_request(message::SnapshotRequest::Reader request, node_id from) {
   auto encoded_vector = text_of(request.getAppliedVector());
   const auto applied = crdt::version_vector::decode(encoded_vector);
-  if (!applied || !store_.log().is_initialized() || store_.is_merging()) return;
-  if (std::ranges::find(group_.replicas, from) == group_.replicas.end()) return;
+  if (!applied || store_.is_merging() || !group_.assignment.involves(from)) return;
   auto& current = transfers_[from];
   current.last_contact = self_.now();
   // A receiver that has lost entries in a crash needs the entries that the running stream omits.
@@ -35,7 +32,9 @@ void snapshot_provider::handle_request(message::SnapshotRequest::Reader request,
       .receiver = from,
       .header = {0, {self_.node().id, self_.key()}, self_.key(), {}},
       .id = id,
-      .rate = group_.limits.snapshot_rate};
+      .rate = group_.limits.snapshot_rate,
+      .is_for_move =
+          !group_.assignment.has_replica(from) || !group_.assignment.has_replica(self_.node().id)};
   current.upload = std::make_shared<snapshot_upload>(
       self_, options, std::bind_front(&snapshot_stream::read, current.stream));
 }

@@ -11,6 +11,8 @@ namespace {
 
 /// The change log requires an epoch, although multi-writer patterns have no elections.
 constexpr epoch only_epoch{1};
+/// An epoch may only increase, so a new directory id adds a random number of at least this size.
+constexpr std::uint64_t directory_id_min = std::uint64_t{1} << 44;
 
 }  // namespace
 
@@ -81,12 +83,34 @@ void entry_log::compact_before(log_index needed, const log_retention& retention)
 }
 
 void entry_log::mark_initialized(node_id self, std::function<void()> callback) {
-  changes_->store_vote({std::max(only_epoch, changes_->vote().epoch), self}, std::move(callback));
+  initializing_ = true;
+  changes_->store_vote({std::max(only_epoch, changes_->vote().epoch), self},
+                       [this, callback = std::move(callback)] {
+                         initializing_ = false;
+                         callback();
+                       });
 }
 
 void entry_log::mark_uninitialized() {
-  uninitializing_ = true;
-  changes_->store_vote({changes_->vote().epoch.next(), {}}, [this] { uninitializing_ = false; });
+  uninitialize(1, [] {});
+}
+
+std::uint64_t entry_log::directory_id() const {
+  const auto id = changes_->vote().epoch.value;
+  return is_initialized() || id < directory_id_min ? 0 : id;
+}
+
+void entry_log::draw_directory_id(random_source& random, std::function<void()> callback) {
+  uninitialize(directory_id_min + random.next() % directory_id_min, std::move(callback));
+}
+
+void entry_log::uninitialize(std::uint64_t id_increment, std::function<void()> callback) {
+  uninitializing_ = reports_initialized();
+  changes_->store_vote({{changes_->vote().epoch.value + id_increment}, {}},
+                       [this, callback = std::move(callback)] {
+                         uninitializing_ = false;
+                         callback();
+                       });
 }
 
 }  // namespace understudy::multi_writer

@@ -4,7 +4,8 @@
 ///
 /// The log also stores whether the replica is initialized. A replica with a new, copied or
 /// rolled-back directory is uninitialized until the replica has caught up with its peers. The mark
-/// uses the change log's vote record, which multi-writer patterns do not need otherwise.
+/// uses the change log's vote record, which multi-writer patterns do not need otherwise. While the
+/// replica is uninitialized, the epoch of that record is the id of the directory.
 ///
 /// Errors: a failed write, or two corrupted reads at the same index, is reported through
 /// `on_failure`. The log does not reject appends on a full disk; callers must check is_full().
@@ -72,10 +73,19 @@ class entry_log {
   bool reports_initialized() const { return is_initialized() || uninitializing_; }
   /// Marks the directory as initialized, and calls `callback` once the mark is durable.
   void mark_initialized(node_id self, std::function<void()> callback);
+  bool is_durably_initialized() const { return is_initialized() && !initializing_; }
+  /// Marks the directory as uninitialized, and changes the directory's id.
   void mark_uninitialized();
+
+  /// Returns the id that identifies an uninitialized directory in a move, or 0 if there is none.
+  std::uint64_t directory_id() const;
+  /// Marks the directory as uninitialized under a new random id, and calls `callback` once the id
+  /// is durable.
+  void draw_directory_id(random_source& random, std::function<void()> callback);
 
  private:
   void on_durable(log_index durable);
+  void uninitialize(std::uint64_t id_increment, std::function<void()> callback);
 
   std::unique_ptr<change_log> changes_;
   log_directory directory_;
@@ -89,6 +99,7 @@ class entry_log {
   std::uint64_t install_count_ = 0;
   std::uint64_t appended_bytes_;
   bool is_copied_;
+  bool initializing_ = false;
   bool uninitializing_ = false;
 };
 

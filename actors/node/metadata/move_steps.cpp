@@ -66,17 +66,25 @@ std::optional<assignment> advance_multi_writer(assignment row,
     if (std::erase_if(row.retiring, has_handed_over) == 0) return std::nullopt;
     return row;
   }
-  const auto* report = completion_by(reports, row.joining.empty() ? node_id{} : row.joining[0]);
-  if (report == nullptr) return std::nullopt;
+  // The joining node ends a step. Any remaining replica ends the switch of a removal.
+  const auto report = std::ranges::find_if(reports, [&](const move_report& each) {
+    return each.is_done &&
+           (row.joining.empty() ? row.has_replica(each.node) : each.node == row.joining.front());
+  });
+  if (report == reports.end()) return std::nullopt;
   row.is_bootstrapped = true;
   if (row.step == move_step::switching) return without_move(std::move(row));
   row.joining_disk = report->disk_id;
   return switched(std::move(row));
 }
 
-/// After the switch, the move is finished by replacing the joining node instead.
+/// A switch cannot be undone, because the joining node may have acknowledged writes. The joining
+/// node instead stays a replica that has lost its disk, and a further move can replace the node.
+/// The other replicas have all earlier writes, unless the only replica was replaced.
 std::optional<assignment> cancel_multi_writer(assignment row) {
-  if (row.step != move_step::copying) return std::nullopt;
+  const bool is_removal = row.joining.empty();
+  if (row.step == move_step::switching && (is_removal || row.replicas.size() == 1))
+    return std::nullopt;
   return without_move(std::move(row));
 }
 

@@ -27,7 +27,7 @@ constexpr duration hold_poll_interval = std::chrono::seconds{1};
 struct partition_actor {
   enum class kind : std::uint8_t {
     replica,
-    proxy,             ///< For a leaderless partition, a coordinator without a replica.
+    proxy,
     awaits_view,       ///< The node's view is provisional.
     awaits_directory,  ///< The node is involved, but its directory is not up to date yet.
   };
@@ -215,15 +215,14 @@ class partition_manager final : public supervisor {
     if (ends_replica && definition.name() != metadata_group_name)
       report_deletion(node(), definition.name(), partition.id, environment_->on_commit);
     if (partition.runs_replica() && partition.stored) partition.stored->has_files = true;
-    const bool is_leaderless = partition.pattern == replication_pattern::leaderless;
-    if (partition.runs_replica() || (is_leaderless && wanted.type == kind::proxy))
+    const bool has_several_writers = partition.pattern == replication_pattern::leaderless ||
+                                     partition.pattern == replication_pattern::leader_leader;
+    if (partition.runs_replica() || (has_several_writers && wanted.type != kind::awaits_view))
       return spawn_partition(system(), shared_node(), *environment_, definition, partition.id,
                              wanted.since);
     std::string reason;
     if (wanted.type == kind::awaits_view)
       reason = node().name + " is waiting for the cluster view: start a majority of the nodes";
-    else if (is_leaderless)
-      reason = node().name + " is preparing the directory " + partition.directory;
     auto settings = settings_of(*environment_->config, definition.name());
     settings.name = definition.name();
     return spawn_partition_proxy(system(), shared_node(), settings, partition.id, reason);

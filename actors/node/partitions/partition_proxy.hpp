@@ -1,5 +1,5 @@
 #pragma once
-/// The proxy: the actor that represents a leader-follower or leader-leader partition on a node
+/// The proxy: the actor that represents a leader-follower partition on a node
 /// without a replica. The proxy registers under replica_key(), so clients need not know whether
 /// their node stores the partition.
 ///

@@ -61,12 +61,26 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
                      .snapshot_rate = limits.snapshot_rate,
                      .loss_journal_bytes = limits.loss_journal_bytes,
                      .frame_bytes = limits.frame_bytes},
-          .replicas = view.replicas_of(definition.name(), partition.index),
+          .assignment = multi_writer::assignment_in(view, definition.name(), partition),
           .words = traits.labels,
           .acknowledge = settings.acknowledge,
           .plans = merge_plans_of(definition, settings.conflicts),
           .directory = log_directory_of(traits.directory(definition.name()), partition),
           .on_commit = environment.on_commit};
+}
+
+caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
+                              multi_writer::group made, const service_config& settings,
+                              bool is_proxy) {
+  const bool is_leaderless = settings.replication == replication_pattern::leaderless;
+  const leaderless::settings options{settings.reads, settings.client_coordinated};
+  if (is_proxy)
+    return multi_writer::spawn_proxy(system, node, std::move(made),
+                                     is_leaderless
+                                         ? proxy_settings_of(options, settings.acknowledge)
+                                         : multi_writer::proxy_settings{});
+  return is_leaderless ? leaderless::spawn_coordinator(system, node, std::move(made), options)
+                       : leader_leader::spawn_replica(system, node, std::move(made));
 }
 
 }  // namespace
@@ -122,10 +136,8 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
       return spawn_replica(system, node, std::move(made));
     }
     case replication_pattern::leader_leader:
-      return leader_leader::spawn_replica(system, node, multi_writer_group());
     case replication_pattern::leaderless:
-      return leaderless::spawn_coordinator(system, node, multi_writer_group(),
-                                           {settings.reads, settings.client_coordinated});
+      return spawn_multi_writer(system, node, multi_writer_group(), settings, since == 0);
   }
   return {};
 }

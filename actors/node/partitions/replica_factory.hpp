@@ -39,7 +39,7 @@ crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conf
 
 /// Spawns the actor that represents `partition` of `definition` on `node`, under the node's current
 /// cluster view. For a leaderless service, that actor is the coordinator. `since` is the
-/// assignment version that created the replica, or 0 for a coordinator without a replica.
+/// assignment version that created the replica, or 0 for the proxy of a multi-writer partition.
 caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
                            const replica_environment& environment, const service& definition,
                            const partition_id& partition, std::uint64_t since);

@@ -1,15 +1,16 @@
-#include "actors/leaderless/replica_tracker.hpp"
+#include "actors/multi_writer/routing/replica_tracker.hpp"
+
+#include "runtime/cluster/controller_client.hpp"
 
 #include <algorithm>
 #include <utility>
 
-namespace understudy::leaderless {
+namespace understudy::multi_writer {
 
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr duration placement_query_interval = 100ms;
 /// A replica is slow if its latency exceeds `slow_factor` times the best latency plus the margin.
 constexpr int slow_factor = 4;
 constexpr duration slow_margin = 25ms;
@@ -18,10 +19,9 @@ constexpr duration slow_penalty = 5s;
 
 }  // namespace
 
-replica_tracker::replica_tracker(node_actor& self, const std::vector<node_id>& replicas,
-                                 std::uint64_t placement_hash)
-    : self_(self), placement_hash_(placement_hash) {
-  for (const auto each : replicas) replicas_.push_back({each});
+replica_tracker::replica_tracker(node_actor& self, const assignment& nodes)
+    : self_(self), nodes_(nodes) {
+  on_assignment_changed();
 }
 
 const replica_tracker::replica_status* replica_tracker::find(node_id node) const {
@@ -39,7 +39,8 @@ replica_tracker::replica_status* replica_tracker::find(node_id node) {
 std::vector<replica_candidate> replica_tracker::candidates() const {
   std::vector<replica_candidate> all;
   for (const auto& each : replicas_)
-    if (each.node == self_.node().id || each.liveness == node_state::alive)
+    if (nodes_.has_replica(each.node) &&
+        (each.node == self_.node().id || each.liveness == node_state::alive))
       all.push_back({each.node, each.readiness, self_.now() < each.slow_until});
   return all;
 }
@@ -58,7 +59,9 @@ node_id replica_tracker::first_replica() const {
 std::vector<replica_id> replica_tracker::running_replicas() const {
   std::vector<replica_id> running;
   for (const auto& each : replicas_)
-    if (each.incarnation != 0) running.push_back({each.node, each.incarnation});
+    if (each.incarnation != 0 || (!each.has_answered && each.liveness != node_state::suspected &&
+                                  each.node != self_.node().id))
+      running.push_back({each.node, each.incarnation});
   return running;
 }
 
@@ -74,12 +77,31 @@ bool replica_tracker::has_crashed(node_id node) const {
 
 // -- Updates
 
+void replica_tracker::on_assignment_changed() {
+  std::vector<replica_status> next;
+  std::vector<node_id> added;
+  for (const auto each : nodes_.involved_nodes()) {
+    const auto* known = find(each);
+    next.push_back(known != nullptr ? *known : replica_status{each});
+    if (known != nullptr || std::ranges::count(alive_nodes_, each) == 0) continue;
+    next.back().liveness = node_state::alive;
+    added.push_back(each);
+  }
+  replicas_ = std::move(next);
+  for (const auto each : added) send_watch(each);
+}
+
 void replica_tracker::on_node_changed(const node_status_changed& change) {
+  std::erase(alive_nodes_, change.node);
+  if (change.state == node_state::alive) alive_nodes_.push_back(change.node);
   auto* replica = find(change.node);
   if (replica == nullptr) return;
   replica->liveness = change.state;
   if (change.state == node_state::suspected || change.process_ended)
-    *replica = {.node = change.node, .liveness = change.state, .crashed = change.process_ended};
+    *replica = {.node = change.node,
+                .liveness = change.state,
+                .crashed = change.process_ended,
+                .has_answered = true};
   if (change.state == node_state::alive) send_watch(change.node);
 }
 
@@ -87,43 +109,48 @@ void replica_tracker::on_availability(message::ReplicaAvailability::Reader repor
                                       const sender& from) {
   const auto& node = self_.node();
   if (from.node == node.id || !node.has_node(from.node)) return;
-  const bool matches = report.getPlacementHash() == placement_hash_;
-  placement_matches_[from.node] = matches;
+  if (report.getAssignmentVersion() > nodes_.version)
+    post(node.registry->find(view_agent_key()), newer_view_seen{from.node});
   auto* replica = find(from.node);
   if (replica == nullptr || replica->liveness == node_state::suspected) return;
-  replica->incarnation = matches ? report.getIncarnation() : 0;
+  replica->incarnation = report.getIncarnation();
   replica->readiness = replica->incarnation != 0 ? std::min(report.getReadiness(), readiness::READY)
                                                  : readiness::UNAVAILABLE;
   replica->crashed = false;
+  replica->has_answered = true;
   if (report.getIsReply() && replica->probe_sent_at) {
     replica->latency = self_.now() - *std::exchange(replica->probe_sent_at, std::nullopt);
     mark_slow_replicas();
   }
-  if (matches || std::exchange(mismatch_logged_, true)) return;
-  node.ports.log->write(severity::event,
-                        node.name + " sends no requests to " + node.name_of(from.node) +
-                            ": their configuration files differ in nodes, replicas or partitions");
 }
 
-void replica_tracker::set_local(std::uint64_t incarnation, leaderless::readiness state) {
+void replica_tracker::on_watch(node_id from) {
+  if (!self_.node().has_node(from)) return;
+  if (find(self_.node().id) != nullptr) subscribers_.insert(from);
+  send_availability(from, /*is_reply=*/true);
+}
+
+void replica_tracker::set_local(std::uint64_t incarnation, multi_writer::readiness state) {
   auto* local = find(self_.node().id);
   if (local == nullptr || (local->incarnation == incarnation && local->readiness == state)) return;
   local->incarnation = incarnation;
   local->readiness = state;
-  for (const auto& each : self_.node().nodes())
-    if (each.id != self_.node().id) send_availability({each.id, self_.key()}, false);
+  auto receivers = subscribers_;
+  for (const auto& each : replicas_) receivers.insert(each.node);
+  receivers.erase(self_.node().id);
+  for (const auto each : receivers) send_availability(each, /*is_reply=*/false);
 }
 
-void replica_tracker::send_availability(const understudy::address& to, bool is_reply) const {
+void replica_tracker::send_availability(node_id to, bool is_reply) const {
   const auto* local = find(self_.node().id);
   const auto fill = [&](message::ReplicaAvailability::Builder report) {
-    report.setPlacementHash(placement_hash_);
+    report.setAssignmentVersion(nodes_.version);
     report.setIsReply(is_reply);
     if (local == nullptr) return;
     report.setIncarnation(local->incarnation);
     report.setReadiness(local->readiness);
   };
-  (void)self_.send_frame<message::ReplicaAvailability>(to, {}, fill, 8);
+  (void)self_.send_frame<message::ReplicaAvailability>({to, self_.key()}, {}, fill, 8);
 }
 
 // -- Probes
@@ -143,11 +170,18 @@ void replica_tracker::on_forward() {
     if (each.liveness == node_state::alive && !each.probe_sent_at) send_watch(each.node);
 }
 
+bool replica_tracker::needs_watch(const replica_status& replica) {
+  return replica.liveness == node_state::alive &&
+         (replica.probe_sent_at || replica.readiness != readiness::READY);
+}
+
+bool replica_tracker::needs_tick() const {
+  return std::ranges::any_of(replicas_, needs_watch);
+}
+
 void replica_tracker::tick() {
   for (const auto& each : replicas_)
-    if (each.liveness == node_state::alive &&
-        (each.probe_sent_at || each.readiness != readiness::READY))
-      send_watch(each.node);
+    if (needs_watch(each)) send_watch(each.node);
 }
 
 /// The age of an unanswered probe is a lower bound for a replica's latency.
@@ -165,31 +199,4 @@ void replica_tracker::mark_slow_replicas() {
       each.slow_until = now + slow_penalty;
 }
 
-// -- Placement
-
-/// Replicas that form a majority of all nodes need no check, because replicas with different
-/// placements ignore each other.
-bool replica_tracker::has_placement_quorum() const {
-  const auto matching =
-      std::ranges::count_if(placement_matches_, [](const auto& each) { return each.second; });
-  return 2 * std::max(matching + 1, std::ssize(replicas_)) > std::ssize(self_.node().nodes());
-}
-
-node_id replica_tracker::find_placement_mismatch() const {
-  const auto at =
-      std::ranges::find_if(placement_matches_, [](const auto& each) { return !each.second; });
-  return at == placement_matches_.end() ? node_id{} : at->first;
-}
-
-void replica_tracker::query_placement() {
-  if (has_placement_quorum() || self_.now() - last_placement_query_at_ < placement_query_interval)
-    return;
-  last_placement_query_at_ = self_.now();
-  for (const auto& each : self_.node().nodes()) {
-    const auto report = placement_matches_.find(each.id);
-    if (each.id != self_.node().id && (report == placement_matches_.end() || !report->second))
-      send_watch(each.id);
-  }
-}
-
-}  // namespace understudy::leaderless
+}  // namespace understudy::multi_writer

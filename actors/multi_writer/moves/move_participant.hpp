@@ -1,0 +1,74 @@
+#pragma once
+/// The part of one multi-writer replica in a move. Runs inside the replica's actor.
+///
+/// Anti-entropy carries all data, because joining and retiring nodes are ordinary peers. The
+/// participant only observes the peers (peer_table.hpp), decides when the node has completed the
+/// current step (move_rules.hpp), and repeats that result to the controller with report_move().
+/// All durable state is in the assignment and in the log, so a restart repeats the current step.
+
+#include "actors/multi_writer/conflicts/lost_write_tracker.hpp"
+#include "actors/multi_writer/moves/move_rules.hpp"
+#include "actors/replica/catch_up_tracker.hpp"
+#include "runtime/cluster/controller_client.hpp"
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace understudy::multi_writer {
+
+class move_participant {
+ public:
+  move_participant(node_actor& self, const group& replica_group, store& local_store,
+                   const peer_table& peers, const lost_write_tracker& lost_writes)
+      : self_(self),
+        group_(replica_group),
+        store_(local_store),
+        peers_(peers),
+        lost_writes_(lost_writes) {}
+
+  /// Advances the current step, and reports the progress if a report is due. Call on each
+  /// heartbeat.
+  void tick();
+  /// Starts the step of the group's new assignment.
+  void on_assignment_changed() { step_ = {}; }
+  /// Records that a client has sent a request. A retiring replica stays for the client's retries.
+  void record_request() { last_request_at_ = self_.now(); }
+
+  /// Returns true if the switch has made this very directory a replica, and the directory does not
+  /// count yet. Any other new directory follows the rules for a lost disk.
+  bool is_switching_in() const;
+  /// Returns true if the directory has merged with enough previous replicas to count.
+  bool has_merged() const;
+
+ private:
+  /// The state of the step under one assignment version.
+  struct step_state {
+    /// See replica_entries::at_adoption. A retiring replica hands over these entries.
+    std::optional<crdt::version_vector> local_entries = {};
+    catch_up_tracker<crdt::version_vector> copy = {};
+    std::optional<time_point> handed_over_at = {};
+    bool is_done = false;  ///< The newest result.
+    time_point next_report_at{};
+  };
+
+  std::optional<move_report> advance();
+  move_report copy_records();
+  move_report merge_with_previous() const;
+  move_report spread_earlier_writes();
+  move_report hand_over();
+  bool awaits_lost_writes();
+  std::vector<replica_entries> known_peers() const;
+  std::string waiting_for(const std::vector<node_id>& nodes) const;
+
+  node_actor& self_;
+  const group& group_;
+  store& store_;
+  const peer_table& peers_;
+  const lost_write_tracker& lost_writes_;
+  step_state step_;
+  std::optional<time_point> last_request_at_;
+  bool is_drawing_id_ = false;  ///< True while a new directory id is being written.
+};
+
+}  // namespace understudy::multi_writer

@@ -141,7 +141,7 @@ void leader_tracker::set_leader(node_id leader, understudy::epoch epoch, bool ma
   if (crashed) crashed_epoch_ = previous_epoch;
   unanswered_since_.reset();
   if (leader.is_none())
-    wake_at(self_.now() + (epoch.is_none() ? duration{0} : self_.node().timing.leader_heartbeat));
+    wake_at(self_.now() + self_.node().timing.leader_heartbeat);
   else
     reason_.clear();
   is_confirmed_ = !leader.is_none();

@@ -608,7 +608,9 @@ TEST_P(EntityMoves, BringBackNoDeletedRecordAfterAPowerLoss) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Routing, EntityMoves,
-                         testing::Values(replication_pattern::leader_follower));
+                         testing::Values(replication_pattern::leader_follower,
+                                         replication_pattern::leader_leader,
+                                         replication_pattern::leaderless));
 
 // -- Sweeps
 

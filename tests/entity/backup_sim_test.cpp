@@ -170,7 +170,6 @@ TEST_P(Backup, CanBeRestoredWithOtherNodesAndEveryPattern) {
 }
 
 TEST_P(Backup, FinishesWhileItsSourceNodeIsDrained) {
-  if (GetParam() != replication_pattern::leader_follower) GTEST_SKIP();
   auto elastic = options();
   elastic.nodes = 4;
   elastic.replicas = GetParam() == replication_pattern::leader_leader ? 0 : 3;

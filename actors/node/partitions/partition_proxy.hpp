@@ -1,7 +1,7 @@
 #pragma once
-/// The proxy: the actor that represents a leader-follower partition on a node
-/// without a replica. The proxy registers under replica_key(), so clients need not know whether
-/// their node stores the partition.
+/// The proxy: the actor that represents a leader-follower partition on a node without a replica,
+/// and a partition of any pattern that waits for the cluster view. The proxy registers under
+/// replica_key(), so clients need not know whether their node stores the partition.
 ///
 /// The proxy forwards the frames of local clients (leader_tracker.hpp), and never the frames of
 /// other nodes. Another node receives "not here": the outcome `redirected` for the client, and

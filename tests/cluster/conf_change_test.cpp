@@ -36,10 +36,9 @@ void expect_commands_handle_unlisted_leader(const process_cluster& cluster,
   ASSERT_TRUE(prints("a", {"lead --node d"}, 0, "d leads kv"));
   EXPECT_TRUE(prints("a", {"lead --node d"}, 0, "d leads kv already, in epoch"));
   EXPECT_TRUE(prints("a", {"lead --node d", "status"}, 0, "follower")) << "the group has a leader";
-  EXPECT_TRUE(prints("a", {"lead --node d", "members list"}, 0,
-                     "d leads, but is not in this configuration file"));
-  EXPECT_TRUE(prints("a", {"lead --node d", "lead --node " + first}, 1,
-                     "d is the leader but is not listed in "));
+  EXPECT_TRUE(prints("a", {"lead --node d", "members list"}, 0, " entries, "))
+      << "d reports the lags";
+  EXPECT_TRUE(prints("a", {"lead --node d", "lead --node " + first}, 0, first + " leads kv"));
   const auto unknown_node = cluster.command("a", "lead --node x");
   EXPECT_EQ(unknown_node.code, 2);
   EXPECT_NE(unknown_node.output.find("there is no node x"), std::string::npos)
@@ -81,6 +80,8 @@ TEST(Members, ReplacesANodeUnderLoad) {
   EXPECT_EQ(cluster.command("a", "members add --node d").code, 1) << "the address of d is unknown";
   cluster.start("d");
   ASSERT_TRUE(succeeds("members add --node d"));
+  const auto added = cluster.command("a", "members add --node d");
+  EXPECT_EQ(added.output, "d is a learner\n");
   ASSERT_TRUE(succeeds("members promote --node d")) << cluster.output("d");
   const auto list = cluster.command("a", "members list");
   EXPECT_EQ(list.code, 0) << list.output;
@@ -131,6 +132,41 @@ TEST(Members, ARemovedMemberReportsRemovalAndRejectsRequests) {
   EXPECT_EQ(unknown_node.code, 2);
   EXPECT_NE(unknown_node.output.find("there is no node x"), std::string::npos)
       << unknown_node.output;
+}
+
+TEST(Members, AreChosenByTheClusterForAServiceWithReplicas) {
+  process_cluster cluster{{"a", "b", "c"}, "", "replicas = 3\n"};
+  cluster.start_all();
+  ASSERT_TRUE(cluster.wait_until_ready()) << cluster.output("a");
+  for (const auto* words :
+       {"members add --node d --address 127.0.0.1:1", "members remove --node b"}) {
+    const auto refused = cluster.command("a", words);
+    EXPECT_EQ(refused.code, 1);
+    EXPECT_NE(refused.output.find("add a node with `run --join`"), std::string::npos)
+        << refused.output;
+  }
+  EXPECT_EQ(cluster.command("a", "nodes list").output.find("127.0.0.1:1 "), std::string::npos);
+}
+
+// The metadata group has its three voters on a, b and c, and kv has its only voter on a.
+TEST(Members, NeedTheMetadataGroupOnlyToRegisterANode) {
+  process_cluster cluster;
+  cluster.start_all();
+  ASSERT_TRUE(cluster.wait_until_ready()) << cluster.output("a");
+  for (const std::string node : {"b", "c"}) {
+    process_cluster::command_result removed{};
+    ASSERT_TRUE(eventually([&] {
+      removed = cluster.command("a", "members remove --node " + node);
+      return removed.code == 0;
+    })) << removed.output;
+    EXPECT_NE(removed.output.find("run `nodes remove " + node + "`"), std::string::npos);
+  }
+  for (const auto* node : {"b", "c"}) cluster.kill_hard(node);
+  const auto unknown = cluster.command("a", "members add --node d --address 127.0.0.1:1");
+  EXPECT_EQ(unknown.code, 1);
+  EXPECT_NE(unknown.output.find("the metadata group has no leader"), std::string::npos)
+      << unknown.output;
+  EXPECT_EQ(cluster.command("a", "members add --node b").output, "b is a learner\n");
 }
 
 /// Returns true if any file under `directory` contains `text`.

@@ -130,22 +130,26 @@ TEST(RaftMoveRules, OrderLeadersByDepartureThenPriorityThenAssignment) {
 
 TEST(ManualJoin, ListsTheNodeWithoutAMoveAndOnlyWhereAllNodesAreReplicas) {
   const assignment ab{.replicas = ids("ab")};
-  cluster_view view{.version = 7,
-                    .nodes = {{id('a'), "a", "h:1"}, {id('b'), "b", "h:2"}},
-                    .placements = {{"all", {group_kind::raft, 0, "", {ab}}},
-                                   {"two", {group_kind::raft, 2, "", {ab}}},
-                                   {"_metadata", {group_kind::raft, 0, "", {ab}}}}};
-  EXPECT_FALSE(metadata::join_manually(view, {id('d'), "d", "h:1"}, {})) << "the address of a";
-  ASSERT_TRUE(metadata::join_manually(view, {id('d'), "d", "h:4"}, {}));
+  metadata::cluster_metadata state{
+      {.version = 7,
+       .nodes = {{id('a'), "a", "h:1"}, {id('b'), "b", "h:2"}},
+       .placements = {{"all", {group_kind::raft, 0, "", {ab}}},
+                      {"two", {group_kind::raft, 2, "", {ab}}},
+                      {"_metadata", {group_kind::raft, 0, "", {ab}}}}}};
+  const auto& view = state.view;
+  ASSERT_TRUE(metadata::join_manually(state, {id('d'), "d", "h:4"}, {}));
   const assignment expected{.version = 7, .replicas = ids("abd"), .added_at = {{id('d'), 7}}};
   EXPECT_EQ(*view.find_assignment("all", 0), expected);
   EXPECT_EQ(*view.find_assignment("two", 0), ab);
   EXPECT_EQ(*view.find_assignment("_metadata", 0), ab);
   const auto before = view;
-  ASSERT_TRUE(metadata::join_manually(view, {id('d'), "d", "h:5"}, {}));
+  ASSERT_TRUE(metadata::join_manually(state, {id('d'), "d", "h:5"}, {}));
   EXPECT_EQ(view, before) << "a reachable node keeps its address";
-  ASSERT_TRUE(metadata::join_manually(view, {id('d'), "d", "h:5"}, {{id('d'), 100}}));
+  ASSERT_TRUE(metadata::join_manually(state, {id('d'), "d", "h:5"}, {{id('d'), 100}}));
   EXPECT_EQ(view.find(id('d'))->address, "h:5");
+  state.authority = "an authority";
+  state.view.removed_nodes = {"e"};
+  EXPECT_FALSE(metadata::join_manually(state, {id('e'), "e", "h:6"}, {})) << "a revoked name";
 }
 
 TEST(TransferBudget, ChargesAllSendersAndSavesOnlyABurst) {

@@ -1,10 +1,8 @@
 #include "actors/node/metadata/controller_rules.hpp"
 
 #include "actors/node/metadata/join_rules.hpp"
-#include "actors/node/metadata/manual_join.hpp"
 #include "actors/node/metadata/move_steps.hpp"
 #include "actors/node/metadata/node_rules.hpp"
-#include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
@@ -57,10 +55,7 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
   };
   switch (command.which()) {
     case kind::DESCRIBE: return std::string{};
-    case kind::JOIN:
-      if (command.getJoin().getIsManual())
-        return join_manually(state.view, read_node(command.getJoin().getNode()), context.absent);
-      return join_node(state, command.getJoin(), context);
+    case kind::JOIN: return join_node(state, command.getJoin(), context);
     case kind::UPDATE_NODE: return update_node(state, command.getUpdateNode(), context);
     case kind::UPDATE_SETTINGS: return update_settings(state.view, command.getUpdateSettings());
     case kind::DRAIN: return change_membership(command.getDrain(), node_membership::draining);

@@ -1,6 +1,7 @@
 #include "actors/node/metadata/join_rules.hpp"
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/node/metadata/manual_join.hpp"
 #include "messages/text.hpp"
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
@@ -148,6 +149,10 @@ result<std::string> join_node(cluster_metadata& state,
   auto node = read_node(command.getNode());
   const auto priority = command.getNode().getPriority();
   if (const auto valid = check_description(node, priority); !valid) return valid.error();
+  if (command.getIsManual()) {
+    const auto fits = check_beside_other_nodes(state.view, node, context.absent);
+    return fits ? join_manually(state, node, context.absent) : fits.error();
+  }
   const auto credentials = check_credentials(state, command, context);
   if (!credentials) return credentials.error();
   node.key_hash = (*credentials).key_hash;

@@ -15,13 +15,14 @@ void list_as_replica(assignment& row, node_id node, std::uint64_t version) {
 
 }  // namespace
 
-result<std::string> join_manually(cluster_view& view, const peer& node, const absences& absent) {
-  for (const auto& other : view.nodes)
-    if (other.id != node.id && !node.address.empty() && other.address == node.address)
-      return failure{errc::invalid_config, "the address " + node.address + " belongs to the node " +
-                                               other.name + ": give " + node.name +
-                                               " another address, or run `nodes remove " +
-                                               other.name + "` first"};
+result<std::string> join_manually(cluster_metadata& state, const peer& node,
+                                  const absences& absent) {
+  auto& view = state.view;
+  // Without this rule, the certificate of a removed node would admit the node again.
+  if (!state.authority.empty() && std::ranges::count(view.removed_nodes, node.name) > 0)
+    return failure{errc::invalid_config,
+                   "node " + node.name +
+                       " was removed, which has revoked its certificate: choose another name"};
   const auto known = std::ranges::find(view.nodes, node.id, &peer::id);
   if (known == view.nodes.end()) {
     view.nodes.insert(std::ranges::upper_bound(view.nodes, node.name, {}, &peer::name), node);

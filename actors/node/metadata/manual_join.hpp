@@ -10,6 +10,7 @@ namespace understudy::metadata {
 /// runs on all nodes. No move starts, so the node runs those replicas, but neither the planner nor
 /// a leader makes the node a member. A known node gets the address of `node` only while the node is
 /// unreachable. Has the contract of apply_command() in controller_rules.hpp.
-result<std::string> join_manually(cluster_view& view, const peer& node, const absences& absent);
+result<std::string> join_manually(cluster_metadata& state, const peer& node,
+                                  const absences& absent);
 
 }  // namespace understudy::metadata

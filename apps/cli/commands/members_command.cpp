@@ -268,15 +268,16 @@ int submit_change(const cluster_config& config, const std::vector<const node_con
   result<http_response> response = failure{errc::unreachable, ""};
   bool maybe_applied = false;
   for (const auto* node : nodes) {
-    response = call_node(config, *node, request, call_timeout(config));
+    auto next = call_node(config, *node, request, call_timeout(config));
+    maybe_applied =
+        maybe_applied || (next ? next->status == 504 : next.error().code != errc::unreachable);
+    // A node's explanation is more useful than the fact that a later node is down.
+    if (next || !response) response = std::move(next);
     if (response && response->status < 500) break;
-    maybe_applied = maybe_applied || (response ? response->status == 504
-                                               : response.error().code != errc::unreachable);
   }
-  if (!response)
-    return report_failure(
-        response.error().text +
-        (maybe_applied ? "; the change may or may not have been applied: retry the request" : ""));
+  const std::string doubt = "the change may or may not have been applied: retry the request";
+  if (!response) return report_failure(response.error().text + (maybe_applied ? "; " + doubt : ""));
+  if (maybe_applied && response->status == 503) return report_failure(doubt);
   return print_outcome(*response);
 }
 

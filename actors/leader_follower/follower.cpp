@@ -2,6 +2,7 @@
 
 #include "actors/leader_follower/election/election_timer.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
+#include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/leader_follower/membership/witness.hpp"
 #include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "actors/leader_follower/recovery/truncation_journal.hpp"
@@ -277,8 +278,10 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
   next.admit();
   persist_recovery_state(self, std::move(next), [self] {
     coverage_mark(coverage_point::admitted);
+    const bool is_joining =
+        rules::is_joining(self->group().assignment_or_all_nodes(), self->node().id);
     self->node().ports.log->write(
-        self->is_joining() ? severity::info : self->group().partition_event_severity(),
+        is_joining ? severity::info : self->group().partition_event_severity(),
         self->node().name + " has caught up and counts toward the quorum again");
   });
 }

@@ -78,8 +78,6 @@ class role_base : public supervised_role, public inspectable {
   std::string removed_text() const;
   /// Returns true if a move has removed this replica from the group.
   bool is_retired() const;
-  /// Returns true if a move is adding this replica, which is not a voter yet.
-  bool is_joining() const;
   /// Sends the addresses of the members that the cluster view does not list to the actor that
   /// manages connections between nodes and to the heartbeat monitor. Call whenever the membership
   /// may have changed.
@@ -168,6 +166,8 @@ class role_base : public supervised_role, public inspectable {
   void attach_loss_journal();
   void run_export_step(const export_snapshot& request);
   void fill_status(message::ServiceStatus::Builder status);
+  /// Returns true if a move is adding this replica, which is not a voter yet.
+  bool is_joining() const;
   message::Role status_role() const;
   std::string describe_membership() const;
   void fill_members(message::ServiceStatus::Builder status) const;

@@ -32,7 +32,8 @@ inline role_args make_role_args(const manual_node& at, std::unique_ptr<replica_s
                                                            .replica = test_replica_key(),
                                                            .monitor = {},
                                                            .limits = {},
-                                                           .acknowledge = acknowledge});
+                                                           .acknowledge = acknowledge,
+                                                           .views = at.node()->views});
   return {at.node(),
           std::move(replica_group),
           std::move(replica),

@@ -30,6 +30,7 @@ group make_raft_group(const node_context& node, const replica_environment& envir
              .acknowledge = {settings.acknowledge, settings.in_sync_lag, settings.read_lease,
                              settings.clock_drift_ppm},
              .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
+             .existing = environment.config->existing,
              .is_only_service =
                  environment.services.size() <= (environment.config->has_metadata_group ? 2u : 1u),
              .on_commit = environment.on_commit};
@@ -117,11 +118,10 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
   const auto settings = settings_of(*environment.config, definition.name());
   const auto view = node->view();
   const auto* assigned = view->find_assignment(definition.name(), partition.index);
-  const bool existing =
-      environment.config->existing || since > 1 || (assigned && assigned->is_bootstrapped);
   const auto multi_writer_group = [&] {
     auto made = make_multi_writer_group(*view, environment, definition, settings, partition);
-    made.existing = existing;
+    made.existing =
+        environment.config->existing || since > 1 || (assigned && assigned->is_bootstrapped);
     fit_to_memory(*node, made.limits.pending_request_bytes);
     return made;
   };
@@ -130,7 +130,6 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
       return spawn_stateless_worker(system, node, definition, environment.config->link.max_frame);
     case replication_pattern::leader_follower: {
       auto made = make_raft_group(*node, environment, definition, settings, partition);
-      made.existing = existing;
       if (definition.name() == metadata_group_name)
         return spawn_metadata_replica(system, *node, std::move(made));
       return spawn_replica(system, node, std::move(made));

@@ -538,6 +538,18 @@ TEST(RaftMoves, MoveTheOnlyReplicaAndNeverBootstrapAgain) {
   EXPECT_FALSE(run.cluster.wait_for_leader(3s)) << "an empty replica must not serve";
 }
 
+TEST(RaftMoves, ReplaceAWitnessByANodeThatGetsNoRecords) {
+  steered_cluster run{3, [](cluster_config& config) { config.services[0].witnesses = {"c"}; }};
+  run.start_load();
+  run.cluster.advance(300ms);
+  run.begin("d", "c");
+  run.publish();
+  ASSERT_TRUE(run.reaches("abd"));
+  run.expect_linearizable("d");
+  EXPECT_TRUE(run.replica_on("d")->view().witness);
+  EXPECT_EQ(run.replica_on("d")->record_bytes(), 0u);
+}
+
 TEST(RaftMoves, WakeAQuiescentGroup) {
   steered_cluster run{3, use_small_logs, 2};
   const move_roles move{run};

@@ -8,7 +8,7 @@
 // 5. Write quorum. The reply waits until W replicas have stored the entries. For R > 1, the reply
 //    also waits until a majority has stored the versions that the handlers read.
 //
-// A new assignment makes the batches in steps 3 and 5 count their answers anew. A retiring replica
+// A new assignment makes the batches in steps 3 and 5 count their answers again. A retiring replica
 // reroutes the batches in step 3, and completes the batches in step 5.
 #include "actors/leaderless/coordinator.hpp"
 

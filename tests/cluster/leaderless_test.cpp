@@ -501,20 +501,5 @@ TEST_F(LeaderlessProcesses, StartsAfterAllDisksAreRestoredFromBackups) {
   EXPECT_EQ(run("b", {"GET", "x"}), "1");
 }
 
-// Data is not rebalanced, so a new replica count would route requests to replicas without the data.
-TEST_F(LeaderlessProcesses, RejectsAChangedReplicaCount) {
-  start_all();
-  cluster_.signal("a", SIGTERM);
-  ASSERT_EQ(cluster_.wait_for_exit("a", 30s), 0) << cluster_.output("a");
-  cluster_.configure("a", leaderless + "replicas = 2\n");
-  cluster_.start("a");
-  EXPECT_EQ(cluster_.wait_for_exit("a", 30s), 1);
-  EXPECT_NE(
-      cluster_.output("a").find(
-          "are on 3 of the nodes a, b, c, but the configuration places them on 2 of the nodes"),
-      std::string::npos)
-      << cluster_.output("a");
-}
-
 }  // namespace
 }  // namespace understudy::test

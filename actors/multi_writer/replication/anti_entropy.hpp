@@ -45,7 +45,7 @@ class anti_entropy {
   /// Acknowledges the entries that peers are waiting for. Call after each sync of the log.
   void on_durable();
   /// Continues with the peers of the group's new assignment. Rounds and writes in progress collect
-  /// their answers anew.
+  /// their answers again.
   void on_assignment_changed();
 
   // -- Commands

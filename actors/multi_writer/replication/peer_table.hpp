@@ -59,7 +59,7 @@ struct peer_state {
   crdt::version_vector previous_vector = {};  ///< The durable vectors of earlier incarnations.
   /// The durable vector when the peer first acknowledged the local incarnation.
   std::optional<crdt::version_vector> first_contact_vector = {};
-  /// Like `first_contact_vector`, but taken anew when both nodes have adopted an assignment, and
+  /// Like `first_contact_vector`, but taken again when both nodes have adopted an assignment, and
   /// when the peer's directory has been initialized. See replica_entries::at_adoption.
   std::optional<crdt::version_vector> adoption_vector = {};
   /// When the peer last reported new entries, by origin.

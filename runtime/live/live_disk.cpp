@@ -189,9 +189,11 @@ bool live_disk::is_in_place() {
 
 void live_disk::untrack(const std::string& directory) {
   std::lock_guard lock{mutex_};
-  std::erase_if(tracked_directories_, [&](const std::string& each) {
-    return each == directory || each.starts_with(directory + "/");
-  });
+  tracked_directories_.erase(directory);
+  const auto prefix = directory + "/";
+  auto below = tracked_directories_.lower_bound(prefix);
+  while (below != tracked_directories_.end() && below->starts_with(prefix))
+    below = tracked_directories_.erase(below);
 }
 
 status live_disk::claim(const std::string& cluster, const std::string& node) {

@@ -186,6 +186,14 @@ TEST(Scaling, LeaderFollowerGrowsAndShrinksWithoutAFailedRequest) {
   EXPECT_THAT(grow_and_shrink("partitions = 4\nreplicas = 3\n", 2, 4), IsEmpty());
 }
 
+TEST(Scaling, LeaderlessGrowsAndShrinksWithoutALostWrite) {
+  grow_and_shrink("replication = \"leaderless\"\npartitions = 4\nreplicas = 3\n", 2, 4);
+}
+
+TEST(Scaling, LeaderLeaderGrowsAndShrinksWithoutALostWrite) {
+  grow_and_shrink("replication = \"leader-leader\"\n", 1, 1);
+}
+
 TEST(Scaling, ReplacesADeadNode) {
   elastic_processes nodes{{"a", "b", "c"}, "partitions = 2\nreplicas = 3\n"};
   EXPECT_TRUE(nodes.write_through("b").makes_progress());

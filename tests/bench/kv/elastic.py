@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the elastic cluster with real kv processes. All three parts take about three minutes.
 
-usage: elastic.py BIN_DIRECTORY [resize] [share] [idle] [--patterns P,...] [--idle-nodes N]
+usage: elastic.py BIN_DIRECTORY [resize] [share] [idle] [--patterns P,...] [--load SHARE] [--idle-nodes N]
 
 resize: 3 to 6 to 3 nodes at half load. The original nodes leave. Reports lost writes, failed requests and p99.
 share:  each node's records and traffic to other nodes with replicas = 3, at 6 nodes relative to 3.
@@ -100,8 +100,9 @@ class Cluster:
             return response.read().decode()
 
     def nodes_command(self, *words):
-        subprocess.run([self.program, "nodes", *words, "--admin", f"127.0.0.1:{self.admin[max(self.processes)]}"],
-                       check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE_S)
+        """Repeats the command after a failure, which is safe, because a saturated node may not reply in time."""
+        command = [self.program, "nodes", *words, "--admin", f"127.0.0.1:{self.admin[max(self.processes)]}"]
+        wait_for(" ".join(words), lambda: subprocess.run(command, stdout=subprocess.DEVNULL, timeout=PATIENCE_S).returncode == 0)
 
     def wait_until_balanced(self):
         def is_balanced():
@@ -199,12 +200,13 @@ def missing_keys(cluster, node, keys):
     return missing
 
 
-def measure_resize(program, pattern):
+def measure_resize(program, pattern, share_of_maximum):
     old, new = [0, 1, 2], [3, 4, 5]
     with Cluster(program, pattern, 3, 6) as cluster:
         cluster.start(old)
         full = Load(cluster, old, b"full").finish(3)
-        rate = len(full.acknowledged) / 3 / 2
+        # Every leader-leader node applies every write, so six nodes on one machine have half the capacity of three.
+        rate = len(full.acknowledged) / 3 * share_of_maximum / (2 if pattern == "leader-leader" else 1)
         usual = Load(cluster, old, b"usual", rate).finish(4)
 
         started, growing = time.monotonic(), Load(cluster, old, b"grow", rate)
@@ -270,11 +272,20 @@ def measure_idle(program, count, seconds=10):
     return max(percent) < 5
 
 
+def attempt(measure, program, subject, *arguments):
+    try:
+        return measure(program, subject, *arguments)
+    except (OSError, subprocess.SubprocessError) as error:
+        print(f"{measure.__name__} {subject}: {error}")
+        return False
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("bin")
     parser.add_argument("parts", nargs="*", default=["resize", "share", "idle"])
     parser.add_argument("--patterns", default="leader-follower,leaderless,leader-leader")
+    parser.add_argument("--load", type=float, default=0.5)
     parser.add_argument("--idle-nodes", type=int, default=45)
     options = parser.parse_args()
     if unknown := set(options.parts) - {"resize", "share", "idle"}:
@@ -282,11 +293,11 @@ def main():
     sys.stdout.reconfigure(line_buffering=True)
     program, patterns, met = os.path.abspath(f"{options.bin}/kv"), options.patterns.split(","), []
     if "resize" in options.parts:
-        met += [measure_resize(program, each) for each in patterns]
+        met += [attempt(measure_resize, program, each, options.load) for each in patterns]
     if "share" in options.parts:
-        met += [measure_share(program, each) for each in patterns if each != "leader-leader"]
+        met += [attempt(measure_share, program, each) for each in patterns if each != "leader-leader"]
     if "idle" in options.parts:
-        met.append(measure_idle(program, options.idle_nodes))
+        met.append(attempt(measure_idle, program, options.idle_nodes))
     return 0 if all(met) else 1
 
 

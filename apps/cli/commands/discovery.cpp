@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <future>
+#include <thread>
 #include <unistd.h>
 
 #include "actors/node/cluster_status.capnp.h"
@@ -106,8 +107,13 @@ discovered_cluster with_nodes_of(const cluster_view& view, cluster_config config
 
 discovered_cluster discover_cluster(cluster_config config) {
   std::vector<std::future<result<seed_view>>> queries;
-  for (const auto* each : admin_nodes(config))
-    queries.push_back(std::async(std::launch::async, query_view, std::cref(config), *each));
+  std::vector<std::jthread> threads;
+  for (const auto* each : admin_nodes(config)) {
+    std::packaged_task<result<seed_view>()> query{
+        [&config, each] { return query_view(config, *each); }};
+    queries.push_back(query.get_future());
+    threads.emplace_back(std::move(query));
+  }
   std::vector<seed_view> answers;
   for (auto& each : queries)
     if (auto answer = each.get()) answers.push_back(std::move(*answer));

@@ -69,6 +69,7 @@ class Release:
         self._expect_error(f"helm template kv {CHART}", "users.secretName")
         self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read --set replica=5", "replica")
         self._expect_error(f"helm template kv.1 {CHART} --set cluster.anonymous=read", "release name")
+        self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read --set replicas=1", "founders")
 
     def check_installation(self):
         step("installing the release kv, with TLS and users")
@@ -78,8 +79,7 @@ class Release:
         self._client = Client(self._kubelet, self._workstation)
         run("unshare", "--mount", "sh", "-ec", f"mount --bind '{self._kubelet.hosts}' /etc/hosts\n{manual('client')}",
             cwd=self._workstation)
-        command, secret = manual("exec").split(" -- ")[1].split(" <")
-        status = self._kubelet.pod("kv-0").execute(shlex.split(command), (self._workstation / secret.strip()).read_text())
+        status = self._exec(manual("exec"))
         expect(all(pod in status for pod in PODS) and "leader" in status, f"wrong status:\n{status}")
 
         step("renewing the certificates")
@@ -87,21 +87,19 @@ class Release:
         wait_until("all nodes have loaded the certificates",
                    lambda: all("has loaded new certificate" in self._kubelet.pod(pod).log.read_text() for pod in PODS))
 
-    def check_rolling_restart(self):
-        step("upgrading the release under load")
-        old_pods = [self._kubelet.pod(pod) for pod in PODS]
+    def _expect_lossless(self, key, change):
+        """Calls `change` while clients increment `key`. Returns the lowest number of ready pods."""
         results, ready_counts, stop = [], set(), threading.Event()
 
         def write():
             while not stop.wait(0.02):
-                results.append(self._client.send("INCR", "counter"))
+                results.append(self._client.send("INCR", key))
                 ready_counts.add(len(self._kubelet.endpoints.get("kv", [])))
 
         writers = [threading.Thread(target=write, daemon=True) for _ in range(4)]
         for writer in writers:
             writer.start()
-        self._shell(manual("upgrade"))
-        self._wait_for_ready_pods(3)
+        change()
         stop.set()
         for writer in writers:
             writer.join()
@@ -110,10 +108,57 @@ class Release:
         print(f"  outcomes: {dict(outcomes)}")
         errors = {result for result in results if result[0] != "ok"}
         expect(outcomes["ok"] and not outcomes["unknown"] and not outcomes["unreachable"], f"requests have failed: {errors}")
-        expect(self._client.read("counter") == str(outcomes["ok"]), "the counter differs from the acknowledged writes")
-        expect(min(ready_counts) == 2, f"the number of ready pods fell to {min(ready_counts)}")
+        expect(self._client.read(key) == str(outcomes["ok"]), "the counter differs from the acknowledged writes")
+        return min(ready_counts)
+
+    def _change(self, script, ready_pods):
+        self._shell(script)
+        self._wait_for_ready_pods(ready_pods)
+
+    def _exec(self, line):
+        """Runs a line `kubectl exec -i kv-0 -- COMMAND <FILE` of the manual, and returns the output."""
+        command, secret = line.split(" -- ")[1].split(" <")
+        return self._kubelet.pod("kv-0").execute(shlex.split(command), (self._workstation / secret.strip()).read_text())
+
+    def check_rolling_restart(self):
+        step("upgrading the release under load")
+        old_pods = [self._kubelet.pod(pod) for pod in PODS]
+        ready_min = self._expect_lossless("counter", lambda: self._change(manual("upgrade"), 3))
+        expect(ready_min == 2, f"the number of ready pods fell to {ready_min}")
         for pod in old_pods:
             expect(pod.exit_codes == [0], f"{pod.name} must stop once and cleanly, but has the exit codes {pod.exit_codes}")
+
+    def _remove_last_node(self):
+        self._exec(manual("remove"))
+        self._wait_for_ready_pods(3)
+        self._shell(manual("scale down").splitlines()[0])
+        wait_until("kv-3 is gone", lambda: not self._api.get("/api/v1/namespaces/shop/pods/kv-3"))
+
+    def check_scaling(self):
+        step("adding a node under load")
+        founders = [self._kubelet.pod(pod) for pod in PODS]
+        self._expect_lossless("growth", lambda: self._change(manual("scale up"), 4))
+        expect("kv-3" in self._exec(manual("exec")), "kv-3 is missing in the status")
+        self._expect_error(manual("scale down"), "nodes remove kv-3")
+
+        step("restarting the new node, with its volume and with a new volume")
+        for objects in ("pod/kv-3", "pvc/data-kv-3 pod/kv-3"):
+            old_pod = self._kubelet.pod("kv-3")
+            self._shell(f"kubectl -n shop delete {objects}")
+            wait_until("kv-3 is replaced", lambda: self._kubelet.pod("kv-3") is not old_pod)
+            self._wait_for_ready_pods(4)
+
+        step("removing the node, and adding the node again with the old volume and with a new volume")
+        self._remove_last_node()
+        self._shell(manual("scale up").splitlines()[0])
+        wait_until("kv-3 rejects the old volume", lambda: (pod := self._kubelet.pod("kv-3")).exit_codes
+                   and not pod.deleted.is_set() and "was removed from the cluster" in pod.log.read_text())
+        self._change("kubectl -n shop delete pvc/data-kv-3 pod/kv-3", 4)
+        self._remove_last_node()
+        self._shell(manual("scale down").splitlines()[1])
+        expect("kv-3" not in self._exec(manual("exec")), "kv-3 is still in the status")
+        expect(self._client.read("greeting") == "hello", "a write is missing after the scaling")
+        expect(all(not pod.exit_codes and not pod.deleted.is_set() for pod in founders), "the scaling has restarted a founder")
 
     def check_disruptions(self):
         step("evicting two pods, and replacing a volume")
@@ -130,9 +175,9 @@ class Release:
         self._wait_for_ready_pods(3)
 
     def check_wrong_upgrades(self):
-        step("upgrading with another number of nodes, and with an invalid configuration")
+        step("upgrading with another number of founders, and with an invalid configuration")
         upgrade = f"helm upgrade kv {CHART} -n shop --reuse-values"
-        self._expect_error(f"{upgrade} --set replicas=5", "replicas cannot change")
+        self._expect_error(f"{upgrade} --set replicas=5,founders=5", "founders cannot change")
         self._shell(f"{upgrade} --set cluster.profile=lam")
         wait_until("kv-2 rejects the configuration", lambda: 2 in self._kubelet.pod("kv-2").exit_codes)
         expect(self._client.read("greeting") == "hello" and len(self._kubelet.endpoints["kv"]) == 2, "the cluster has stopped")
@@ -166,6 +211,7 @@ def check_chart(images, network, work):
     release.check_values()
     release.check_installation()
     release.check_rolling_restart()
+    release.check_scaling()
     release.check_disruptions()
     release.check_wrong_upgrades()
     release.check_reinstallation()

@@ -36,6 +36,8 @@ class ProjectedVolume:
             reference = secret or source["configMap"]
             name = reference.get("secretName") or reference["name"]
             found = self._api.get(f"{self._namespace_path}/{'secrets' if secret else 'configmaps'}/{name}")
+            if not found and reference.get("optional"):
+                continue
             if not found:
                 return None
             for item in reference.get("items") or [{"key": key, "path": key} for key in found["data"]]:

@@ -10,8 +10,10 @@ imagePullSecrets: []
 program: kv
 extraArgs: []
 
-# The number of nodes. The number cannot change after the installation.
+# The number of nodes. Before you lower the number, remove the last nodes from the cluster (see docs/deploy.md).
 replicas: 3
+# The number of pods that start the cluster. The other pods join. The number cannot change after the installation.
+founders: 3
 
 # Further keys of [cluster]. Set `existing: true` once the cluster holds important data.
 cluster:
@@ -36,6 +38,8 @@ tls:
   # With true, each pod needs a Secret POD-tls with ca.crt, tls.crt and tls.key.
   # With false, everybody who reaches a pod can read and change all data.
   enabled: true
+  # Each pod mounts the Secrets of this many pods, so that new pods need no restart of the other pods.
+  replicasMax: 16
 
 users:
   # A Secret with the key users.toml. With TLS, set either this value or cluster.anonymous.

@@ -24,7 +24,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 {{- end }}
 
-{{/* The configuration file, which is the same for all nodes. A node has the name of its pod. */}}
+{{/* The address of a pod for the other nodes. Takes the list (root context, ordinal). */}}
+{{- define "understudy.address" -}}
+{{- $ordinal := last . }}
+{{- with first . }}{{ .Release.Name }}-{{ $ordinal }}.{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.nodes }}{{ end }}
+{{- end }}
+
+{{/* The configuration file of the founders. The file does not depend on the value `replicas`. */}}
 {{- define "understudy.config" -}}
 [cluster]
 name = {{ .Release.Name | quote }}
@@ -38,23 +44,44 @@ users = "/etc/understudy/users/users.toml"
 {{- include "understudy.keys" .Values.cluster }}
 
 {{ trim .Values.config }}
-{{- range until (int .Values.replicas) }}
-{{- $pod := printf "%s-%d" $.Release.Name . }}
+{{- range until (int .Values.founders) }}
+{{- include "understudy.node" (list $ .) }}
+{{- end }}
+{{- end }}
+
+{{/* The table of one node, which has the name of its pod. Takes the list (root context, ordinal). */}}
+{{- define "understudy.node" -}}
+{{- $root := first . }}
+{{- $pod := printf "%s-%d" $root.Release.Name (last .) }}
 
 [[node]]
 name = "{{ $pod }}"
-address = "{{ $pod }}.{{ $.Release.Name }}-nodes.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}:{{ $.Values.ports.nodes }}"
-listen = "0.0.0.0:{{ $.Values.ports.nodes }}"
-admin = "0.0.0.0:{{ $.Values.ports.http }}"
-{{- range $.Values.frontends }}
+address = "{{ include "understudy.address" . }}"
+listen = "0.0.0.0:{{ $root.Values.ports.nodes }}"
+admin = "0.0.0.0:{{ $root.Values.ports.http }}"
+{{- range $root.Values.frontends }}
 {{ .name }} = "0.0.0.0:{{ .port }}"
 {{- end }}
 data = "/var/lib/understudy/data"
-{{- if $.Values.tls.enabled }}
+{{- if $root.Values.tls.enabled }}
 tls = "/etc/understudy/tls/{{ $pod }}"
 {{- end }}
-{{- include "understudy.keys" $.Values.node }}
+{{- include "understudy.keys" $root.Values.node }}
 {{- end }}
+
+{{/* The shell script that starts a node. The arguments are the program and further options of `run`. */}}
+{{- define "understudy.start" -}}
+{{- $seeds := list }}
+{{- range until (int .Values.founders) }}
+{{- $seeds = append $seeds (include "understudy.address" (list $ .)) }}
+{{- end -}}
+if [ "${POD_NAME##*-}" -ge {{ int .Values.founders }} ]; then
+  set -- --config /etc/understudy/config/all-nodes.toml "$@"
+  # A pod joins only with a new volume. The name is still taken if the pod has lost its volume.
+  [ -e /var/lib/understudy/data/cluster-view ] ||
+    set -- --join {{ join "," $seeds }} --replace --join-timeout 300 "$@"
+fi
+exec "$0" run --node "$POD_NAME" "$@"
 {{- end }}
 
 {{/* Rejects values with which the nodes would not start, or would endanger the data. */}}
@@ -65,10 +92,24 @@ tls = "/etc/understudy/tls/{{ $pod }}"
 {{- if and .Values.tls.enabled (not .Values.users.secretName) (not .Values.cluster.anonymous) }}
 {{- fail "no client could log in: set users.secretName, or give anonymous clients a role with cluster.anonymous" }}
 {{- end }}
+{{- if lt (int .Values.replicas) (int .Values.founders) }}
+{{- fail (printf "replicas cannot be less than founders (%v): for a new release, set founders to the value of replicas" .Values.founders) }}
+{{- end }}
+{{- if and .Values.tls.enabled (gt (int .Values.replicas) (int .Values.tls.replicasMax)) }}
+{{- fail "replicas cannot be greater than tls.replicasMax: first raise only tls.replicasMax, which restarts the pods" }}
+{{- end }}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace .Release.Name }}
-{{- $installed := dig "data" "replicas" (toString $.Values.replicas) . }}
-{{- if ne $installed (toString $.Values.replicas) }}
-{{- fail (printf "replicas cannot change from %s to %v, because the chart does not change the members of a cluster: restore a backup into a new release" $installed $.Values.replicas) }}
+{{- $founders := dig "data" "founders" (toString $.Values.founders) . }}
+{{- if ne $founders (toString $.Values.founders) }}
+{{- fail (printf "founders cannot change from %s to %v: to add nodes, raise only replicas" $founders $.Values.founders) }}
+{{- end }}
+{{- range untilStep (int $.Values.replicas) (int (dig "data" "replicas" 0 .)) 1 }}
+{{- $pod := printf "%s-%d" $.Release.Name . }}
+{{- range dig "status" "conditions" list (lookup "v1" "Pod" $.Release.Namespace $pod) }}
+{{- if and (eq .type "Ready") (eq .status "True") }}
+{{- fail (printf "%s is still a member of the cluster: run `%s nodes remove %s`, and wait until the pod is not ready" $pod $.Values.program $pod) }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

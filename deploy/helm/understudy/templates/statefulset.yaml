@@ -46,8 +46,11 @@ spec:
         - name: node
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          command: [{{ .Values.program | quote }}]
-          args: {{ concat (list "run" "--node" "$(POD_NAME)") .Values.extraArgs | toJson }}
+          command:
+            - sh
+            - -c
+            - | {{- include "understudy.start" . | nindent 14 }}
+          args: {{ prepend .Values.extraArgs .Values.program | toJson }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -106,10 +109,11 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              {{- range until (int .Values.replicas) }}
+              {{- range until (int .Values.tls.replicasMax) }}
               {{- $pod := printf "%s-%d" $.Release.Name . }}
               - secret:
                   name: {{ $pod }}-tls
+                  optional: {{ ge . (int $.Values.founders) }}
                   items:
                     {{- range list "ca.crt" "tls.crt" "tls.key" }}
                     - {key: {{ . }}, path: {{ $pod }}/{{ . }}}

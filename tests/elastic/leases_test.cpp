@@ -161,8 +161,7 @@ class granter_group {
   node_names granters() const {
     node_names names;
     for (const auto each : row().replicas) names.push_back(views_.back().find(each)->name);
-    std::stable_partition(names.begin(), names.end(),
-                          [&](auto& each) { return each == instances.holder(); });
+    std::stable_partition(names.begin(), names.end(), [&](auto& each) { return each == instances.holder(); });
     return names;
   }
   template <class Message>
@@ -391,6 +390,105 @@ TEST(GrantersSweep, NeverHasTwoHoldersUnderRandomMovesAndFaults) {
     if (!group.gets_holder()) group.sim.fail("no instance runs");
   });
   EXPECT_GT(granter_changes, 0u);
+}
+
+/// Whole nodes with the singleton, and with a service whose leader holds a virtual address.
+class leased_cluster {
+ public:
+  leased_cluster(std::size_t nodes, std::uint64_t seed)
+      : cluster(options_of(nodes, seed), make_node_program(nodes), "counter") {
+    instances.attach(cluster.world());
+    addresses.attach(cluster.world());
+    cluster.world().add_check("one address", [this] { return addresses.check_single_holder(); });
+    EXPECT_TRUE(is_served());
+  }
+
+  /// Runs until an instance runs and the service's leader holds the address.
+  bool is_served() {
+    return cluster.advance_until(
+        [this] {
+          return !instances.holder().empty() && addresses.holders() == node_names{cluster.leader()};
+        },
+        30s);
+  }
+
+  node_names granters(const std::string& group) const {
+    const auto view = cluster.view();
+    node_names names;
+    for (const auto each : view->replicas_of(group, 0)) names.push_back(view->find(each)->name);
+    std::ranges::sort(names);
+    return names;
+  }
+
+  /// Returns true if the singleton replies to a client on `node`.
+  bool replies_at(const std::string& node) {
+    simulated_client client{cluster.node(node), "clock", 0, singleton_key("clock")};
+    const auto call = client.call<counter::Add, counter::Total>([](auto) {});
+    return cluster.advance_until([&] { return call.completed(); }, 10s) && call.done();
+  }
+
+  instance_history instances;
+  vip_tracker addresses;
+  simulated_cluster cluster;
+
+ private:
+  static cluster_options options_of(std::size_t nodes, std::uint64_t seed) {
+    return {.nodes = nodes, .seed = seed, .replicas = nodes < 3 ? 0u : 3u, .elastic = true};
+  }
+
+  node_program make_node_program(std::size_t nodes) {
+    auto config = simulated_config("counter", options_of(nodes, 0));
+    auto& service = config.services.front();
+    service.failover = failover_pattern::active_passive;
+    service.addresses = address_config{default_group({}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
+    service.addresses->drift_ppm = instance_history::settings().drift_ppm;
+    config.singletons.push_back(instance_history::settings());
+    const app application{
+        .name = "counter", .services = {counter_service()}, .singletons = {instances.definition()}};
+    return make_program(application, config, [this](const node_ptr& node, const std::string&) {
+      return addresses.make_manager(node);
+    });
+  }
+};
+
+TEST(ElasticLeases, InstanceKeepsRunningWhileOneNodeGrowsToSix) {
+  leased_cluster run{1, test_seed()};
+  for (const auto* each : {"b", "c", "d", "e", "f"}) run.cluster.join(each);
+  ASSERT_TRUE(run.cluster.wait_for_moves());
+  EXPECT_EQ(run.granters("clock").size(), 5u);
+  for (const auto& each : run.cluster.nodes()) EXPECT_TRUE(run.replies_at(each)) << each;
+  EXPECT_EQ(run.instances.all.size(), 1u);
+  run.cluster.node("a").crash();
+  EXPECT_TRUE(run.is_served());
+}
+
+/// Joins three nodes and removes the first three nodes, all at once (akka/akka-core#27488).
+void replace_all_nodes(leased_cluster& run) {
+  for (const auto* each : {"d", "e", "f"}) run.cluster.join(each);
+  for (const auto* each : {"a", "b", "c"})
+    run.cluster.set_membership(each, node_membership::leaving);
+}
+
+TEST(ElasticLeases, SingletonAndAddressSurviveTheRemovalOfAllGranters) {
+  leased_cluster run{3, test_seed()};
+  replace_all_nodes(run);
+  ASSERT_TRUE(run.cluster.wait_for_moves());
+  ASSERT_TRUE(run.is_served());
+  EXPECT_EQ(run.granters("clock"), (node_names{"d", "e", "f"}));
+  EXPECT_EQ(run.granters(leader_address_name("counter")), (node_names{"d", "e", "f"}));
+  for (const auto& each : run.instances.all) EXPECT_NE(each.reason, start_reason::failover);
+  EXPECT_TRUE(run.replies_at("f"));
+  EXPECT_LT(run.addresses.longest_gap(3s, run.cluster.now()), 500ms);
+}
+
+TEST(ElasticLeasesSweep, RemovingAllGrantersUnderFaultsNeverGivesTwoHolders) {
+  for_each_seed(1, 6, [](std::uint64_t seed) {
+    leased_cluster run{3, seed};
+    replace_all_nodes(run);
+    run.cluster.run_safety_phase();
+    run.cluster.run_liveness_phase();
+    if (!run.is_served()) run.cluster.world().fail("the singleton or the address has no holder");
+  });
 }
 
 }  // namespace

@@ -113,6 +113,7 @@ bench: build
 	@cmake --build $(BUILD) -j $(JOBS)
 	@for program in $(BUILD)/bench/*; do echo "== $$program"; $$program || exit 1; done
 	@tests/bench/http/rate.sh $(BUILD)/bin
+	@tests/bench/processes/speedup.py $(BUILD)
 
 format: deps
 	@$(SOURCES) | xargs clang-format -i

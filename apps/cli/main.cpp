@@ -5,6 +5,7 @@
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/discovery.hpp"
 #include "apps/cli/commands/join_command.hpp"
+#include "apps/cli/launcher/node_processes.hpp"
 #include "runtime/net/http/client_credentials.hpp"
 
 #include <algorithm>
@@ -18,6 +19,7 @@ namespace {
 struct cli_options {
   run_options run;
   join_options join;
+  std::vector<std::string> arguments;  ///< The whole command line.
   token_options token;
   status_options status;
   losses_options losses;
@@ -116,10 +118,18 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
                ->capture_default_str());
 }
 
+/// Adds `--processes` to the command `run`.
+void add_process_options(CLI::App* run, run_options& options) {
+  run->add_option("--processes", options.processes,
+                  "Run the node and N - 1 further nodes, to use N cores of this machine")
+      ->check(CLI::Range(1, 64))
+      ->needs("--node");
+  run->add_option("--process", options.process)->group("");
+}
+
 /// Joins a cluster if necessary, and runs the node with the cluster's settings.
 int run_joined_node(const command_parser& parser, cli_options& cli, const app& application,
                     const app_factory& make_app) {
-  if (parser.names_config_file()) cli.join.file = parser.config_file();
   const auto config = join_cluster(cli.run.node, cli.join, config_language_of(application));
   if (!config)
     return report_failure(config.error().text,
@@ -127,6 +137,31 @@ int run_joined_node(const command_parser& parser, cli_options& cli, const app& a
   validate_entities(application, *config);
   cli.run.log = parser.logging(severity::info);
   return run_nodes(make_app, *config, cli.run);
+}
+
+/// Runs the launcher of `run --processes`, or one of the processes that join process 0.
+int run_in_processes(const command_parser& parser, cli_options& cli, const app& application,
+                     const app_factory& make_app) {
+  const auto schema = config_language_of(application);
+  cli.run.log = parser.logging(severity::info);
+  if (cli.join.seeds.empty()) {
+    cli.join.file = parser.config_file();
+    auto file = load_config(cli.join.file, schema, local_nodes{cli.run.node});
+    if (!file) return usage_error(file.error().text);
+    if (!file->find_node(cli.run.node))
+      return usage_error(unknown_node_message(*file, cli.run.node));
+    for (unsigned index = 1; index < cli.run.processes; ++index)
+      if (const auto name = cli.run.node + "-" + std::to_string(index); file->find_node(name))
+        return usage_error("--processes needs the name " + name + ", which belongs to a node of " +
+                           cli.join.file + "; rename that node");
+  }
+  const process_settings first{cli.run.node, cli.join};
+  if (cli.run.process < 0) return run_processes(first, cli.run, schema, cli.arguments);
+  auto own = further_process(first, static_cast<unsigned>(cli.run.process), schema);
+  if (!own) return usage_error(own.error().text);
+  cli.run.node = own->name;
+  cli.join = own->join;
+  return run_joined_node(parser, cli, application, make_app);
 }
 
 void add_losses_command(command_parser& parser, cli_options& cli) {
@@ -253,6 +288,7 @@ void add_backup_commands(command_parser& parser, cli_options& cli) {
 
 void add_commands(command_parser& parser, cli_options& cli, const app& application) {
   parser.add_run_command("Run nodes in this process", cli.run);
+  add_process_options(parser.find_command("run"), cli.run);
   add_join_options(parser.find_command("run"), cli.join, application);
 
   auto* cluster = parser.add_command(
@@ -356,6 +392,9 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   if (parser.is_selected("losses") && !cli.losses.replay)
     return list_losses(application, cli.losses);
   if (cli.restore.verify_only) return run_restore_command(application, nullptr, cli.restore);
+  if (parser.names_config_file()) cli.join.file = parser.config_file();
+  if (cli.run.processes > 1 && cli.run.process != 0)
+    return run_in_processes(parser, cli, application, make_app);
   if (!cli.join.seeds.empty()) return run_joined_node(parser, cli, application, make_app);
   const auto load = [&] {
     return load_config(parser.config_file(), config_language_of(application),
@@ -383,6 +422,7 @@ int main(int argc, char** argv, const app_factory& make_app) {
   reserve_standard_descriptors();
   const auto application = make_app();
   cli_options cli;
+  cli.arguments.assign(argv, argv + argc);
   command_parser parser{application.name, application.description, help_examples(application.name)};
   add_commands(parser, cli, application);
   return parser.execute(argc, argv, [&] {

@@ -10,11 +10,12 @@ namespace understudy {
 
 struct failure_domains {
   std::size_t nodes = 0;
-  std::size_t hosts = 0;  ///< A node without a `host` is a host of its own.
+  std::size_t hosts = 0;  ///< A node without a `host` has its own name as its host.
   std::size_t zones = 0;  ///< The nodes without a `zone` together are one zone.
 };
 
-/// Counts the failure domains of `nodes`, whose elements have the members `host` and `zone`.
+/// Counts the failure domains of `nodes`, whose elements have the members `name`, `host` and
+/// `zone`.
 template <class Nodes>
 failure_domains count_failure_domains(const Nodes& nodes) {
   std::set<std::string> hosts;
@@ -22,7 +23,7 @@ failure_domains count_failure_domains(const Nodes& nodes) {
   failure_domains count;
   for (const auto& each : nodes) {
     ++count.nodes;
-    if (each.host.empty() || hosts.insert(each.host).second) ++count.hosts;
+    if (hosts.insert(each.host.empty() ? each.name : each.host).second) ++count.hosts;
     zones.insert(each.zone);
   }
   count.zones = zones.size();

@@ -16,7 +16,7 @@ node_table::node_table(const cluster_view& view, const absences& absent) {
     const auto absence = absent.find(each.id);
     node_facts node{
         .id = each.id,
-        .host = each.host.empty() ? index : hosts.emplace(each.host, index).first->second,
+        .host = hosts.emplace(each.host.empty() ? each.name : each.host, index).first->second,
         .zone = zones.emplace(each.zone, zones.size()).first->second,
         .weight = each.weight,
         .priority = rules::priority_of(each.id, view.priorities),

@@ -38,6 +38,8 @@ struct run_options {
   logging_options log;
   /// If not -1, the process writes one byte to this descriptor once all nodes are up.
   int ready_fd = -1;
+  unsigned processes = 1;  ///< The number of node processes that share the node's memory limit.
+  int process = -1;        ///< The index of this process among `processes`, or -1 in the launcher.
 };
 
 struct certs_options {

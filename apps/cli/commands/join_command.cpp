@@ -35,18 +35,6 @@ bool is_existing_file(const std::string& path) {
   return std::filesystem::exists(path, ignored);
 }
 
-result<own_settings> own_settings_of(const std::string& name, const join_options& options) {
-  if (name.empty()) return failure{errc::invalid_config, "--join needs --node; name the new node"};
-  own_settings own{name, options.node_keys, options.cluster, options.users};
-  for (const auto& each : options.seeds) {
-    const auto seed = parse_endpoint(each);
-    if (!seed) return failure{errc::invalid_config, "--join: " + seed.error().text};
-    own.seeds.push_back(*seed);
-  }
-  if (options.file.empty()) return own;
-  return complete_from_file(std::move(own), options.file);
-}
-
 result<std::optional<token_parts>> read_join_token(const join_options& options) {
   const char* variable = std::getenv("UNDERSTUDY_JOIN_TOKEN");
   if (options.token_file.empty() && (variable == nullptr || *variable == '\0'))
@@ -212,6 +200,18 @@ result<std::string> request_token(const cluster_config& cluster, const token_opt
 }
 
 }  // namespace
+
+result<own_settings> own_settings_of(const std::string& name, const join_options& options) {
+  if (name.empty()) return failure{errc::invalid_config, "--join needs --node; name the new node"};
+  own_settings own{name, options.node_keys, options.cluster, options.users};
+  for (const auto& each : options.seeds) {
+    const auto seed = parse_endpoint(each);
+    if (!seed) return failure{errc::invalid_config, "--join: " + seed.error().text};
+    own.seeds.push_back(*seed);
+  }
+  if (options.file.empty()) return own;
+  return complete_from_file(std::move(own), options.file);
+}
 
 result<cluster_config> join_cluster(const std::string& name, const join_options& options,
                                     const config_schema& schema) {

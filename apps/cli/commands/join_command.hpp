@@ -22,6 +22,10 @@ struct join_options {
   int timeout_seconds = 30;  ///< How long to repeat a join that may still succeed.
 };
 
+struct own_settings;
+/// Returns the settings of the node `name`, from the command line and from `options.file`.
+result<own_settings> own_settings_of(const std::string& name, const join_options& options);
+
 /// Makes the node `name` a member of a cluster, unless its data directory already holds a cluster
 /// view. Blocks.
 /// @returns the node's configuration, or one sentence for the operator. The code is invalid_config

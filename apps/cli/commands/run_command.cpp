@@ -101,8 +101,10 @@ class app_assembly final : public node_assembly {
     set_process_descriptor_budget(*budget);
 
     // The command `cluster`, which passes `ready_fd`, starts all nodes in its own cgroup.
-    const auto sharing_nodes = options_.ready_fd >= 0 ? config_.nodes.size() : process_nodes;
-    const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes);
+    const bool is_in_cluster_command = options_.ready_fd >= 0 && options_.process < 0;
+    const auto sharing_nodes = is_in_cluster_command ? config_.nodes.size() : process_nodes;
+    const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes) /
+                       options_.processes;
     options.memory =
         std::make_shared<memory_limit>(local_.name, make_live_memory_probe(limit, process_nodes));
     return done{};
@@ -225,6 +227,10 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
     return usage_error(unknown_node_message(config, options.node));
   if (options.node.empty())
     if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
+  for (const auto& service : config.services)
+    if (service.addresses && options.processes > 1)
+      return usage_error("the virtual addresses of " + service.name +
+                         " need one process per network interface; run without --processes");
   node_runner runner{assemble, config, options};
   for (const auto& node : config.nodes) {
     if (!options.node.empty() && node.name != options.node) continue;

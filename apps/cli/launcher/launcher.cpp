@@ -38,48 +38,58 @@ std::vector<std::string> arguments_of(const cluster_config& config, const node_c
           "--log-level",     name_of(log.level)};
 }
 
+std::string describe_endpoints(const cluster_config& config, const node_config& node) {
+  auto line = fmt::format("  {}  ", node.name);
+  for (const auto& [key, address] : node.frontends)
+    line += fmt::format("{} {}  ", key, to_string(reachable_endpoint(node, address)));
+  if (node.admin.port != 0)
+    line += fmt::format("{}://{}/", config.uses_tls() ? "https" : "http",
+                        to_string(admin_endpoint(node)));
+  return line;
+}
+
 }  // namespace
 
 int run_cluster(const cluster_config& config, const logging_options& log) {
   if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
-  return launcher{config, log}.run();
+  const auto count = config.nodes.size();
+  launch_plan plan;
+  plan.banner = {fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}", config.name,
+                             count, count == 1 ? "" : "s", count == 1 ? "it" : "them all")};
+  for (const auto& node : config.nodes) {
+    plan.nodes.push_back({node.name, arguments_of(config, node, log)});
+    plan.banner.push_back(describe_endpoints(config, node));
+  }
+  if (const auto nodes = admin_nodes(config, {}); !nodes.empty())
+    plan.dashboard_url = dashboard_url(config, *nodes.front());
+  return launcher{std::move(plan)}.run();
 }
 
-launcher::launcher(const cluster_config& config, const logging_options& log)
-    : signals_{SIGCHLD}, output_{[](std::uint64_t count) {
-        return fmt::format("({} lines were dropped)\n", count);
-      }} {
-  for (const auto& node : config.nodes) {
+launcher::launcher(launch_plan plan)
+    : signals_{SIGCHLD},
+      output_{[](std::uint64_t count) { return fmt::format("({} lines were dropped)\n", count); }},
+      dashboard_url_(std::move(plan.dashboard_url)),
+      prefixes_output_(plan.prefixes_output) {
+  for (auto& node : plan.nodes) {
     auto& c = children_.emplace_back();
-    c.node = node.name;
-    c.arguments = arguments_of(config, node, log);
+    c.node = std::move(node.name);
+    c.arguments = std::move(node.arguments);
+    if (node.waits_for_first) c.state = phase::waiting;
   }
-  print_banner(config);
-  if (const auto nodes = admin_nodes(config, {}); !nodes.empty())
-    dashboard_url_ = dashboard_url(config, *nodes.front());
+  for (auto& line : plan.banner) print_line(std::move(line));
 }
 
 void launcher::print_line(std::string text) {
   output_.write(line_output::stream::out, std::move(text) + '\n');
 }
 
-void launcher::print_banner(const cluster_config& config) {
-  auto count = children_.size();
-  print_line(fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}", config.name,
-                         count, count == 1 ? "" : "s", count == 1 ? "it" : "them all"));
-  for (const auto& node : config.nodes) {
-    auto line = fmt::format("  {}  ", node.name);
-    for (const auto& [key, address] : node.frontends)
-      line += fmt::format("{} {}  ", key, to_string(reachable_endpoint(node, address)));
-    if (node.admin.port != 0)
-      line += fmt::format("{}://{}/", config.uses_tls() ? "https" : "http",
-                          to_string(admin_endpoint(node)));
-    print_line(line);
-  }
+void launcher::print_output(const child& c, const std::string& line) {
+  print_line(prefixes_output_ ? c.node + " | " + line : line);
 }
 
 int launcher::run() {
-  for (auto& c : children_) start(c);
+  for (auto& c : children_)
+    if (c.state != phase::waiting) start(c);
   while (!all_exited()) {
     auto ready = poll_set();
     if (poll(ready.data(), ready.size(), -1) < 0 && errno != EINTR)
@@ -98,6 +108,8 @@ void launcher::on_ready(child& c) {
   c.state = phase::up;
   c.was_ready = true;
   if (!stopping_) c.alarm.arm(backoff_reset_after);
+  for (auto& other : children_)
+    if (other.state == phase::waiting && &c == &children_.front()) start(other);
   if (ready_announced_ || !std::ranges::all_of(children_, &child::was_ready)) return;
   ready_announced_ = true;
   if (!dashboard_url_.empty()) print_line("dashboard: " + dashboard_url_);
@@ -149,7 +161,7 @@ void launcher::stop(int code) {
   stopping_ = true;
   exit_code_ = code;
   for (auto& c : children_)
-    if (c.state == phase::backing_off) {
+    if (c.state == phase::backing_off || c.state == phase::waiting) {
       c.alarm.disarm();
       c.state = phase::exited;
     }
@@ -170,7 +182,7 @@ bool launcher::all_exited() const {
 }
 
 void launcher::forward_lines(child& c) {
-  while (auto line = c.lines.next()) print_line(c.node + " | " + *line);
+  while (auto line = c.lines.next()) print_output(c, *line);
 }
 
 // Forwards the remaining output of a child that has exited.
@@ -181,7 +193,7 @@ void launcher::drain(child& c) {
     forward_lines(c);
   }
   forward_lines(c);
-  if (auto rest = c.lines.take_remainder(); !rest.empty()) print_line(c.node + " | " + rest);
+  if (auto rest = c.lines.take_remainder(); !rest.empty()) print_output(c, rest);
   if (c.process.ready_fd() >= 0 && c.process.read_ready()) on_ready(c);
 }
 

@@ -1,5 +1,6 @@
 #pragma once
-/// Runs a local cluster with one child process per node, and restarts children that exit.
+/// Runs one child process per node, and restarts children that exit. The subcommand `cluster` and
+/// the option `run --processes` use the launcher.
 ///
 /// The launcher is a poll() loop that prints each child's output, prefixed with the
 /// node name. Restarts use exponential backoff from 200 ms to 5 s. The backoff resets after a child
@@ -22,14 +23,27 @@
 
 namespace understudy {
 
+/// The processes that a launcher runs.
+struct launch_plan {
+  struct node {
+    std::string name;
+    std::vector<std::string> arguments;  ///< The command line, including the program's name.
+    bool waits_for_first = false;        ///< If true, starts only after the first node is up.
+  };
+  std::vector<node> nodes = {};
+  std::vector<std::string> banner = {};  ///< The lines to print at the start.
+  std::string dashboard_url = {};        ///< Printed once all nodes are up, unless empty.
+  bool prefixes_output = true;           ///< If true, each line starts with the node's name.
+};
+
 class launcher {
  public:
-  launcher(const cluster_config& config, const logging_options& log);
+  explicit launcher(launch_plan plan);
   /// Runs until every child has exited, and returns the process exit code.
   int run();
 
  private:
-  enum class phase { starting, up, backing_off, exited };
+  enum class phase { waiting, starting, up, backing_off, exited };
   struct child {
     std::string node;
     std::vector<std::string> arguments;
@@ -45,7 +59,7 @@ class launcher {
   };
 
   void print_line(std::string text);
-  void print_banner(const cluster_config& config);
+  void print_output(const child& c, const std::string& line);
   void start(child& c);
   void on_ready(child& c);
   void on_alarm(child& c);
@@ -71,6 +85,7 @@ class launcher {
   timer second_signal_timer_;
   std::deque<child> children_;
   std::string dashboard_url_;  ///< Empty if no node has an admin address.
+  bool prefixes_output_;
   bool stopping_ = false;
   bool ready_announced_ = false;
   int exit_code_ = exit_ok;

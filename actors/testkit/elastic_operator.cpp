@@ -89,6 +89,15 @@ std::string elastic_operator::describe_pending_work() {
   return planned.moves.empty() ? "" : "the planner proposes a move of " + planned.moves[0].group;
 }
 
+bool elastic_operator::wait_for_moves(duration limit) {
+  const auto deadline = sim_.now() + limit;
+  do {
+    sim_.run_for(std::chrono::milliseconds{50});
+    if (describe_pending_work().empty()) return true;
+  } while (sim_.now() < deadline);
+  return false;
+}
+
 std::optional<std::string> elastic_operator::check_views() {
   for (const auto& name : sim_.nodes()) {
     auto& host = sim_.node(name);

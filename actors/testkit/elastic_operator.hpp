@@ -29,6 +29,8 @@ class elastic_operator {
   view_ptr view() const { return newest_; }
   /// Describes a command or a move that has not ended, or returns an empty string.
   std::string describe_pending_work();
+  /// Runs the simulation until no work is pending. Returns false if `limit` was reached first.
+  bool wait_for_moves(duration limit);
 
  private:
   using command_writer = std::function<void(message::ClusterCommand::Builder)>;

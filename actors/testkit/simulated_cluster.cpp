@@ -194,11 +194,11 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
             .timing = options.timing,
             .restart_delay = options.restart_delay},
            program),
-      operator_(options.elastic ? std::make_shared<elastic_operator>(sim_, program) : nullptr),
       plan_(fault_plan_of(options)),
       witnesses_(witnesses_of(options)),
       replication_(options.replication),
       priorities_(options.priorities) {
+  if (options.elastic) operator_ = std::make_shared<elastic_operator>(sim_, std::move(program));
   for (std::uint32_t i = 0; i < partitions_.count; ++i)
     groups_.push_back(group_name(service_, {i, partitions_.count}));
   const auto all_names = node_names(options.nodes + options.spares);
@@ -228,30 +228,25 @@ void simulated_cluster::start_spares() {
   for (const auto& name : std::exchange(spares_, {})) sim_.add_node(name, spare_program_).start();
 }
 
-elastic_operator& simulated_cluster::cluster_operator() const {
+elastic_operator& simulated_membership::cluster_operator() const {
   if (!operator_) throw std::logic_error{"nodes join and leave only with cluster_options::elastic"};
   return *operator_;
 }
 
-void simulated_cluster::join(const std::string& name, const std::string& zone) {
+void simulated_membership::join(const std::string& name, const std::string& zone) {
   cluster_operator().join(name, zone);
 }
 
-void simulated_cluster::set_membership(const std::string& name, node_membership next) {
+void simulated_membership::set_membership(const std::string& name, node_membership next) {
   cluster_operator().set_membership(name, next);
 }
 
-view_ptr simulated_cluster::view() const {
+view_ptr simulated_membership::view() const {
   return cluster_operator().view();
 }
 
-bool simulated_cluster::wait_for_moves(duration limit) {
-  const auto deadline = now() + limit;
-  do {
-    advance(50ms);
-    if (cluster_operator().describe_pending_work().empty()) return true;
-  } while (now() < deadline);
-  return false;
+bool simulated_membership::wait_for_moves(duration limit) {
+  return cluster_operator().wait_for_moves(limit);
 }
 
 simulated_client& simulated_cluster::client_at(std::string_view node, unsigned client_index) {

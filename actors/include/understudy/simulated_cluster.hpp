@@ -111,12 +111,39 @@ std::vector<std::string> witnesses_of(const cluster_options& options);
 cluster_config simulated_config(const std::string& service = {},
                                 const cluster_options& options = {});
 
+class elastic_operator;
+
+/// The part of a simulated_cluster that adds and removes nodes. All functions throw
+/// std::logic_error unless cluster_options::elastic is set.
+class simulated_membership {
+ public:
+  /// Starts the new node `name` in `zone`, and adds the node to the cluster as `run --join` does.
+  /// The join proceeds as time passes.
+  void join(const std::string& name, const std::string& zone = {});
+  /// Asks the controller to give the node `name` the membership `next`, as `nodes drain`, `nodes
+  /// undrain` and `nodes remove` do. Repeats the request as time passes, until it is accepted.
+  void set_membership(const std::string& name, node_membership next);
+  /// Returns the newest cluster view of any running node.
+  view_ptr view() const;
+  /// Runs the cluster until all requested joins and drains have ended, no replica moves, the
+  /// planner proposes no move, and all running members have the newest view.
+  /// @returns false if `limit` was reached first.
+  [[nodiscard]] bool wait_for_moves(duration limit = std::chrono::seconds{60});
+
+ protected:
+  /// @internal Null unless the cluster is elastic.
+  std::shared_ptr<elastic_operator> operator_;
+
+ private:
+  elastic_operator& cluster_operator() const;
+};
+
 /// A simulated cluster with clients, fault injection and invariant checks.
 ///
 /// Virtual time passes only inside the functions that advance or wait. These functions throw
 /// simulation_failure if an invariant is violated. Functions with a `partition` parameter refer to
 /// the program's first service.
-class simulated_cluster {
+class simulated_cluster : public simulated_membership {
  public:
   /// Creates a cluster that runs one service. `factory` is called at each node start, so only
   /// records survive a crash, as on real machines.
@@ -145,18 +172,6 @@ class simulated_cluster {
   const std::vector<std::string>& nodes() const { return sim_.nodes(); }
   /// Adds and starts the spare nodes (see cluster_options::spares). A second call does nothing.
   void start_spares();
-  /// Starts the new node `name` in `zone`, and adds the node to the cluster as `run --join` does.
-  /// The join proceeds as time passes. Requires cluster_options::elastic, as the next functions do.
-  void join(const std::string& name, const std::string& zone = {});
-  /// Asks the controller to give the node `name` the membership `next`, as `nodes drain`, `nodes
-  /// undrain` and `nodes remove` do. Repeats the request as time passes, until it is accepted.
-  void set_membership(const std::string& name, node_membership next);
-  /// Returns the newest cluster view of any running node.
-  view_ptr view() const;
-  /// Runs the cluster until all requested joins and drains have ended, no replica moves, the
-  /// planner proposes no move, and all running members have the newest view.
-  /// @returns false if `limit` was reached first.
-  [[nodiscard]] bool wait_for_moves(duration limit = std::chrono::seconds{60});
   /// Returns a client of the first service on `node`. Each `client_index` selects a separate
   /// client. The client is created on first use and lives as long as the cluster.
   simulated_client& client_at(std::string_view node, unsigned client_index = 0);
@@ -250,7 +265,6 @@ class simulated_cluster {
   simulated_cluster(cluster_options options, const app_factory& factory, const app& first,
                     std::shared_ptr<instruments> attached);
   std::shared_ptr<detail::probe_state> probe_at(const detail::call_address& address);
-  class elastic_operator& cluster_operator() const;
   void await_agreement(duration deadline);
   std::string describe_pending_messages() const;
   std::vector<std::pair<std::string, const inspectable*>> replicas(std::uint32_t partition) const;
@@ -277,7 +291,6 @@ class simulated_cluster {
   std::shared_ptr<std::string> final_timeline_;
   cluster_invariants invariants_;
   mutable simulation sim_;
-  std::shared_ptr<class elastic_operator> operator_;  ///< Null unless the cluster is elastic.
   fault_plan plan_;
   std::vector<std::string> witnesses_;
   replication_pattern replication_;

@@ -1,11 +1,13 @@
 #include <understudy/config.hpp>
 
+#include "runtime/cluster/failure_domains.hpp"
 #include "runtime/config/common_tables.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/toml_file.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <set>
 
 namespace understudy {
@@ -179,6 +181,21 @@ bool uses_virtual_addresses(const cluster_config& config) {
   });
 }
 
+/// Reads the name of a failure domain, or returns an empty string if `key` is not set.
+std::string read_domain(const toml_reader& from, const char* key) {
+  constexpr std::size_t domain_bytes_max = 253;
+  auto name = from.string_or(key, "");
+  const auto is_allowed = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.' ||
+           c == ':';
+  };
+  if (name.size() > domain_bytes_max || !std::ranges::all_of(name, is_allowed))
+    from.fail(key,
+              "\"" + name +
+                  "\" is not a valid name: use up to 253 letters, digits, '-', '_', '.' and ':'");
+  return name;
+}
+
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
                 cluster_config& out) {
   constexpr std::uint64_t memory_max_bytes_min = 128u << 20;
@@ -189,8 +206,8 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
     auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys, local));
     node.priority = static_cast<unsigned>(from.integer_or("priority", 0, 100, node.priority));
     node.memory_max = from.size_or("memory_max", memory_max_bytes_min, 0);
-    node.zone = from.string_or("zone", "");
-    node.host = from.string_or("host", "");
+    node.zone = read_domain(from, "zone");
+    node.host = read_domain(from, "host");
     node.weight = static_cast<std::uint32_t>(from.integer_or("weight", 1, 1000, node.weight));
     checks.add(from, node);
   }
@@ -208,6 +225,29 @@ void read_replicas(const toml_reader& file, cluster_config& out) {
     const auto nodes = out.is_received ? INT32_MAX : static_cast<std::int64_t>(out.nodes.size());
     std::ranges::find(out.services, name, &service_config::name)->replicas =
         static_cast<std::uint32_t>(from.integer_or("replicas", 1, nodes, nodes));
+  }
+}
+
+/// Checks that the nodes of the file offer enough failure domains for each replication factor.
+void check_failure_domains(const toml_reader& file, const cluster_config& config) {
+  const auto count = count_failure_domains(config.nodes);
+  for (const auto& [name, from] : file.tables_of("service")) {
+    const auto replicas = static_cast<std::size_t>(from.integer_or("replicas", 1, INT32_MAX, 1));
+    const auto fail = [&table = from, replicas](std::size_t found, const std::string& rest) {
+      table.fail("replicas", "is " + std::to_string(replicas) + ", but the file has only " +
+                                 std::to_string(found) + rest);
+    };
+    if (count.nodes < replicas)
+      fail(count.nodes, std::string{count.nodes == 1 ? " node" : " nodes"} +
+                            "; add [[node]] tables, or lower replicas");
+    if (count.hosts < replicas)
+      fail(count.hosts,
+           std::string{count.hosts == 1 ? " host" : " hosts"} +
+               ", and no two replicas share a host; add nodes on other hosts, or lower replicas");
+    if (count.zones > 1 && count.zones < zones_required(replicas))
+      fail(count.zones,
+           " zones, so one zone would hold a majority; put a node in a third zone, or remove the "
+           "keys zone");
   }
 }
 
@@ -353,6 +393,7 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   read_services(from, schema, config);
   read_nodes(from, schema, local, config);
   check_anonymous_access(from, config, schema.public_frontend_keys);
+  if (!config.is_received) check_failure_domains(from, config);
   read_replicas(from, config);
   read_witnesses(from, config);
   if (!config.is_received) check_priorities(from, config);

@@ -3,6 +3,7 @@
 #include "actors/node/metadata/node_rules.hpp"
 #include "runtime/cluster/view_codec.hpp"
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -377,6 +378,26 @@ TEST(NodeRules, ChangesReplicationFactorsAndPlacesNewGroups) {
   EXPECT_EQ(configure_group(cluster, "carts", group_kind::multi_writer, 0, 6), "");
   EXPECT_EQ(cluster.settle(), 18u);
   EXPECT_NE(configure_group(cluster, "carts", group_kind::multi_writer, 5, 6), "");
+}
+
+TEST(PlacementSettings, RejectTooFewNodesHostsOrZonesForTheReplicas) {
+  const auto error = [](const std::vector<std::string>& nodes) -> std::string {
+    std::string text = "[cluster]\nname = 'x'\n[service.kv]\nreplicas = 3\n";
+    for (std::size_t i = 1; i <= nodes.size(); ++i)
+      text += fmt::format("[[node]]\nname = 'n{0}'\naddress = '127.0.0.1:{0}'\ndata = '{0}'\n{1}\n",
+                          i, nodes[i - 1]);
+    const auto config = parse_config(text, "x.toml", {.services = {"kv"}});
+    return config ? "" : config.error().text;
+  };
+  EXPECT_EQ(error({"", ""}),
+            "x.toml:4: service.kv.replicas: is 3, but the file has only 2 nodes; add [[node]] "
+            "tables, or lower replicas");
+  EXPECT_NE(error({"host = 'h'", "host = 'h'", ""}).find("only 2 hosts"), std::string::npos);
+  EXPECT_NE(error({"zone = 'x'", "zone = 'x'", "zone = 'y'"}).find("only 2 zones"),
+            std::string::npos);
+  EXPECT_NE(error({"zone = 'a b'", "", ""}).find("not a valid name"), std::string::npos);
+  EXPECT_EQ(error({"zone = 'x'", "zone = 'y'", "zone = 'eu-west.1'"}), "");
+  EXPECT_EQ(error({"zone = 'x'", "zone = 'x'", "zone = 'x'"}), "");
 }
 
 /// Checks the changes that the planner proposes for the present state of `cluster`.

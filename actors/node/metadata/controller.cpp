@@ -33,7 +33,8 @@ capnp::Data::Reader as_capnp_data(std::string_view bytes) {
 
 class controller final : public node_actor {
  public:
-  using node_actor::node_actor;
+  controller(caf::actor_config& config, node_ptr context, witness_names witnesses)
+      : node_actor(config, std::move(context)), witnesses_(std::move(witnesses)) {}
 
   const char* name() const override { return "controller"; }
 
@@ -156,9 +157,10 @@ class controller final : public node_actor {
     auto changed = state;
     try {
       opened_frame opened{pending.request};
-      pending.outcome = apply_command(
-          changed, opened.body<message::ControllerRequest>().getCommand(),
-          {node().cluster, absent_nodes(state.view), node().cluster_time_ms(), pending.from.node});
+      pending.outcome =
+          apply_command(changed, opened.body<message::ControllerRequest>().getCommand(),
+                        {node().cluster, absent_nodes(state.view), node().cluster_time_ms(),
+                         pending.from.node, witnesses_});
     } catch (const kj::Exception&) {
       pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
     }
@@ -277,6 +279,7 @@ class controller final : public node_actor {
     }
   }
 
+  witness_names witnesses_;
   std::shared_ptr<service_client> client_;
   /// Receives the outcome of the request to the metadata group. Null if no request is pending.
   std::function<void(const outcome&)> on_outcome_;
@@ -295,8 +298,11 @@ class controller final : public node_actor {
 
 }  // namespace
 
-caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node) {
-  return system.spawn<controller>(node);
+caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node,
+                            const cluster_config& cluster) {
+  witness_names witnesses;
+  for (const auto& each : cluster.services) witnesses[each.name] = each.witnesses;
+  return system.spawn<controller>(node, std::move(witnesses));
 }
 
 frame make_view_update(node_id from, std::string_view view) {

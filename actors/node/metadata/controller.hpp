@@ -14,6 +14,7 @@
 /// ViewUpdate. Source: the topology coordinator of ScyllaDB, and the controller of Redpanda.
 
 #include <understudy/actor.hpp>
+#include <understudy/config.hpp>
 
 #include "runtime/cluster/controller_client.hpp"
 
@@ -21,7 +22,9 @@
 
 namespace understudy::metadata {
 
-caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node);
+/// `cluster` is the node's configuration, from which the controller takes the services' witnesses.
+caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node,
+                            const cluster_config& cluster);
 
 /// Returns a ViewUpdate frame from the node `from` for a view agent. `view` is an encoded view.
 frame make_view_update(node_id from, std::string_view view);

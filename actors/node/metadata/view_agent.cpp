@@ -25,7 +25,9 @@ constexpr std::size_t agent_commands_max = 256;
 
 class view_agent final : public node_actor {
  public:
-  using node_actor::node_actor;
+  view_agent(caf::actor_config& config, node_ptr context,
+             std::shared_ptr<const cluster_config> cluster)
+      : node_actor(config, std::move(context)), cluster_(std::move(cluster)) {}
 
   const char* name() const override { return "view agent"; }
 
@@ -218,7 +220,7 @@ class view_agent final : public node_actor {
     if (leader != node().id || current != controller_epoch_) stop_controller();
     if (leader != node().id || controller_) return;
     controller_epoch_ = current;
-    controller_ = spawn_controller(system(), shared_node());
+    controller_ = spawn_controller(system(), shared_node(), *cluster_);
     monitor(controller_);
   }
 
@@ -226,6 +228,7 @@ class view_agent final : public node_actor {
     if (controller_) kill_now(std::exchange(controller_, nullptr));
   }
 
+  std::shared_ptr<const cluster_config> cluster_;
   std::uint64_t received_version_ = 0;  ///< The newest view that has arrived, stored or not.
   time_point next_request_at_{};
   bool is_storing_ = false;
@@ -238,8 +241,9 @@ class view_agent final : public node_actor {
 
 }  // namespace
 
-caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node) {
-  return system.spawn<view_agent>(node);
+caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
+                            const std::shared_ptr<const cluster_config>& cluster) {
+  return system.spawn<view_agent>(node, cluster);
 }
 
 }  // namespace understudy::metadata

@@ -12,9 +12,11 @@
 /// LeaderChanged. Invariants: the stored version never falls, and only committed views are sent.
 
 #include <understudy/actor.hpp>
+#include <understudy/config.hpp>
 
 namespace understudy::metadata {
 
-caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node);
+caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
+                            const std::shared_ptr<const cluster_config>& cluster);
 
 }  // namespace understudy::metadata

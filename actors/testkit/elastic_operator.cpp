@@ -54,6 +54,22 @@ void elastic_operator::set_membership(const std::string& name, node_membership n
       });
 }
 
+void elastic_operator::take_node_changes(fault_plan& plan) {
+  std::erase_if(plan.faults, [this](const fault& each) {
+    if (!changes_nodes(each.kind)) return false;
+    if (std::ranges::count(each.nodes, current_leader) > 0)
+      sim_.fail("a join or removal must name its nodes: " + to_string(each));
+    sim_.after(each.at, [this, each] {
+      for (const auto& name : each.nodes)
+        if (each.kind == fault_kind::remove)
+          set_membership(name, node_membership::leaving);
+        else if (std::ranges::count(sim_.nodes(), name) == 0)
+          join(name, {});
+    });
+    return true;
+  });
+}
+
 void elastic_operator::repeat(command_writer fill, std::function<bool()> is_done,
                               std::size_t attempt) {
   ++pending_commands_;

@@ -24,6 +24,8 @@ class elastic_operator {
   /// the node starts with an empty disk, it gets the newest view, as with `run --join --replace`.
   void join(const std::string& name, const std::string& zone);
   void set_membership(const std::string& name, node_membership next);
+  /// Removes the joins and removals from `plan`, and schedules them relative to the current time.
+  void take_node_changes(fault_plan& plan);
 
   /// Returns the newest view that any node has used.
   view_ptr view() const { return newest_; }

@@ -480,7 +480,9 @@ bool simulated_cluster::is_caught_up(std::uint32_t partition) const {
 }
 
 void simulated_cluster::run_safety_phase() {
-  sim_.play(plan_);
+  auto faults = plan_;
+  if (operator_) operator_->take_node_changes(faults);
+  sim_.play(std::move(faults));
   sim_.run_for(plan_.length);
 }
 

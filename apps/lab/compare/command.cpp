@@ -81,7 +81,7 @@ experiment resolve_experiment(const command_options& args, experiment spec) {
     spec.fault_plans = {std::move(*plan)};
   }
   if (!args.faults.empty()) {
-    spec.fault_plans = named_plans();
+    spec.fault_plans = all_named_plans();
     std::erase_if(spec.fault_plans, [&](const named_plan& each) {
       return std::ranges::find(args.faults, each.name) == args.faults.end();
     });
@@ -144,7 +144,7 @@ int run_and_report(const command_options& args, const experiment& defaults) {
 
 std::vector<std::string> plan_names() {
   std::vector<std::string> names;
-  for (const auto& each : named_plans()) names.push_back(each.name);
+  for (const auto& each : all_named_plans()) names.push_back(each.name);
   return names;
 }
 
@@ -156,7 +156,7 @@ std::string footer() {
       "\nNetwork latency is 0.1 to 0.4 ms, and disk latencies come from a model. Compare the rows "
       "with each\nother, not with real hardware. The same seed gives the same table."
       "\n\nFault plans, each on a new cluster, ten seconds long:\n";
-  for (const auto& each : named_plans())
+  for (const auto& each : all_named_plans())
     text += "  " + each.name + std::string(17 - each.name.size(), ' ') + each.description + "\n";
   return text +
          "\nExit codes: 0 success, 1 a replica violated an invariant, 2 invalid command line or "
@@ -195,7 +195,7 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
                      "TOML file with nodes, clients and faults (docs/lab.md)");
   auto* plan = command.add_option("--plan", args->plan,
                                   "Run only the fault plan in this TOML file (docs/faults.md)");
-  command.add_option("--faults", args->faults, "Built-in fault plans to run (default: all)")
+  command.add_option("--faults", args->faults, "Built-in fault plans to run (default: all except grow and replace-node)")
       ->delimiter(',')
       ->check(CLI::IsMember(plan_names()))
       ->excludes(plan);

@@ -6,7 +6,6 @@
 #include "runtime/simulation/faults/plan_file.hpp"
 
 #include <algorithm>
-#include <array>
 #include <stdexcept>
 #include <string_view>
 #include <utility>
@@ -14,10 +13,6 @@
 namespace understudy::compare {
 
 namespace {
-
-constexpr std::array<const char*, 9> builtin_plan_names{
-    "nothing",   "leader-dies", "leader-hangs",    "split",      "one-way",
-    "slow-disk", "two-die",     "rolling-restart", "wrong-clock"};
 
 std::string first_comment(std::string_view text) {
   if (!text.starts_with('#')) return "";
@@ -32,9 +27,9 @@ result<named_plan> read_named_plan(std::string_view text, const std::string& nam
   return named_plan{name, first_comment(text), std::move(*plan)};
 }
 
-std::vector<named_plan> load_builtin_plans() {
+std::vector<named_plan> load_builtin_plans(const std::vector<std::string>& names) {
   std::vector<named_plan> plans;
-  for (const std::string name : builtin_plan_names) {
+  for (const auto& name : names) {
     auto plan = read_named_plan(data_file("faults/" + name + ".toml"), name);
     if (!plan) throw std::logic_error{plan.error().text};
     plans.push_back(std::move(*plan));
@@ -50,7 +45,15 @@ bool is_node(const std::string& name, std::size_t nodes) {
 }  // namespace
 
 const std::vector<named_plan>& named_plans() {
-  static const auto plans = load_builtin_plans();
+  static const auto plans =
+      load_builtin_plans({"nothing", "leader-dies", "leader-hangs", "split", "one-way", "slow-disk",
+                          "two-die", "rolling-restart", "wrong-clock"});
+  return plans;
+}
+
+std::vector<named_plan> all_named_plans() {
+  auto plans = named_plans();
+  for (auto& each : load_builtin_plans({"grow", "replace-node"})) plans.push_back(std::move(each));
   return plans;
 }
 
@@ -68,7 +71,12 @@ std::string validate_plan(const fault_plan& plan, std::size_t nodes) {
       return "the plan ends after " + format_duration(length) +
              ", before this fault begins: " + to_string(each) + "; increase `length`";
     for (const auto& name : each.nodes)
-      if (name != current_leader && !is_node(name, nodes))
+      if (changes_nodes(each.kind) && name == current_leader) {
+        return to_string(each.kind) + " needs the name of a node, not leader";
+      } else if (each.kind == fault_kind::join) {
+        if (is_node(name, nodes))
+          return name + " cannot join, because the cluster has such a node already";
+      } else if (name != current_leader && !is_node(name, nodes))
         return "there is no node " + name + "; choose from a" +
                (nodes < 2 ? "" : std::string{" to "} + static_cast<char>('a' + nodes - 1)) +
                ", or leader";

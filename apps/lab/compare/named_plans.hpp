@@ -21,13 +21,15 @@ struct named_plan {
   fault_plan plan;
 };
 
-/// Returns the fault plans that are built into `lab compare`, such as "leader-dies".
+/// Returns the fault plans that `lab compare` runs by default, such as "leader-dies".
 const std::vector<named_plan>& named_plans();
+/// Returns named_plans() and the plans in which nodes join and leave, "grow" and "replace-node".
+std::vector<named_plan> all_named_plans();
 /// Loads a plan from a TOML file in the format of docs/faults.md.
 result<named_plan> load_named_plan(const std::string& file);
 
 /// Checks that every fault starts before the plan ends and names only nodes of a cluster with
-/// `nodes` nodes ("a", "b", ...). Returns a one-line error message, or an empty string if the plan
+/// `nodes` nodes ("a", "b", ...), and that only new nodes join. Returns a one-line error message, or an empty string if the plan
 /// is valid.
 std::string validate_plan(const fault_plan& plan, std::size_t nodes);
 

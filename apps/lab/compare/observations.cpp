@@ -16,6 +16,7 @@ void role_log::close_span(std::size_t node, duration time) {
 }
 
 void role_log::record(std::size_t node, const std::string& role_name, duration time) {
+  if (node >= current_.size()) current_.resize(node + 1);  // The node has joined.
   if (role_name == current_[node].name) return;
   close_span(node, time);
   current_[node] = {role_name, time};

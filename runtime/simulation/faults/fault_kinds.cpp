@@ -56,6 +56,8 @@ constexpr std::array<fault_traits, fault_kind_count> fault_table{{
     {k::change_address, "change_address", 1, 1, 0, -1, 0, 0},
     {k::foreign_cluster, "foreign_cluster", 1, 1, 0, -1, 0, 0},
     {k::full_memory, "full_memory", 1, unbounded, 0, 1e15, 0, 0},
+    {k::join, "join", 1, unbounded, 0, -1, 0, 0},
+    {k::remove, "remove", 1, unbounded, 0, -1, 0, 0},
 }};
 
 constexpr bool is_in_enum_order() {

@@ -72,9 +72,17 @@ enum class fault_kind : std::uint8_t {
   foreign_cluster,
   // -- Memory faults, applied to each of `nodes`.
   full_memory,  ///< The node reaches its memory limit once its records take `amount` bytes.
+  // -- Changes of the set of nodes, which only an elastic simulated_cluster plays.
+  join,    ///< The new nodes `nodes` join the cluster.
+  remove,  ///< The operator removes `nodes` from the cluster.
 };
 /// The number of enumerators of `fault_kind`.
-constexpr std::size_t fault_kind_count = static_cast<std::size_t>(fault_kind::full_memory) + 1;
+constexpr std::size_t fault_kind_count = static_cast<std::size_t>(fault_kind::remove) + 1;
+
+/// Returns true if `kind` adds nodes to a cluster or removes nodes from a cluster.
+constexpr bool changes_nodes(fault_kind kind) {
+  return kind == fault_kind::join || kind == fault_kind::remove;
+}
 
 /// The name, the valid parameters and the default weights of one fault kind.
 struct fault_traits {

@@ -33,7 +33,7 @@ class simulated_transport final : public client_transport {
         combo_(combo),
         addresses_(addresses),
         service_(std::move(service)),
-        track_writes_(track_writes) {}
+        track_writes_(track_writes), initial_nodes_(cluster.nodes().size()) {}
 
   duration now() const override { return cluster_.now(); }
   void after(duration delay, std::function<void()> f) override {
@@ -62,7 +62,7 @@ class simulated_transport final : public client_transport {
   bool is_listening(std::size_t node) const;
   /// Returns true if messages from node `from` currently reach node `to`.
   bool is_reachable(std::size_t from, std::size_t to) const;
-  std::size_t home_node(std::uint32_t client) const { return client % node_count(); }
+  std::size_t home_node(std::uint32_t client) const { return client % initial_nodes_; }
   simulated_client& connection(std::size_t node, std::uint32_t client);
   node_reply to_reply(const call& completed) const;
 
@@ -71,6 +71,7 @@ class simulated_transport final : public client_transport {
   const vip_tracker& addresses_;
   std::string service_;
   bool track_writes_;
+  std::size_t initial_nodes_;  ///< Clients stay next to their nodes when further nodes join.
   std::map<std::pair<std::size_t, std::uint32_t>, std::unique_ptr<simulated_client>> connections_;
   /// The requests that wait for each paused node.
   std::map<std::size_t, std::vector<std::function<void()>>> socket_backlog_;

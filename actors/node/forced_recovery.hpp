@@ -4,23 +4,19 @@
 /// run() takes four steps. After a crash in any step, the node does not start until the recovery
 /// has been repeated.
 /// 1. Mark the data directory as unfinished (recovery_marks.hpp).
-/// 2. Make the node the only member of each Raft group (sole_member.hpp). Multi-writer replicas
-///    need no change.
+/// 2. Store a cluster view in which the node is the only replica of every partition
+///    (metadata/recovered_view.hpp), and make the node the only member of each Raft group
+///    (sole_member.hpp). The first controller commits that view.
 /// 3. Store a successor of the cluster id, which turns all other nodes into former members
 ///    (cluster_identity.hpp).
 /// 4. Remove the mark.
 
-#include <understudy/app.hpp>
-
-#include "runtime/node/context.hpp"
-#include "runtime/storage/state/state_engine.hpp"
+#include "actors/node/stopped_node.hpp"
 
 #include <string>
 #include <vector>
 
 namespace understudy {
-
-struct stopped_replica;
 
 class forced_recovery {
  public:
@@ -46,20 +42,15 @@ class forced_recovery {
     bool has_data = false;
   };
 
-  stopped_replica replica_of(const service_config& settings, std::uint32_t partition) const;
-  status describe_service(const service_config& settings, description& out) const;
-  status describe_raft_group(const service_config& settings, std::uint32_t partition,
-                             description& out) const;
+  status describe_service(const cluster_view& view, const service_config& settings,
+                          description& out) const;
   status describe_multi_writer(const service_config& settings, description& out) const;
   result<std::vector<std::uint32_t>> find_missing_partitions(const service_config& settings) const;
-  status recover_service(const service_config& settings) const;
+  status make_sole_replica() const;
 
   const app& application_;
   const cluster_config& config_;
-  std::string node_;
-  ports ports_;
-  std::int64_t now_ms_;
-  std::vector<service_config> services_;  ///< The settings of all services of the application.
+  stopped_node node_;
 };
 
 }  // namespace understudy

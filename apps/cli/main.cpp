@@ -242,10 +242,14 @@ void add_recover_command(command_parser& parser, recover_options& options) {
   auto* command =
       parser.add_command("recover", "Continue on one stopped node after the loss of a majority");
   command->add_option("-n,--node", options.node, "The surviving node")->required();
+  command->add_option("--lost", options.lost, "Keep all nodes except these, such as a,b")
+      ->delimiter(',');
   command->add_flag("--yes", options.yes, "Do not ask for confirmation");
   command->footer(
-      "Run this command on the machine of the surviving node, and on one node only. Writes that\n"
-      "the node lacks are lost. The other nodes can rejoin only with empty data directories.");
+      "Run this command on the machine of the surviving node. Writes that the node lacks are "
+      "lost.\n"
+      "Without --lost, run it on one node only: the other nodes can then rejoin only with empty\n"
+      "data directories. With --lost, the output names the further nodes to run it on.");
 }
 
 void add_dead_letters_command(command_parser& parser, dead_letters_options& options) {

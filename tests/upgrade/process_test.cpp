@@ -81,6 +81,12 @@ class operated_cluster : public process_cluster {
       return testing::AssertionSuccess();
     return testing::AssertionFailure() << words << ": " << last.output;
   }
+  /// Returns true if all nodes are members of the metadata group, and no replica moves.
+  bool has_grown_back() const {
+    const auto list = http_get("a", "/api/v1/nodes");
+    return list.find(R"("moves":[])") != list.npos &&
+           list.find(R"("in_metadata_group":false)") == list.npos;
+  }
   /// Removes the tables of b and c from the configuration file, and returns the previous content.
   std::string keep_only_a() const {
     std::ifstream in{config_file()};
@@ -232,16 +238,18 @@ TEST_P(LostMajorityOf, ContinuesAloneStopsFormerMembersAndGrowsBack) {
   std::ofstream{cluster.config_file()} << full_file;
   EXPECT_THAT(cluster.command("a", "run --node b").output,
               HasSubstr("move its data directory away"));
-  if (service == leaderless) {
-    ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));
+  const bool is_raft = service != leaderless && service != leader_leader;
+  if (!is_raft) {
+    ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));  // Records the nodes of the file.
   }
   cluster.start("a");
   for (const std::string node : {"b", "c"}) {
     cluster.start_empty(node);
-    if (service == leaderless || service == leader_leader) continue;
+    if (!is_raft) continue;
     ASSERT_TRUE(cluster.succeeds("members add --node " + node));
     ASSERT_TRUE(cluster.succeeds("members promote --node " + node));
   }
+  ASSERT_TRUE(eventually([&] { return cluster.has_grown_back(); }, 60s));
   ASSERT_TRUE(cluster.wait_until_ready());
   cluster.kill_hard("a");
   EXPECT_TRUE(cluster.reads("b", "2"));

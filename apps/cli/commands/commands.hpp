@@ -89,6 +89,8 @@ struct nodes_options {
 struct recover_options {
   std::string node;  ///< The stopped node whose data the cluster continues with.
   bool yes = false;  ///< Skips the confirmation.
+  /// The nodes that will not return. If empty, `node` is the only survivor.
+  std::vector<std::string> lost = {};
 };
 
 struct lead_options {
@@ -126,8 +128,8 @@ int replay_losses(const app& application, const cluster_config& config,
 /// no leader, or if the change is not known to be committed.
 int run_members_command(const cluster_config& config, const members_options& options);
 
-/// Makes a stopped node the only member of the cluster, after printing what is lost and asking for
-/// confirmation.
+/// Makes a stopped node the only member of the cluster, or of the groups that have lost their
+/// majority, after printing what is lost and asking for confirmation.
 int run_recover_command(const app& application, const cluster_config& config,
                         const recover_options& options);
 

@@ -1,4 +1,6 @@
+#include "actors/node/admin/admin_client.hpp"
 #include "actors/node/forced_recovery.hpp"
+#include "actors/node/lost_nodes_recovery.hpp"
 #include "actors/node/status/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/config/command_line.hpp"
@@ -8,6 +10,7 @@
 #include <capnp/message.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <iostream>
 #include <unistd.h>
@@ -70,21 +73,86 @@ status confirm_recovery(const std::string& node) {
   return failure{errc::invalid_input, "nothing was changed: the answer was not yes"};
 }
 
+/// Checks that the lost nodes are silent. Before a new view is stored, also checks that no newer
+/// view exists or can be committed, because the new view would undo the moves of such a view.
+status check_other_nodes(const cluster_config& config, const lost_nodes_recovery& recovery,
+                         const recover_options& options) {
+  const auto refusal = [](const std::string& text) {
+    return failure{errc::invalid_input, "nothing was changed: " + text};
+  };
+  const auto& view = recovery.stored_view();
+  const auto members = view.replicas_of(metadata_group_name, 0);
+  std::vector<std::string> running_members;
+  for (const auto& each : view.nodes) {
+    const bool is_lost = std::ranges::count(options.lost, each.name) > 0;
+    if (each.name == options.node || !(is_lost || recovery.changes_view())) continue;
+    capnp::MallocMessageBuilder arena;
+    auto queried = arena.initRoot<message::ClusterStatus::Node>();
+    if (auto answered = query_node_status(config, contact_of(each), queried); !answered) {
+      if (!is_lost)
+        fmt::print(
+            "WARNING: {0} does not respond ({1}). Continue only if {0} has no newer cluster view "
+            "than {2}.\n",
+            each.name, answered.error().text, options.node);
+      continue;
+    }
+    if (is_lost) return refusal(each.name + " is running; stop the node, or omit it from --lost");
+    if (queried.getStatus().getViewVersion() > view.version)
+      return refusal(each.name + " has a newer cluster view; run " + options.node +
+                     " for a few seconds, and repeat this command");
+    if (std::ranges::count(members, each.id) > 0) running_members.push_back(each.name);
+  }
+  if (2 * running_members.size() <= members.size()) return done{};
+  return refusal(fmt::format(
+      "a majority of the metadata group is running ({}); stop {} too, and start it again after {}",
+      fmt::join(running_members, ", "), running_members.back(), options.node));
+}
+
+int report_failed_recovery(const failure& error) {
+  return report_failure("the recovery has failed: " + error.text +
+                        "; remove the cause and repeat this command");
+}
+
+int recover_without_lost_nodes(const cluster_config& config, stopped_node node,
+                               const recover_options& options) {
+  const auto prepared = lost_nodes_recovery::prepare(std::move(node), options.lost);
+  if (!prepared) return report_failure(prepared.error().text);
+  const auto& recovery = *prepared;
+  if (const auto checked = check_other_nodes(config, recovery, options); !checked)
+    return report_failure(checked.error().text);
+  fmt::print("The cluster {} will continue without {}.\n{}\n", config.name,
+             fmt::join(options.lost, ", "), fmt::join(recovery.description(), "\n"));
+  std::fflush(stdout);
+  if (!options.yes)
+    if (const auto confirmed = confirm_recovery(options.node); !confirmed)
+      return report_failure(confirmed.error().text);
+  if (const auto ran = recovery.run(); !ran) return report_failed_recovery(ran.error());
+  fmt::print("{}\n", fmt::join(recovery.next_steps(), "\n"));
+  return exit_ok;
+}
+
 }  // namespace
 
-int run_recover_command(const app& application, const cluster_config& config,
+int run_recover_command(const app& application, const cluster_config& file_config,
                         const recover_options& options) {
+  auto config = file_config;
+  config.has_metadata_group = true;
   const auto* node = config.find_node(options.node);
-  if (node == nullptr) return usage_error(unknown_node_message(config, options.node));
+  if (node == nullptr)
+    return usage_error(unknown_node_message(config, options.node) +
+                       "; add a [[node]] table for a node that has joined with --join");
   const auto storage = lock_survivor(config, *node);
   if (!storage) return report_failure(storage.error().text);
   ports offline;
   offline.disk = *storage;
   offline.random = std::make_shared<live_random>();
   offline.log = std::make_shared<stderr_events>();
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  const forced_recovery recovery{application, config, node->name, offline,
-                                 now / std::chrono::milliseconds{1}};
+  const auto now_ms =
+      std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1};
+  if (!options.lost.empty())
+    return recover_without_lost_nodes(config, {application, config, node->name, offline, now_ms},
+                                      options);
+  const forced_recovery recovery{application, config, node->name, offline, now_ms};
 
   const auto sentences = recovery.describe();
   if (!sentences) return report_failure(sentences.error().text);
@@ -99,9 +167,7 @@ int run_recover_command(const app& application, const cluster_config& config,
       return report_failure(confirmed.error().text);
 
   const auto id = recovery.run();
-  if (!id)
-    return report_failure("the recovery has failed: " + id.error().text +
-                          "; remove the cause and repeat this command");
+  if (!id) return report_failed_recovery(id.error());
   fmt::print("{} is recovered. The new cluster id is {}.\n{}\n", node->name, format_cluster_id(*id),
              fmt::join(recovery.next_steps(), "\n"));
   return exit_ok;

@@ -4,6 +4,7 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/status/node_status.hpp"
+#include "actors/node/status/readiness.hpp"
 
 namespace understudy {
 

@@ -222,8 +222,14 @@ TEST_F(Guard, NodeIsEligibleAgainAfterBriefLinkFlap) {
     ASSERT_EQ(run_command({"ip", "netns", "exec", hosts().net().namespace_of(host), "sh", "-c",
                            "ip link set e0 down; ip link set e0 up"}),
               0);
-    ASSERT_TRUE(hosts().log_has(host, "is ineligible: e0 is down"));
-    EXPECT_TRUE(hosts().log_has(host, "the node is eligible again"));
+    // If the link returns during the handover, the active node skips the role `ineligible`.
+    ASSERT_TRUE(hosts().log_has(host, "e0 is down"));
+    EXPECT_TRUE(hosts().eventually([&] {
+      std::string output;
+      return hosts().command(host, {"status", "--config", hosts().config()}, output) == 0 &&
+             output.find("passive") != std::string::npos &&
+             output.find("ineligible") == std::string::npos;
+    }));
   }
   EXPECT_TRUE(hosts().eventually([&] {
     return hosts().net().has_address("a", guard_hosts::address) !=

@@ -386,7 +386,7 @@ TEST(PlacementSettings, RejectTooFewNodesHostsOrZonesForTheReplicas) {
     for (std::size_t i = 1; i <= nodes.size(); ++i)
       text += fmt::format("[[node]]\nname = 'n{0}'\naddress = '127.0.0.1:{0}'\ndata = '{0}'\n{1}\n",
                           i, nodes[i - 1]);
-    const auto config = parse_config(text, "x.toml", {.services = {"kv"}});
+    const auto config = parse_config(text, "x.toml", {.services = {"kv"}, .frontend_keys = {}});
     return config ? "" : config.error().text;
   };
   EXPECT_EQ(error({"", ""}),

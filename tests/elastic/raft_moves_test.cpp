@@ -309,7 +309,7 @@ class steered_cluster : public loaded_cluster {
   }
   void cancel() { row() = *metadata::cancel_move(group_kind::raft, row(), ++view_.version); }
   void finish() {
-    const move_report done{.is_done = true};
+    const move_report done{.group = "counter", .is_done = true};
     row() = *metadata::advance_move(group_kind::raft, row(), {&done, 1}, ++view_.version);
   }
   /// Passes the view to the running nodes except `skipped`.

@@ -98,8 +98,11 @@ class controller final : public node_actor {
     if (const auto known = std::ranges::find_if(finished_, is_same); known != finished_.end())
       return reply(*known);
     if (std::ranges::any_of(waiting_, is_same) || std::ranges::any_of(applied_, is_same)) return;
-    if (waiting_.size() < controller_commands_max)
-      waiting_.push_back({from.reply_address(), nonce, request});
+    if (waiting_.size() >= controller_commands_max) return;
+    auto& added = waiting_.emplace_back();
+    added.from = from.reply_address();
+    added.nonce = nonce;
+    added.request = request;
     schedule_step();
   }
 

@@ -111,8 +111,11 @@ class elastic_processes {
                                    const std::string& option = "") const {
     std::string wanted;
     for (const char node : nodes)
-      wanted +=
-          std::string{"\n"} + node + " +up +active +- +\\S+ +" + std::to_string(replicas) + " .*";
+      wanted.append("\n")
+          .append(1, node)
+          .append(" +up +active +- +\\S+ +")
+          .append(std::to_string(replicas))
+          .append(" .*");
     return prints("nodes list" + option, wanted + "(\n.*unreachable.*)?\nno move is in progress");
   }
 

@@ -5,6 +5,7 @@
 #include "actors/node/metadata/controller_rules.hpp"
 #include "actors/node/metadata/metadata_group.hpp"
 #include "actors/node/metadata/move_steps.hpp"
+#include "actors/node/program.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "tests/support/record_counter.hpp"
 
@@ -101,6 +102,26 @@ TEST(MetadataGroup, RejectsTheWriteOfADeposedController) {
   EXPECT_TRUE(write(0));
   EXPECT_FALSE(write(0));
   EXPECT_TRUE(write(1));
+}
+
+TEST(MetadataGroup, ANewServiceWithReplicasWaitsForItsPlacement) {
+  auto cluster = stateless_elastic_cluster(4);
+  ASSERT_TRUE(cluster.wait_for_moves());
+  const auto upgraded = make_program({.name = "counter", .services = {counter_service()}},
+                                     simulated_config("counter", {.replicas = 3, .elastic = true}));
+  for (const auto& name : cluster.nodes()) {
+    cluster.node(name).set_next_program(upgraded);
+    cluster.node(name).upgrade();
+    cluster.node(name).restart();
+  }
+  EXPECT_FALSE(cluster.wait_for_leader(3s));
+  const auto add_service = [](message::ClusterCommand::Builder command) {
+    write_placement("counter", {.replication_factor = 3, .partitions = {{.replicas = {{1}}}}},
+                    command.initUpdateSettings().initPlacements(1)[0]);
+  };
+  ASSERT_EQ(command_result(cluster, "a", add_service), "done");
+  ASSERT_TRUE(cluster.wait_for_leader());
+  EXPECT_EQ(cluster.voter_count(), 3u);
 }
 
 TEST(Controller, IgnoresAReportAboutAnotherVersionOfTheAssignment) {

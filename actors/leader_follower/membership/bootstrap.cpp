@@ -120,7 +120,9 @@ void warn_still_waiting(bootstrap_actor* self) {
   self->node().ports.log->write(
       self->group().node_event_severity(),
       self->node().name + ": " + self->state.wait_reason +
-          (all_responded ? "" : ". If the cluster exists, add this node with `members add`"));
+          (all_responded ? ""
+                         : ". If the cluster exists, start this node with `run --join`, or add it "
+                           "with `members add`"));
 }
 
 void poll_members(bootstrap_actor* self) {

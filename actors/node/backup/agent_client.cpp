@@ -81,9 +81,11 @@ status agent_client::connect() {
         if (auto added = add_description(node, *agent_reply{*description}); !added) return added;
   }
   if (!reserved_.empty()) return done{};
-  return failure{errc::unreachable, unreachable_.empty()
-                                        ? "no node has an admin address"
-                                        : "no node is reachable; " + unreachable_.front()};
+  return failure{errc::unreachable,
+                 unreachable_.empty()
+                     ? "no node has an admin address"
+                     : "no node is reachable; " + unreachable_.front() +
+                           "; if these nodes have left the cluster, pass --admin HOST:PORT"};
 }
 
 void agent_client::keep_alive() const {

@@ -157,6 +157,15 @@ class node_list_writer {
     return join_names(names);
   }
 
+  /// Returns the nodes whose absence would stop the move of `row`.
+  std::vector<node_id> required_nodes(const assignment& row) const {
+    if (!row.is_moving()) return row.retiring;
+    const auto is_absent = [this](node_id each) { return !names_of({each}, true).empty(); };
+    const bool lacks_majority =
+        2 * std::ranges::count_if(row.previous, is_absent) >= std::ssize(row.previous);
+    return lacks_majority && !row.previous.empty() ? row.previous : row.joining;
+  }
+
   void write_move(message::NodeList::Move::Builder out, const std::string& group,
                   std::uint32_t partition) const {
     const auto& row = *view_.find_assignment(group, partition);
@@ -167,7 +176,7 @@ class node_list_writer {
     out.setStep(row.step == move_step::copying ? "copying"
                 : row.is_moving()              ? "switching"
                                                : "handing over");
-    const auto missing = names_of(row.is_moving() ? row.joining : row.retiring, true);
+    const auto missing = names_of(required_nodes(row), true);
     out.setWaitsFor(missing.empty() ? "" : "the return of " + missing);
     const bool has_copied = view_.placements.at(group).kind == group_kind::multi_writer &&
                             row.step != move_step::copying;

@@ -2,6 +2,7 @@
 
 #include "actors/replica/partition_files.hpp"
 #include "messages/text.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/live/live_disk.hpp"
@@ -94,7 +95,8 @@ status load_losses(loss_list& list, const app& application, const std::string& d
         if (auto added = load_journal(list, service, **disk, directory); !added) return added;
     }
   }
-  if (!has_journal)
+  // A drained node has a cluster view, but no directory of a replica.
+  if (!has_journal && !load_view(**disk))
     return failure{errc::not_found, data + " is not a data directory of " + application.name +
                                         ": use the `data` directory from a [[node]] table"};
   return done{};

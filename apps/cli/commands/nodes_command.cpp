@@ -193,6 +193,7 @@ class departure_watcher {
             name_);
         return exit_ok;
       }
+      if (is_removal_ && each.getState() != "up") warn_of_unreplicated_writes();
       const auto line = progress_line(list, each);
       if (std::exchange(last_line_, line) != line) fmt::print("{}\n", line);
       return std::nullopt;
@@ -204,9 +205,25 @@ class departure_watcher {
     return exit_ok;
   }
 
+  /// Warns once if a service lets an unreachable node acknowledge writes by itself.
+  void warn_of_unreplicated_writes() {
+    const auto has_several_writers = [](const service_config& each) {
+      return each.replication == replication_pattern::leader_leader ||
+             each.replication == replication_pattern::leaderless;
+    };
+    if (std::ranges::none_of(config_.services, has_several_writers)) return;
+    if (std::exchange(has_warned_, true)) return;
+    fmt::print(
+        "warning: {0} is unreachable, so writes that only {0} has stored (acknowledge = \"async\") "
+        "are lost; "
+        "keep {0} stopped, because {0} accepts such writes until it learns of its removal\n",
+        name_);
+  }
+
   const cluster_config& config_;
   std::string name_;
   bool is_removal_;
+  bool has_warned_ = false;
   std::uint64_t version_;
   std::vector<const node_config*> nodes_;
   std::string last_line_;

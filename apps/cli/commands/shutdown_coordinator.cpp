@@ -114,8 +114,10 @@ bool shutdown_coordinator::all_exited() {
     const auto reason = watched->exit_reason();
     exited = exited && reason.has_value();
     if (!reason || stopping_) continue;
-    watched->log(severity::event,
-                 "node " + watched->node->name + " failed permanently: " + caf::to_string(*reason));
+    const auto& details = reason->context();
+    const auto text = details.match_elements<std::string>() ? details.get_as<std::string>(0)
+                                                            : caf::to_string(*reason);
+    watched->log(severity::event, "node " + watched->node->name + " failed permanently: " + text);
     failed_ = true;
     stop_all(caf::exit_reason::user_shutdown);
   }

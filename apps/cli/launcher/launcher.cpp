@@ -2,7 +2,9 @@
 
 #include "actors/node/admin/admin_client.hpp"
 #include "actors/node/vip_setup.hpp"
+#include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/live/live_disk.hpp"
 
 #include <fmt/format.h>
 
@@ -48,6 +50,13 @@ std::string describe_endpoints(const cluster_config& config, const node_config& 
   return line;
 }
 
+bool is_former_member(const std::string& data) {
+  const auto storage = live_disk::open_read_only(data);
+  if (!storage) return false;
+  const auto mark = read_recovery_mark(**storage, recovery_mark::former_member);
+  return mark && (*mark).has_value();
+}
+
 }  // namespace
 
 int run_cluster(const cluster_config& config, const logging_options& log) {
@@ -57,7 +66,7 @@ int run_cluster(const cluster_config& config, const logging_options& log) {
   plan.banner = {fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}", config.name,
                              count, count == 1 ? "" : "s", count == 1 ? "it" : "them all")};
   for (const auto& node : config.nodes) {
-    plan.nodes.push_back({node.name, arguments_of(config, node, log)});
+    plan.nodes.push_back({node.name, arguments_of(config, node, log), node.data});
     plan.banner.push_back(describe_endpoints(config, node));
   }
   if (const auto nodes = admin_nodes(config, {}); !nodes.empty())
@@ -74,6 +83,7 @@ launcher::launcher(launch_plan plan)
     auto& c = children_.emplace_back();
     c.node = std::move(node.name);
     c.arguments = std::move(node.arguments);
+    c.data = std::move(node.data);
     if (node.waits_for_first) c.state = phase::waiting;
   }
   for (auto& line : plan.banner) print_line(std::move(line));
@@ -106,8 +116,12 @@ void launcher::start(child& c) {
 
 void launcher::on_ready(child& c) {
   c.state = phase::up;
-  c.was_ready = true;
   if (!stopping_) c.alarm.arm(backoff_reset_after);
+  end_start(c);
+}
+
+void launcher::end_start(child& c) {
+  c.was_ready = true;
   for (auto& other : children_)
     if (other.state == phase::waiting && &c == &children_.front()) start(other);
   if (ready_announced_ || !std::ranges::all_of(children_, &child::was_ready)) return;
@@ -129,6 +143,12 @@ void launcher::on_child_exit(child& c, int status) {
   c.process = {};
   c.state = phase::exited;
   if (stopping_) return stop_next();
+  if (is_former_member(c.data)) {
+    print_line(c.node + " is no longer a member of the cluster, and is not restarted");
+    if (!all_exited()) return end_start(c);
+    exit_code_ = exit_failed;
+    return;
+  }
   if (!c.was_ready && WIFEXITED(status)) {
     print_line(fmt::format("{} cannot start ({}); stopping", c.node, describe_exit(status)));
     return stop(WEXITSTATUS(status) == exit_usage ? exit_usage : exit_failed);

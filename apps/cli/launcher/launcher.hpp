@@ -28,6 +28,7 @@ struct launch_plan {
   struct node {
     std::string name;
     std::vector<std::string> arguments;  ///< The command line, including the program's name.
+    std::string data;                    ///< The node's data directory.
     bool waits_for_first = false;        ///< If true, starts only after the first node is up.
   };
   std::vector<node> nodes = {};
@@ -47,6 +48,7 @@ class launcher {
   struct child {
     std::string node;
     std::vector<std::string> arguments;
+    std::string data;
     child_process process;
     line_splitter lines;
     /// The timer of this child process. On expiry, the launcher resets the restart backoff of a
@@ -62,6 +64,8 @@ class launcher {
   void print_output(const child& c, const std::string& line);
   void start(child& c);
   void on_ready(child& c);
+  /// Starts the nodes that have waited for `c`, and reports readiness if `c` was the last node.
+  void end_start(child& c);
   void on_alarm(child& c);
   void on_child_exit(child& c, int status);
   void schedule_restart(child& c, int status);

@@ -75,13 +75,14 @@ result<process_settings> further_process(const process_settings& first, unsigned
 
 int run_processes(const process_settings& first, const run_options& options,
                   const config_schema& schema, const std::vector<std::string>& arguments) {
-  launch_plan plan{.nodes = {{first.name, arguments}}, .prefixes_output = !options.log.json};
+  launch_plan plan{.nodes = {{first.name, arguments, first.data}},
+                   .prefixes_output = !options.log.json};
   for (unsigned index = 1; index < options.processes; ++index) {
     auto further = further_process(first, index, schema);
     if (!further) return usage_error(further.error().text);
     const auto& keys = further->join.node_keys;
     // A new process must not join the cluster if process 0 cannot start.
-    plan.nodes.push_back({further->name, arguments, !has_files(keys.at("data"))});
+    plan.nodes.push_back({further->name, arguments, keys.at("data"), !has_files(keys.at("data"))});
     plan.banner.push_back(fmt::format("{} also runs on this machine: address {}, data in {}",
                                       further->name, keys.at("address"), keys.at("data")));
   }

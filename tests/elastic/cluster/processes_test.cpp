@@ -91,6 +91,23 @@ TEST_F(Processes, ShareThePartitionsOfTheirMachineAndSurviveRestarts) {
   }
 }
 
+TEST_F(Processes, KeepRunningWithoutAProcessWhoseNodeWasRemoved) {
+  write_file(7110);
+  const std::vector<std::string> run_a{"run", "-c", file, "--node", "a"};
+  auto a = start(run_a);
+  ASSERT_TRUE(eventually([&] { return is_spread_over(1); }));
+  EXPECT_EQ(::test::run(KV_PROGRAM, {"nodes", "remove", "a-1", "-c", file}).code, 0);
+  ASSERT_TRUE(a->line_with("a-1 is no longer a member of the cluster"));
+  EXPECT_THAT(a->output(), testing::HasSubstr("failed permanently: a-1 was removed"));
+  a->signal(SIGTERM);
+  EXPECT_EQ(a->wait(), 0);
+
+  a = start(run_a);
+  EXPECT_THAT(call("a", R"("SET","k","v")"), testing::HasSubstr("\"ok\""));
+  a->signal(SIGTERM);
+  EXPECT_EQ(a->wait(), 0);
+}
+
 TEST_F(Processes, StartNothingIfAPortIsOutOfRange) {
   write_file(65'535);
   const auto failed = ::test::run(KV_PROGRAM, {"run", "-c", file, "-n", "a", "--processes", "2"});

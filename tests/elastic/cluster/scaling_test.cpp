@@ -214,6 +214,26 @@ TEST(Scaling, ReplacesADeadNode) {
   EXPECT_THAT(nodes.expect_writes_at("d"), IsEmpty());
 }
 
+TEST(Scaling, WarnsThatRemovingAnUnreachableLeaderGivesUpItsWrites) {
+  elastic_processes nodes{{"a", "b", "c"}, "replication = \"leader-leader\"\n"};
+  nodes.run("nodes drain b");
+  EXPECT_THAT(nodes.run("losses --data " + nodes.cluster.directory() + "/b"),
+              HasSubstr("0 acknowledged and lost"));
+  nodes.run("nodes undrain b");
+  ASSERT_TRUE(nodes.settles("abc", 1));
+  nodes.cluster.kill_hard("c");
+  ASSERT_TRUE(nodes.prints("nodes list", "\nc +unreachable"));
+  EXPECT_THAT(nodes.run("nodes remove c"), HasSubstr("writes that only c has stored"));
+}
+
+TEST(Scaling, NamesTheNodeWithoutWhichAMoveHasNoMajority) {
+  elastic_processes nodes{{"a", "b"}, ""};
+  ASSERT_TRUE(nodes.settles("ab", 1));
+  nodes.cluster.kill_hard("b");
+  nodes.run("nodes remove b --no-wait");
+  EXPECT_TRUE(nodes.prints("nodes list", "the return of b"));
+}
+
 TEST(Scaling, RebuildsTheReplicasOfANodeThatStaysAway) {
   elastic_processes nodes{{"a", "b", "c", "d"},
                           "partitions = 4\nreplicas = 3\n",

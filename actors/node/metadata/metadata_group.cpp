@@ -8,7 +8,7 @@ namespace understudy::metadata {
 
 namespace {
 
-/// Lowers the severity of events to `info`, and passes all records to another sink.
+/// Lowers the severity of events to `debug`, and passes all records to another sink.
 class quiet_sink final : public log_sink {
  public:
   explicit quiet_sink(std::shared_ptr<log_sink> next) : next_(std::move(next)) {}
@@ -16,7 +16,7 @@ class quiet_sink final : public log_sink {
   void write(severity level, std::string_view text,
              std::initializer_list<log_field> fields) override {
     if (level == severity::event)
-      next_->write(severity::info, "metadata_group", {{"event", std::string{text}}});
+      next_->write(severity::debug, "metadata_group", {{"event", std::string{text}}});
     else
       next_->write(level, text, fields);
   }

@@ -75,7 +75,10 @@ result<process_settings> further_process(const process_settings& first, unsigned
 
 int run_processes(const process_settings& first, const run_options& options,
                   const config_schema& schema, const std::vector<std::string>& arguments) {
-  launch_plan plan{.nodes = {{first.name, arguments, first.data}},
+  auto own = own_settings_of(first.name, first.join);
+  auto node = own ? read_own_node(*own, schema) : own.error();
+  if (!node) return usage_error(node.error().text);
+  launch_plan plan{.nodes = {{first.name, arguments, node->data}},
                    .prefixes_output = !options.log.json};
   for (unsigned index = 1; index < options.processes; ++index) {
     auto further = further_process(first, index, schema);

@@ -1,12 +1,16 @@
 # Adapts a header to Doxygen, and keeps the line numbers so that warnings point to the right line.
 #   - The comment below "#pragma once" becomes the documentation of the file.
 #   - "@internal" becomes "@private", which hides the whole declaration and not only its text.
+#   - Digit separators are removed, because Doxygen takes them for the start of a character literal.
 #   - Indented comment lines after an empty comment line or after a colon become a code block, unless they are a list.
 
 function indented(text) { return text ~ /^ *\/\/\/   / }
 function empty(text) { return text ~ /^ *\/\/\/$/ }
 
-{ line[NR] = $0 }
+{
+  while (match($0, /[0-9]'[0-9]/)) $0 = substr($0, 1, RSTART) substr($0, RSTART + 2)
+  line[NR] = $0
+}
 
 END {
   if (line[1] == "#pragma once") line[1] = "/// @file"

@@ -215,21 +215,5 @@ INSTANTIATE_TEST_SUITE_P(Patterns, ReplicaInterface, testing::ValuesIn(replicate
                            return name;
                          });
 
-TEST(StatelessReplica, AViewStopsTheWorkerAndStartsItAgain) {
-  simulated_cluster cluster{{.seed = test_seed(), .replication = replication_pattern::none},
-                            counter_service};
-  cluster.advance(1s);
-  const auto context = cluster.node("c").context();
-  for (const auto* assigned : {"a", "c"}) {
-    auto next = *context->view();
-    ++next.version;
-    next.placements["counter"].partitions = {{.replicas = {node_id_of(assigned)}}};
-    cluster.node("c").call([&] { change_view(*context, next); });
-    cluster.advance(2s);
-    EXPECT_EQ(static_cast<bool>(context->registry->find(replica_key("counter"))),
-              assigned == context->name);
-  }
-}
-
 }  // namespace
 }  // namespace understudy

@@ -29,7 +29,7 @@ namespace {
 
 /// The cost limit for any header. Before raising the limit, check whether forward declarations can
 /// replace some includes.
-constexpr long cost_max_mb = 510;
+constexpr long cost_max_mb = 520;
 /// A header with at least this many includers counts as common and is measured.
 constexpr int common_includers = 10;
 

@@ -184,6 +184,7 @@ TEST(Planner, GrowsFromThreeToSixNodesAndBackWithTheFewestMoves) {
     EXPECT_EQ(plan_moves(cluster.view, {}).moves.size(), 3 * moves_per_node_max);
     EXPECT_EQ(cluster.settle(), 36u);
     EXPECT_EQ(cluster.spread("kv"), 0u);
+    EXPECT_LE(cluster.spread("kv", 1), 2u);
     for (std::size_t i = 0; i < 3; ++i) EXPECT_EQ(cluster.set(i, node_membership::leaving), "");
     EXPECT_EQ(cluster.settle(), 36u);
     EXPECT_EQ(cluster.view.nodes.size(), 3u);

@@ -223,7 +223,10 @@ std::optional<replica_change> group_layout::find_balancing_change() const {
 }
 
 std::optional<replica_change> group_layout::find_better_leader(std::uint32_t partition) const {
-  if (!has_leaders_ || replicas_.size() == 1 || is_frozen_[partition]) return std::nullopt;
+  // The first replica of a leaderless partition executes the requests of the nodes without a
+  // replica.
+  const bool ranks_matter = has_leaders_ || (has_user_data_ && group_.replication_factor != 0);
+  if (!ranks_matter || replicas_.size() == 1 || is_frozen_[partition]) return std::nullopt;
   const auto leader = leader_of(partition);
   if (leader == no_node || !nodes_[leader].is_available()) return std::nullopt;
   auto best = leader;

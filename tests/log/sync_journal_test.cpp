@@ -38,6 +38,11 @@ class journaled_node {
     for (const auto* name : {"0", "1", "2"}) logs.push_back({std::string{"kv/"} + name + "/log"});
     boot();
   }
+  /// Drops the queued jobs, which own the journal, which in turn owns the executor.
+  ~journaled_node() {
+    logs.clear();
+    jobs->drop_all();
+  }
 
   bool open(modelled_log& one) {
     auto opened = open_segmented_log(disk, jobs, time, one.directory, options);

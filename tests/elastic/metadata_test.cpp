@@ -104,7 +104,7 @@ TEST(MetadataGroup, RejectsTheWriteOfADeposedController) {
   EXPECT_TRUE(write(1));
 }
 
-TEST(MetadataGroup, ANewServiceWithReplicasWaitsForItsPlacement) {
+TEST(MetadataGroup, AnAddedServiceWithReplicasWaitsForItsPlacement) {
   auto cluster = stateless_elastic_cluster(4);
   ASSERT_TRUE(cluster.wait_for_moves());
   const auto upgraded = make_program({.name = "counter", .services = {counter_service()}},

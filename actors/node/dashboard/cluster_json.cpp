@@ -330,7 +330,8 @@ void read_all_fields(const capnp::DynamicValue::Reader& value) {
     for (auto each : value.as<capnp::DynamicList>()) read_all_fields(each);
   if (value.getType() != capnp::DynamicValue::STRUCT) return;
   const auto fields = value.as<capnp::DynamicStruct>();
-  for (auto field : fields.getSchema().getNonUnionFields())
+  const auto declared = fields.getSchema().getNonUnionFields();
+  for (auto field : declared)
     if (fields.has(field)) read_all_fields(fields.get(field));
 }
 

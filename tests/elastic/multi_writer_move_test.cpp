@@ -461,6 +461,34 @@ TEST_P(MultiWriterResize, ThreeToSixToThreeNodesFailsNoRequest) {
   for (const auto* name : {"a", "b", "c"}) EXPECT_EQ(role_at(cluster, name), "none") << name;
 }
 
+TEST(MultiWriterBudget, LimitsTheSnapshotAndTheLogOfAJoiningReplica) {
+  constexpr std::size_t record_bytes = 32u << 10, records = 48;
+  const auto join_time = [](std::uint64_t log_bytes, std::uint64_t bytes_per_second) {
+    auto options = elastic_options(leaderless, 3);
+    options.configure = [log_bytes, bytes_per_second](cluster_config& config) {
+      config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = log_bytes;
+      config.moves.bytes_per_second = bytes_per_second;
+    };
+    simulated_cluster cluster{options, counter_service};
+    EXPECT_TRUE(cluster.wait_for_moves());
+    for (std::size_t i = 0; i < records; ++i)
+      EXPECT_EQ(value_of(cluster, begin_add(cluster, "a",
+                                            std::to_string(i) + std::string(record_bytes, 'x'))),
+                1);
+    const auto started_at = cluster.now();
+    cluster.join("d");
+    EXPECT_TRUE(cluster.wait_for_moves());
+    return (cluster.now() - started_at) / 1ms;
+  };
+  // The snapshot has 1.5 MiB. The log has 3 MiB, because each entry includes a copy of its request.
+  for (const auto& [log_bytes, expected_ms] : {std::pair{128u << 10, 6000}, {64u << 20, 12'000}}) {
+    EXPECT_LT(join_time(log_bytes, 64u << 20), 2000) << log_bytes;
+    const auto limited_ms = join_time(log_bytes, 256u << 10);
+    EXPECT_GT(limited_ms, expected_ms - 2000) << log_bytes;
+    EXPECT_LT(limited_ms, expected_ms + 2000) << log_bytes;
+  }
+}
+
 // Compare scylladb/scylladb#16527: a move must cope with a node that dies for good.
 TEST(MultiWriterRebuild, ReplacesAJoiningNodeThatDiesInAnyStep) {
   for (const auto step : {move_step::copying, move_step::switching}) {

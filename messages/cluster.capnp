@@ -17,6 +17,7 @@ struct ClusterNode {
   canHoldAddresses @8 :Bool = true;
   certificateName @9 :Text;
   keyHash @10 :Data;
+  missingGroups @11 :List(Text);
 }
 
 struct ClusterView {
@@ -28,6 +29,7 @@ struct ClusterView {
   settings @5 :Text;
   tokens @6 :List(Token);
   rebuildAfterMillis @7 :UInt32;
+  users @8 :Users;
 
   struct Placement {
     group @0 :Text;
@@ -54,6 +56,11 @@ struct ClusterView {
     secretHash @0 :Data;
     expiresAtMillis @1 :Int64;
     replaces @2 :Text;
+  }
+
+  struct Users {
+    text @0 :Text;
+    changedAtMillis @1 :Int64;
   }
 }
 
@@ -94,6 +101,8 @@ struct ClusterCommand {
     remove @7 :Text;
     addToken @8 :AddToken;
     renewCertificate @9 :Renewal;
+    updateMissingGroups @10 :List(Text);  # The groups that the sender's program does not run.
+    updateUsers @11 :ClusterView.Users;
   }
 
   struct Join {

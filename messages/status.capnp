@@ -27,6 +27,8 @@ struct NodeStatus {
   disk @14 :Usage;             # In bytes: the file system of the data directory.
   viewVersion @15 :UInt64 $Json.name("view_version");  # The version of the node's cluster view.
   controller @16 :Text;        # The leader of the metadata group. Absent if no leader is known.
+  usersDiffer @17 :Bool $Json.name("users_differ");
+  # True if the node's users file differs from the users in the cluster view.
 
   struct Usage {
     # The use of a limited resource.

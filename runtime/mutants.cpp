@@ -65,6 +65,7 @@ constexpr std::string_view mutant_names =
     "log_cut_without_checkpoint "
     "view_used_before_stored "
     "stale_move_report_counted "
+    "group_dropped_by_one_node dropped_group_delays_removal older_users_published "
     "view_written_without_compare "
     "copy_deleted_by_older_view "
     "former_copy_reused "

@@ -185,6 +185,9 @@ enum class bug : unsigned char {
   // Cluster view and routing.
   view_used_before_stored,
   stale_move_report_counted,
+  group_dropped_by_one_node,
+  dropped_group_delays_removal,
+  older_users_published,
   view_written_without_compare,
   copy_deleted_by_older_view,
   former_copy_reused,

@@ -95,7 +95,7 @@ std::string elastic_operator::describe_pending_work() {
     if (each.membership == node_membership::leaving) return each.name + " has not left";
   }
   for (const auto& [group, placement] : newest_->placements)
-    for (std::size_t i = 0; i < placement.partitions.size(); ++i) {
+    for (std::size_t i = 0; i < placement.partitions.size() && !newest_->is_dropped(group); ++i) {
       const auto& row = placement.partitions[i];
       const auto is_running = [&](node_id node) { return !absent.contains(node); };
       if (row.is_moving() || std::ranges::any_of(row.retiring, is_running))

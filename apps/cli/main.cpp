@@ -108,7 +108,7 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
   for_join(run->add_option("--token-file", options.token_file,
                            "The file with the join token (default: $UNDERSTUDY_JOIN_TOKEN)"));
   for_join(
-      run->add_option("--users", options.users, "The users file (default: the cluster's path)"));
+      run->add_option("--users", options.users, "A users file (default: the cluster's users)"));
   for_join(run->add_option("--cluster", options.cluster, "Join only a cluster of this name"));
   for_join(
       run->add_flag("--replace", options.replaces, "Take the name of a node whose data is lost"));

@@ -1,5 +1,7 @@
 #include "runtime/cluster/cluster_view.hpp"
 
+#include "runtime/mutants.hpp"
+
 #include <algorithm>
 
 namespace understudy {
@@ -44,6 +46,20 @@ std::vector<node_id> cluster_view::replicas_of(std::string_view group,
   std::vector<node_id> all;
   for (const auto& each : nodes) all.push_back(each.id);
   return all;
+}
+
+bool cluster_view::is_dropped(std::string_view group) const {
+  const auto is_active = [](const peer& node) {
+    return node.membership == node_membership::active;
+  };
+  const auto runs_group = [&](const peer& node) {
+    return is_active(node) && std::ranges::count(node.missing_groups, group) == 0;
+  };
+  if (mutant(bug::group_dropped_by_one_node))
+    return std::ranges::any_of(nodes,
+                               [](const peer& node) { return !node.missing_groups.empty(); }) &&
+           group != metadata_group_name;
+  return std::ranges::any_of(nodes, is_active) && std::ranges::none_of(nodes, runs_group);
 }
 
 view_ptr view_cell::current() const {

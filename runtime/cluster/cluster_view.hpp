@@ -54,6 +54,8 @@ struct peer {
   std::string certificate_name = {};
   /// The SHA-256 hash of the node's public key, if the cluster has issued the node's certificate.
   std::string key_hash = {};
+  /// The sorted names of the placed groups that the node's program does not run.
+  std::vector<std::string> missing_groups = {};
 
   friend bool operator==(const peer&, const peer&) = default;
 };
@@ -119,6 +121,15 @@ struct join_token {
   friend bool operator==(const join_token&, const join_token&) = default;
 };
 
+/// The contents of the users file that was changed last on any node. The nodes without a users file
+/// check logins against these users.
+struct published_users {
+  std::string text = {};           ///< See user_table::to_toml(). Empty if no node has users.
+  std::int64_t changed_at_ms = 0;  ///< The cluster time of the change.
+
+  friend bool operator==(const published_users&, const published_users&) = default;
+};
+
 /// One version of the cluster's nodes and of the assignment of partitions to nodes.
 struct cluster_view {
   /// The assignments of one service, singleton or group of virtual addresses.
@@ -154,6 +165,7 @@ struct cluster_view {
   /// True if the node has built the view from its configuration file, and still waits for a view
   /// that the metadata group has committed.
   bool is_provisional = false;
+  published_users users = {};
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;
@@ -161,6 +173,9 @@ struct cluster_view {
   const assignment* find_assignment(std::string_view group, std::uint32_t partition) const;
   /// Returns the replicas of a partition. Returns all nodes if `group` has no placement.
   std::vector<node_id> replicas_of(std::string_view group, std::uint32_t partition) const;
+  /// Returns true if no active node runs `group` any more. A dropped group keeps its placement for
+  /// a rollback, but does not move, and delays no drain or removal.
+  bool is_dropped(std::string_view group) const;
   std::uint32_t generation() const { return static_cast<std::uint32_t>(version >> 48); }
 
   friend bool operator==(const cluster_view&, const cluster_view&) = default;

@@ -83,7 +83,8 @@ assignment read_assignment(message::ClusterView::Assignment::Reader from) {
 cluster_view read_view(message::ClusterView::Reader from) {
   cluster_view view{.version = from.getVersion(),
                     .settings = from.getSettings(),
-                    .rebuild_after_ms = from.getRebuildAfterMillis()};
+                    .rebuild_after_ms = from.getRebuildAfterMillis(),
+                    .users = read_users(from.getUsers())};
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
   for (const auto each : from.getNodes()) {
     view.nodes.push_back(read_node(each));
@@ -92,7 +93,7 @@ cluster_view read_view(message::ClusterView::Reader from) {
   }
   for (const auto each : from.getPlacements())
     view.placements[each.getGroup()] = read_placement(each);
-  for (const auto each : from.getRemovedNodes()) view.removed_nodes.emplace_back(each);
+  view.removed_nodes = read_names(from.getRemovedNodes());
   for (const auto each : from.getTokens())
     view.tokens.push_back(
         {view_string(each.getSecretHash()), each.getExpiresAtMillis(), each.getReplaces()});
@@ -107,6 +108,16 @@ std::string view_checksum(std::string_view bytes) {
 
 }  // namespace
 
+void write_names(const std::vector<std::string>& names, capnp::List<capnp::Text>::Builder to) {
+  for (unsigned i = 0; i < names.size(); ++i) to.set(i, names[i]);
+}
+
+std::vector<std::string> read_names(capnp::List<capnp::Text>::Reader from) {
+  std::vector<std::string> names;
+  for (const auto each : from) names.emplace_back(each);
+  return names;
+}
+
 void write_node(const peer& node, unsigned priority, message::ClusterNode::Builder to) {
   to.setName(node.name);
   to.setAddress(node.address);
@@ -119,6 +130,7 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   to.setCanHoldAddresses(node.can_hold_addresses);
   to.setCertificateName(node.certificate_name);
   to.setKeyHash(view_data(node.key_hash));
+  write_names(node.missing_groups, to.initMissingGroups(list_size(node.missing_groups)));
 }
 
 peer read_node(message::ClusterNode::Reader from) {
@@ -133,7 +145,17 @@ peer read_node(message::ClusterNode::Reader from) {
           .membership = checked_enum(from.getMembership(), node_membership::leaving),
           .can_hold_addresses = from.getCanHoldAddresses(),
           .certificate_name = from.getCertificateName(),
-          .key_hash = view_string(from.getKeyHash())};
+          .key_hash = view_string(from.getKeyHash()),
+          .missing_groups = read_names(from.getMissingGroups())};
+}
+
+void write_users(const published_users& users, message::ClusterView::Users::Builder to) {
+  to.setText(users.text);
+  to.setChangedAtMillis(users.changed_at_ms);
+}
+
+published_users read_users(message::ClusterView::Users::Reader from) {
+  return {from.getText(), from.getChangedAtMillis()};
 }
 
 void write_placement(const std::string& group, const cluster_view::placement& placement,
@@ -170,8 +192,7 @@ std::string encode_view(const cluster_view& view) {
   auto placements = to.initPlacements(list_size(view.placements));
   for (unsigned i = 0; const auto& [group, placement] : view.placements)
     write_placement(group, placement, placements[i++]);
-  auto removed = to.initRemovedNodes(list_size(view.removed_nodes));
-  for (unsigned i = 0; i < removed.size(); ++i) removed.set(i, view.removed_nodes[i]);
+  write_names(view.removed_nodes, to.initRemovedNodes(list_size(view.removed_nodes)));
   to.setSettings(view.settings);
   auto tokens = to.initTokens(list_size(view.tokens));
   for (unsigned i = 0; i < tokens.size(); ++i) {
@@ -180,6 +201,7 @@ std::string encode_view(const cluster_view& view) {
     tokens[i].setReplaces(view.tokens[i].replaces);
   }
   to.setRebuildAfterMillis(view.rebuild_after_ms);
+  write_users(view.users, to.initUsers());
   kj::VectorOutputStream out;
   capnp::writePackedMessage(out, builder);
   return view_string(out.getArray());

@@ -17,6 +17,11 @@ namespace understudy {
 /// The maximum number of nodes in a cluster.
 inline constexpr std::size_t cluster_nodes_max = 256;
 
+/// Copies `names` into `to`, which must have the same size.
+void write_names(const std::vector<std::string>& names, capnp::List<capnp::Text>::Builder to);
+std::vector<std::string> read_names(capnp::List<capnp::Text>::Reader from);
+void write_users(const published_users& users, message::ClusterView::Users::Builder to);
+published_users read_users(message::ClusterView::Users::Reader from);
 void write_node(const peer& node, unsigned priority, message::ClusterNode::Builder to);
 peer read_node(message::ClusterNode::Reader from);
 void write_placement(const std::string& group, const cluster_view::placement& placement,

@@ -44,16 +44,10 @@ std::string list_of_names(std::vector<std::string> names) {
   return text;
 }
 
-/// Checks that this program has the cluster's services, and each of the cluster's singletons.
-status check_same_program(const toml_reader& root, const cluster_view& view,
-                          const config_schema& schema) {
+/// Checks that this program has the services that the cluster's settings name.
+status check_same_services(const toml_reader& root, const config_schema& schema) {
   auto running = root.table("service") ? root.table("service")->keys() : std::vector<std::string>{};
-  auto offered = schema.services;
-  for (const auto& [name, group] : view.placements) {
-    if (group.kind != group_kind::lease || !group.follows.empty()) continue;
-    running.push_back(name);
-    if (std::ranges::count(schema.singletons, name) > 0) offered.push_back(name);
-  }
+  const auto& offered = schema.services;
   if (list_of_names(running) == list_of_names(offered)) return done{};
   return failure{errc::invalid_config, "the cluster runs [" + list_of_names(running) +
                                            "], but this program has [" + list_of_names(offered) +
@@ -116,9 +110,10 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
     if (auto* cluster = table["cluster"].as_table(); cluster != nullptr && !own.users.empty())
       cluster->insert_or_assign("users", own.users);
     const toml_reader root{table, "", received_file};
-    if (const auto same = check_same_program(root, view, schema); !same) return same.error();
+    if (const auto same = check_same_services(root, schema); !same) return same.error();
     auto config = read_received_file(root, received_file, schema, other_nodes_of(view, own));
     config.seeds = own.seeds;
+    config.uses_published_users = !config.users.empty() && own.users.empty();
     if (own.cluster.empty() || own.cluster == config.name) return config;
     return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +
                                              ", not " + own.cluster +

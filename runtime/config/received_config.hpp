@@ -18,7 +18,7 @@ struct own_settings {
   /// The keys of the node's `[[node]]` table, with the values as text.
   std::map<std::string, std::string> keys = {};
   std::string cluster = {};  ///< The expected name of the cluster, or empty.
-  std::string users = {};    ///< The path of the users file. Empty keeps the cluster's path.
+  std::string users = {};    ///< The path of the users file. Empty uses the users of the view.
   std::vector<endpoint> seeds = {};
 };
 

@@ -146,7 +146,8 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->loop = system.loop();
   context->memory = options.memory;
   context->certificates = certificates;
-  const auto users = user_directory::open(cluster, context->ports.log, context->metrics);
+  const auto users =
+      user_directory::open(cluster, context->views, context->ports.log, context->metrics);
   if (!users) return users.error();
   context->users = *users;
   if (*users) live->users_reloader_ = start_users_reloader(*users);

@@ -1,11 +1,13 @@
 #pragma once
-/// Holds the current users of one node, and follows the changes of the users file.
+/// Holds the current users of one node, and follows the changes of their source.
 ///
-/// Each node reads its own copy of the file, so a login needs no other node. An invalid or missing
-/// file leaves the previous users in effect.
+/// The source is the node's own users file. A node that has joined without a users file uses the
+/// users in its stored cluster view. In both cases, a login needs no other node. An invalid or
+/// missing file leaves the previous users in effect.
 
 #include <understudy/config.hpp>
 
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/ports/log_sink.hpp"
 #include "runtime/users/user_table.hpp"
@@ -27,19 +29,25 @@ enum class denial : unsigned char {
 /// The users of one node. The const functions are thread-safe.
 class user_directory {
  public:
-  /// Reads the users file of `cluster`. `log` and `registry` receive the directory's reports.
+  /// Reads the users file of `cluster`, or the users of `views`. `log` and `registry` receive the
+  /// directory's reports.
   /// @returns null if the configuration gives every client all rights, and `errc::invalid_config`
   ///   if the file is unreadable or invalid.
   static result<std::shared_ptr<user_directory>> open(const cluster_config& cluster,
+                                                      std::shared_ptr<const view_cell> views,
                                                       std::shared_ptr<log_sink> log,
                                                       std::shared_ptr<metrics> registry);
 
   /// Returns the current users. Never returns null.
   std::shared_ptr<const user_table> current() const;
 
-  /// Reads the file again, and blocks meanwhile. Call once per second, from one thread. New
-  /// contents take effect only when two consecutive calls have read the same contents, because a
-  /// half-written file would disconnect the users that are missing.
+  /// Returns the users of the node's own file, with the time of the file's last change by the local
+  /// clock. The text is empty if the node has no users file.
+  published_users own_file() const;
+
+  /// Reads the source again, and blocks meanwhile. Call once per second, from one thread. A file's
+  /// new contents take effect only when two consecutive calls have read the same contents, because
+  /// a half-written file would disconnect the users that are missing.
   void reload();
 
   /// Counts a refused request of the client at the address `peer`, and logs at most ten refusals
@@ -50,18 +58,23 @@ class user_directory {
 
  private:
   user_directory() = default;
+  result<std::string> read_source() const;
   status adopt(const result<std::string>& contents);
 
-  std::string file_;
+  std::string file_;                        ///< Empty if the node has no users file.
+  std::shared_ptr<const view_cell> views_;  ///< Null unless the view is the source.
+  std::string source_name_;
   user_role anonymous_ = user_role::none;
   std::shared_ptr<log_sink> log_;
   std::shared_ptr<metrics> registry_;
   metrics::gauge is_rejected_;
-  /// The file's contents, or the read error, at the last reload() and at the last adopt().
+  /// The source's contents, or the read error, at the last reload() and at the last adopt().
   std::string last_read_, last_adopted_;
   mutable std::atomic<std::uint64_t> recent_denials_{0};
-  mutable std::mutex mutex_;  ///< Guards `table_`.
+  bool is_adopted_ = false;   ///< True if the last adopt() has succeeded.
+  mutable std::mutex mutex_;  ///< Guards `table_` and `own_file_`.
   std::shared_ptr<const user_table> table_;
+  published_users own_file_;
 };
 
 }  // namespace understudy

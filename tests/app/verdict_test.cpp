@@ -292,6 +292,16 @@ TEST_F(Verdict, ListsTheTimeUntilARebuildAndUnevenZones) {
   EXPECT_THAT(node_list(&controller), HasSubstr("zone east is smaller than zone west"));
 }
 
+TEST_F(Verdict, NamesTheNodesThatLackAServiceOrStillStoreADroppedService) {
+  add_fourth_node();
+  view.placements["old"].partitions = {{.replicas = ids("ab")}};
+  view.nodes[0].missing_groups = {"old"};
+  const controller_report controller;
+  EXPECT_THAT(node_list(&controller), HasSubstr("does not run on a, so its moves may wait"));
+  for (auto& each : view.nodes) each.missing_groups = {"old"};
+  EXPECT_THAT(node_list(&controller), HasSubstr("any more; its records stay on a and b"));
+}
+
 /// The readiness of a node that hears the nodes in `alive`.
 struct Readiness : Verdict {
   node_view view_from(const std::string& node, std::string_view alive,

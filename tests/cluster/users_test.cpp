@@ -172,6 +172,48 @@ TEST(Users, LoseRightsAndConnectionsWhenTheFileChanges) {
               HasSubstr("understudy_users_file_rejected 1"));
 }
 
+TEST(Users, ReachANodeThatHasJoinedWithOnlyAToken) {
+  secure_cluster cluster{{"a", "b", "c"}};
+  const auto path = [&](const std::string& name) { return cluster.directory() + "/" + name; };
+  const auto logs_in = [&](const std::string& node, const std::string& user) {
+    return cluster.https("GET /metrics", cluster.bearer(user), "", node).starts_with("200");
+  };
+  const scoped_variable secret{"UNDERSTUDY_SECRET", cluster.secrets.at("admin")};
+  std::string token;
+  ASSERT_TRUE(eventually([&] {
+    const auto created = cluster.command("a", "nodes token");
+    token = created.output.substr(created.output.rfind('\n', created.output.size() - 2) + 1);
+    return created.code == 0;
+  })) << token;
+  cluster.set_environment("d", {{"UNDERSTUDY_JOIN_TOKEN", token}});
+  cluster.set_environment("e", {{"UNDERSTUDY_JOIN_TOKEN", token}});
+  std::filesystem::copy_file(cluster.users_file(), path("old.toml"));
+  cluster.join("d", "a");
+  ASSERT_TRUE(eventually([&] { return logs_in("d", "reader"); })) << cluster.output("d");
+  EXPECT_THAT(cluster.https("GET /metrics", "", "", "d"), StartsWith("401"));
+  EXPECT_THAT(cluster.https("GET /api/v1/view", cluster.bearer("reader")),
+              AllOf(StartsWith("200"), Not(HasSubstr("sha256"))));
+
+  cluster.users("remove reader");
+  EXPECT_TRUE(eventually([&] { return !logs_in("d", "reader"); }));
+  cluster.join("e", "a", {"--users", path("old.toml")});
+  EXPECT_TRUE(eventually([&] {
+    return cluster.https("GET /api/v1/status", cluster.bearer("admin"), "", "e")
+               .find(R"("users_differ":true)") != std::string::npos;
+  }));
+  EXPECT_TRUE(eventually([&] {
+    return cluster.command("a", "status").output.find("the users file of e differs") !=
+           std::string::npos;
+  }));
+
+  // The node needs neither another node nor a file, and the old file has not undone the removal.
+  for (const auto& node : cluster.nodes()) cluster.kill_hard(node);
+  std::filesystem::remove(cluster.users_file());
+  cluster.start("d");
+  EXPECT_TRUE(eventually([&] { return logs_in("d", "writer"); })) << cluster.output("d");
+  EXPECT_FALSE(logs_in("d", "reader"));
+}
+
 TEST(Users, OperateTheClusterFromTheCommandLine) {
   const secure_cluster cluster{{"a", "b"}};
   EXPECT_EQ(std::filesystem::status(cluster.users_file()).permissions(),

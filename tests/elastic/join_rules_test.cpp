@@ -1,6 +1,8 @@
 // Tests the pure parts of a join: the controller's rules, the directory of peers, and the
 // configuration that a node receives.
 #include "actors/node/metadata/join_rules.hpp"
+#include "actors/node/metadata/users_rules.hpp"
+#include "actors/node/partitions/configured_view.hpp"
 #include "messages/text.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/received_config.hpp"
@@ -137,6 +139,42 @@ TEST_F(JoinRules, LetANodeChangeOnlyItsOwnDescription) {
   EXPECT_EQ(entry("a").key_hash, "pinned");
   EXPECT_EQ(entry("a").membership, node_membership::leaving);
   EXPECT_EQ(state.view.priorities.at(node_id_of("a")), 5u);
+}
+
+TEST_F(JoinRules, KeepAGroupDroppedWhenANodeJoinsOrChangesItsEntry) {
+  state.view.placements["cron"] = {group_kind::lease};
+  for (const auto* name : {"a", "e"}) {
+    EXPECT_FALSE(state.view.is_dropped("cron"));
+    context.sender = node_id_of(name);
+    ASSERT_EQ(run([](auto command) {
+                write_names({"x", "cron"}, command.initUpdateMissingGroups(2));
+              }),
+              "");
+    EXPECT_THAT(entry(name).missing_groups, ElementsAre("cron"));
+  }
+  ASSERT_EQ(run([](auto command) {
+              write_node(node_at("e", "10.0.0.9:1"), 1, command.initUpdateNode());
+            }),
+            "");
+  ASSERT_EQ(join({}), "");
+  EXPECT_TRUE(state.view.is_dropped("cron"));
+}
+
+TEST_F(JoinRules, KeepTheUsersFileThatWasChangedLast) {
+  const auto publish = [this](const std::string& text, std::int64_t age_ms) {
+    const auto rejection = run([&](auto command) {
+      write_users({text, context.time_ms - age_ms}, command.initUpdateUsers());
+    });
+    return rejection.empty() ? state.view.users.text : rejection;
+  };
+  constexpr std::int64_t day_ms = 86'400'000;
+  EXPECT_EQ(publish("from a fast clock", -day_ms), "from a fast clock");
+  EXPECT_EQ(publish("ann, bob", 5000), "ann, bob");
+  EXPECT_EQ(publish("ann", 1000), "ann");
+  EXPECT_EQ(publish("ann, bob", 5000), "ann") << "a late command must not undo a revocation";
+  EXPECT_EQ(publish("from a fast clock", -day_ms), "ann");
+  EXPECT_EQ(publish("", 0), "ann");
+  EXPECT_THAT(publish(std::string(published_users_bytes_max + 1, 'x'), 0), HasSubstr("1 MiB"));
 }
 
 TEST_F(JoinRules, IssueACertificateThatNamesNoOtherNodeOrUser) {
@@ -298,8 +336,20 @@ TEST_F(ReceivedConfig, RejectsAnotherProgram) {
   EXPECT_EQ(received_config(view, own, {{"shop"}, {}}).error().text,
             "the cluster runs [kv], but this program has [shop]; run the same program as the other "
             "nodes");
+}
+
+TEST_F(ReceivedConfig, LetsANodeRestartWithAProgramThatHasDroppedASingleton) {
   view.placements["cron"] = {group_kind::lease};
-  EXPECT_THAT(received_config(view, own, schema).error().text, HasSubstr("runs [cron, kv]"));
+  const auto config = received_config(view, own, schema);
+  ASSERT_TRUE(config) << config.error().text;
+  EXPECT_THAT(missing_groups_of(view, *config), ElementsAre("cron"));
+}
+
+TEST_F(ReceivedConfig, UsesThePublishedUsersUnlessTheNodeNamesAFile) {
+  EXPECT_TRUE(received_config(view, own, schema)->uses_published_users);
+  auto with_file = own;
+  with_file.users = "users.toml";
+  EXPECT_FALSE(received_config(view, with_file, schema)->uses_published_users);
 }
 
 }  // namespace

@@ -161,7 +161,8 @@ class granter_group {
   node_names granters() const {
     node_names names;
     for (const auto each : row().replicas) names.push_back(views_.back().find(each)->name);
-    std::stable_partition(names.begin(), names.end(), [&](auto& each) { return each == instances.holder(); });
+    std::stable_partition(names.begin(), names.end(),
+                          [&](auto& each) { return each == instances.holder(); });
     return names;
   }
   template <class Message>
@@ -427,6 +428,21 @@ class leased_cluster {
     return cluster.advance_until([&] { return call.completed(); }, 10s) && call.done();
   }
 
+  /// Restarts all nodes in turn, with or without the singleton and the address.
+  void upgrade_all(bool has_leases) {
+    const auto view = cluster.view();
+    for (const auto& each : view->nodes) {
+      auto& node = cluster.node(each.name);
+      node.set_next_program(has_leases
+                                ? make_node_program(3)
+                                : make_program({.name = "counter", .services = {counter_service()}},
+                                               simulated_config("counter", options_of(3, 0))));
+      node.upgrade();
+      node.restart();
+      cluster.advance(1s);
+    }
+  }
+
   instance_history instances;
   vip_tracker addresses;
   simulated_cluster cluster;
@@ -460,6 +476,19 @@ TEST(ElasticLeases, InstanceKeepsRunningWhileOneNodeGrowsToSix) {
   EXPECT_EQ(run.instances.all.size(), 1u);
   run.cluster.node("a").crash();
   EXPECT_TRUE(run.is_served());
+}
+
+TEST(ElasticLeases, DroppedGroupsDelayNoRemovalAndReturnAfterARollback) {
+  leased_cluster run{4, test_seed()};
+  ASSERT_TRUE(run.cluster.wait_for_moves());
+  run.upgrade_all(false);
+  run.cluster.set_membership("a", node_membership::leaving);
+  ASSERT_TRUE(run.cluster.wait_for_moves());
+  run.upgrade_all(true);
+  ASSERT_TRUE(run.cluster.wait_for_moves());
+  ASSERT_TRUE(run.is_served());
+  EXPECT_EQ(run.granters("clock"), (node_names{"b", "c", "d"}));
+  EXPECT_EQ(run.granters(leader_address_name("counter")), (node_names{"b", "c", "d"}));
 }
 
 /// Joins three nodes and removes the first three nodes, all at once (akka/akka-core#27488).

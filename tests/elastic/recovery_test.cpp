@@ -1,4 +1,5 @@
-// Tests forced recovery, backup and restore in elastic clusters, and the moves among 30 nodes.
+// Tests forced recovery, dropped services, backup and restore in elastic clusters, and the moves
+// among 30 nodes.
 #include <understudy/testing.hpp>
 
 #include "actors/node/backup/backup_agent.hpp"
@@ -6,6 +7,7 @@
 #include "actors/node/backup/take_backup.hpp"
 #include "actors/node/forced_recovery.hpp"
 #include "actors/node/lost_nodes_recovery.hpp"
+#include "actors/node/metadata/planner.hpp"
 #include "actors/node/program.hpp"
 #include "actors/testkit/elastic_operator.hpp"
 #include "tests/support/record_counter.hpp"
@@ -111,6 +113,25 @@ class recoverable_cluster {
     return fmt::format("{}", fmt::join(*sentences, "\n"));
   }
 
+  /// Restarts `node` with a program that has the counter service, or only another service.
+  void upgrade(const std::string& node, bool has_counter) {
+    auto config = config_;
+    if (!has_counter)
+      config.services = {{.name = "other", .replication = replication_pattern::none}};
+    auto other = service{"other"};
+    detail::service_access::requests(other) = program_.services[0].requests();
+    world.node(node).set_next_program(
+        make_program(has_counter ? program_ : app{.name = "counter", .services = {other}}, config));
+    world.node(node).upgrade();
+    world.node(node).restart();
+    world.run_for(1s);
+  }
+
+  void upgrade_all(bool has_counter) {
+    const auto view = operations.view();
+    for (const auto& each : view->nodes) upgrade(each.name, has_counter);
+  }
+
  private:
   static cluster_config config_of(const cluster_options& options) {
     auto config = simulated_config("counter", options);
@@ -181,6 +202,78 @@ TEST_P(ElasticRecovery, ContinuesAloneAndGrowsBackByItself) {
 INSTANTIATE_TEST_SUITE_P(Patterns, ElasticRecovery,
                          testing::Values(replication_pattern::leader_follower,
                                          replication_pattern::leaderless));
+
+// -- Upgrades that drop a service
+
+class DroppedService : public testing::TestWithParam<replication_pattern> {};
+INSTANTIATE_TEST_SUITE_P(Patterns, DroppedService,
+                         testing::Values(replication_pattern::leader_follower,
+                                         replication_pattern::leader_leader,
+                                         replication_pattern::leaderless));
+
+TEST_P(DroppedService, DelaysNoRemovalAndIsRepairedAfterARollback) {
+  recoverable_cluster run{three_replicas_of(GetParam(), 4, 4)};
+  run.upgrade_all(false);
+  run.operations.set_membership("d", node_membership::leaving);
+  ASSERT_EQ(run.settle(), "");
+  run.upgrade_all(true);
+  ASSERT_EQ(run.settle(), "");
+  const auto view = run.operations.view();
+  for (const auto& each : view->placements.at("counter").partitions)
+    EXPECT_THAT(each.involved_nodes(),
+                testing::UnorderedElementsAre(node_id_of("a"), node_id_of("b"), node_id_of("c")));
+  run.world.node("b").crash();
+  EXPECT_EQ(increment_numbered(run.client("c"), 2), numbered_counters);
+}
+
+TEST_P(DroppedService, StillMovesWhileOtherNodesRunIt) {
+  recoverable_cluster run{three_replicas_of(GetParam(), 4, 4)};
+  run.upgrade("a", false);
+  run.operations.set_membership("a", node_membership::leaving);
+  run.world.run_for(3s);
+  run.world.node("a").crash();  // A multi-writer move waits for the hand-over of a running node.
+  ASSERT_EQ(run.settle(), "");
+  run.world.node("b").crash();
+  EXPECT_EQ(increment_numbered(run.client("c"), 2), numbered_counters);
+}
+
+TEST_P(ElasticRecovery, RestoresADroppedServiceWhoseMajorityWasRemoved) {
+  recoverable_cluster run{three_replicas_of(GetParam(), 5, 1)};
+  run.upgrade_all(false);
+  for (const auto* node : {"b", "c"}) run.operations.set_membership(node, node_membership::leaving);
+  ASSERT_EQ(run.settle(), "");
+  run.upgrade_all(true);
+  EXPECT_THAT(metadata::plan_moves(*run.operations.view(), {}).pause_reason,
+              HasSubstr("docs/recovery.md"));
+  EXPECT_THAT(run.recover("a", {"b", "c"}), HasSubstr("counter continues on a."));
+  ASSERT_EQ(run.settle(), "");
+  EXPECT_EQ(increment_numbered(run.client("e"), 2), numbered_counters);
+}
+
+// -- Old disk images
+
+// The image has a view in which the node stores other partitions, and lacks acknowledged writes.
+TEST_P(ElasticRecovery, ANodeReturnsWithADiskImageFromBeforeTheMoves) {
+  for (const auto* node : {"a", "b"})
+    for (const bool is_copied : {false, true}) {
+      SCOPED_TRACE(fmt::format("{} {}", node, is_copied));
+      recoverable_cluster run{three_replicas_of(GetParam(), 3, 4)};
+      const auto image = run.world.node(node).disk().back_up();
+      for (const auto* added : {"d", "e"}) run.operations.join(added, {});
+      run.operations.set_membership("a", node_membership::draining);
+      ASSERT_EQ(run.settle(), "");
+      ASSERT_EQ(increment_numbered(run.client("c"), 2), numbered_counters);
+      run.world.node(node).crash();
+      run.world.node(node).disk().restore(image, is_copied);
+      run.world.node(node).start();
+      EXPECT_EQ(increment_numbered(run.client(node), 3), numbered_counters);
+      run.operations.set_membership("a", node_membership::active);
+      run.operations.set_membership("c", node_membership::draining);
+      ASSERT_EQ(run.settle(), "");
+      run.world.node("d").crash();
+      EXPECT_EQ(increment_numbered(run.client("e"), 4), numbered_counters);
+    }
+}
 
 TEST(LostNodes, APartitionWithoutASurvivorStartsEmpty) {
   for (const auto pattern :

@@ -44,6 +44,7 @@ command_callback respond_to_node_command(const http_reply& reply) {
 http_response describe_view(const node_context& node) {
   auto view = *node.view();
   view.tokens.clear();
+  view.users = {};
   const auto encoded = encode_view(view);
   capnp::MallocMessageBuilder arena;
   auto out = arena.initRoot<message::ViewDescription>();

@@ -3,6 +3,8 @@
 #include "actors/node/metadata/join_rules.hpp"
 #include "actors/node/metadata/move_steps.hpp"
 #include "actors/node/metadata/node_rules.hpp"
+#include "actors/node/metadata/users_rules.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
@@ -58,6 +60,11 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
     case kind::JOIN: return join_node(state, command.getJoin(), context);
     case kind::UPDATE_NODE: return update_node(state, command.getUpdateNode(), context);
     case kind::UPDATE_SETTINGS: return update_settings(state.view, command.getUpdateSettings());
+    case kind::UPDATE_MISSING_GROUPS:
+      return update_missing_groups(state.view, context.sender,
+                                   read_names(command.getUpdateMissingGroups()));
+    case kind::UPDATE_USERS:
+      return update_users(state.view, read_users(command.getUpdateUsers()), context.time_ms);
     case kind::DRAIN: return change_membership(command.getDrain(), node_membership::draining);
     case kind::UNDRAIN: return change_membership(command.getUndrain(), node_membership::active);
     case kind::REMOVE: return change_membership(command.getRemove(), node_membership::leaving);

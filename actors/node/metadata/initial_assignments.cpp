@@ -82,7 +82,8 @@ std::vector<assignment> initial_assignments(const cluster_view& view, std::strin
     return rotated_assignments(view, size, partitions);
   std::deque<group_layout> others;  // Counts the replicas of the other groups in `nodes`.
   for (const auto& [other_name, other] : view.placements)
-    if (other_name != name) others.emplace_back(nodes, other_name, other);
+    if (other_name != name && !view.is_dropped(other_name))
+      others.emplace_back(nodes, other_name, other);
   const cluster_view::placement empty{
       group.kind, group.replication_factor, {}, std::vector<assignment>(partitions)};
   group_layout layout{nodes, name, empty};

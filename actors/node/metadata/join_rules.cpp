@@ -149,6 +149,10 @@ result<std::string> join_node(cluster_metadata& state,
   auto node = read_node(command.getNode());
   const auto priority = command.getNode().getPriority();
   if (const auto valid = check_description(node, priority); !valid) return valid.error();
+  // A new node that seemed to run a dropped group would start moves that cannot end.
+  node.missing_groups.clear();
+  for (const auto& [name, group] : state.view.placements)
+    if (state.view.is_dropped(name)) node.missing_groups.push_back(name);
   if (command.getIsManual()) {
     const auto fits = check_beside_other_nodes(state.view, node, context.absent);
     return fits ? join_manually(state, node, context.absent) : fits.error();
@@ -191,6 +195,7 @@ result<std::string> update_node(cluster_metadata& state, message::ClusterNode::R
   // Two nodes may have swapped their addresses, so the address of another node is no conflict.
   next.membership = known->membership;
   next.key_hash = known->key_hash;
+  next.missing_groups = known->missing_groups;
   put_node(state.view, next, node.getPriority());
   return std::string{};
 }

@@ -3,13 +3,14 @@
 #include <understudy/actor.hpp>
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/node/metadata/users_rules.hpp"
 #include "actors/node/partitions/configured_view.hpp"
 #include "runtime/cluster/controller_client.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/ports/whole_file.hpp"
-#include "runtime/users/user_table.hpp"
+#include "runtime/users/user_directory.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -52,6 +53,7 @@ class node_announcer final : public node_actor {
       remember_settings("received");
     else
       announce_settings();
+    if (node().users) check_users();
     if (node().certificates) check_certificate();
   }
 
@@ -80,6 +82,7 @@ class node_announcer final : public node_actor {
     auto own = configured_peer(local_);
     own.membership = known->membership;
     own.key_hash = known->key_hash;
+    own.missing_groups = known->missing_groups;
     if (own == *known && local_.priority == rules::priority_of(own.id, view->priorities)) return;
     send([own, priority = local_.priority](
              auto command) { write_node(own, priority, command.initUpdateNode()); },
@@ -130,6 +133,25 @@ class node_announcer final : public node_actor {
         [this](const status& stored) {
           if (!stored) report("cannot record its settings: " + stored.error().text);
         });
+  }
+
+  void check_users() {
+    const auto check_again = [this] { after(std::chrono::seconds{1}, [this] { check_users(); }); };
+    auto own = node().users->own_file();
+    const auto now_ms = node().cluster_time_ms();
+    own.changed_at_ms += now_ms - node().ports.clock->wall_ms();
+    if (own.text == rejected_users_ || !supersedes(own, node().view()->users, now_ms))
+      return check_again();
+    send([own](auto command) { write_users(own, command.initUpdateUsers()); },
+         [this, own, check_again](const result<std::string>& reply) {
+           if (!reply) {
+             rejected_users_ = own.text;
+             report("cannot publish the users of " + cluster_->users + ": " + reply.error().text);
+           } else if (!(*reply).empty()) {
+             report("has published the users of " + cluster_->users);
+           }
+           check_again();
+         });
   }
 
   void check_certificate() {
@@ -185,6 +207,7 @@ class node_announcer final : public node_actor {
 
   std::shared_ptr<const cluster_config> cluster_;
   node_config local_;
+  std::string rejected_users_;
   bool is_renewing_ = false;
 };
 

@@ -6,9 +6,11 @@
 /// - `updateNode`, if the node's addresses, zone, host, weight or priority differ from the view.
 /// - `updateSettings`, if the shared settings of the node's file have changed since the node's
 ///   previous start. A node with an old file therefore does not undo the change of another node.
-/// - `renewCertificate`, if the cluster has issued the node's certificate, and the certificate
-/// lacks
-///   one of the node's hosts or a third of its lifetime has passed. This check repeats every hour.
+/// - `updateUsers`, if the node's users file supersedes the users of the view (users_rules.hpp).
+///   This check repeats every second.
+/// - `renewCertificate`, if the cluster has issued the node's certificate, and either a third of
+/// the
+///   lifetime has passed or one of the node's hosts is missing. This check repeats every hour.
 
 #include <understudy/config.hpp>
 

@@ -3,8 +3,10 @@
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "runtime/cluster/failure_domains.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
+#include <functional>
 
 namespace understudy::metadata {
 
@@ -56,6 +58,7 @@ std::string departure_problem(const cluster_view& view, const peer& node,
   const auto before = count_failure_domains(active_nodes_without(view, {}));
   const auto after = count_failure_domains(remaining);
   for (const auto& [name, group] : view.placements) {
+    if (view.is_dropped(name)) continue;
     const auto replicas = group.replication_factor;
     if (after.hosts < replicas)
       return describe_factor(name, replicas) + ", but only " + describe_hosts(after) +
@@ -102,13 +105,13 @@ bool depends_on(const assignment& current, node_id node) {
   return current.involves(node) || std::ranges::count(current.previous, node) > 0;
 }
 
-/// Stops waiting for the multi-writer entries that only `node` has.
-void abandon_hand_overs(cluster_view& view, node_id node) {
+/// Stops waiting for the multi-writer entries of the retiring nodes that `is_gone` selects.
+void abandon_hand_overs(cluster_view& view, const std::function<bool(node_id)>& is_gone) {
   for (auto& [name, group] : view.placements) {
     if (group.kind != group_kind::multi_writer) continue;
     for (auto& each : group.partitions) {
-      if (each.is_moving() || std::erase(each.retiring, node) == 0) continue;
-      each.added_at.erase(node);
+      if (each.is_moving() || std::erase_if(each.retiring, is_gone) == 0) continue;
+      std::erase_if(each.added_at, [&](const auto& added) { return !each.involves(added.first); });
       each.version = view.version;
     }
   }
@@ -170,16 +173,32 @@ result<std::string> update_settings(cluster_view& view,
   return std::string{};
 }
 
+result<std::string> update_missing_groups(cluster_view& view, node_id node,
+                                          const std::vector<std::string>& names) {
+  const auto entry = std::ranges::find(view.nodes, node, &peer::id);
+  if (entry == view.nodes.end())
+    return failure{errc::invalid_config, "the sender is not a node of the cluster"};
+  entry->missing_groups.clear();
+  for (const auto& [name, group] : view.placements)
+    if (name != metadata_group_name && std::ranges::count(names, name) > 0)
+      entry->missing_groups.push_back(name);
+  return std::string{};
+}
+
 void remove_departed_nodes(cluster_view& view, const absences& absent) {
   const auto absence_ms_max =
       std::min<std::uint64_t>(hand_over_absence_ms_max, view.rebuild_after_ms);
+  abandon_hand_overs(view, [&](node_id id) {
+    const auto* node = view.find(id);
+    return node == nullptr || (node->membership == node_membership::leaving &&
+                               absent.contains(id) && absent.at(id) >= absence_ms_max);
+  });
   for (auto node = view.nodes.begin(); node != view.nodes.end();) {
     const auto id = node->id;
     const bool is_leaving = node->membership == node_membership::leaving;
-    if (is_leaving && absent.contains(id) && absent.at(id) >= absence_ms_max)
-      abandon_hand_overs(view, id);
-    const auto needs_node = [id](const auto& group) {
-      return std::ranges::any_of(group.second.partitions,
+    const auto needs_node = [&view, id](const auto& group) {
+      return (!view.is_dropped(group.first) || mutant(bug::dropped_group_delays_removal)) &&
+             std::ranges::any_of(group.second.partitions,
                                  [id](const assignment& each) { return depends_on(each, id); });
     };
     if (!is_leaving || std::ranges::any_of(view.placements, needs_node)) {

@@ -17,8 +17,13 @@ result<std::string> set_membership(cluster_view& view, const std::string& name,
 result<std::string> update_settings(cluster_view& view,
                                     message::ClusterCommand::Settings::Reader settings);
 
+/// Records the groups that the program of `node` does not run. Ignores groups without a placement.
+result<std::string> update_missing_groups(cluster_view& view, node_id node,
+                                          const std::vector<std::string>& names);
+
 /// Removes each leaving node on which no partition depends any more. An unreachable leaving node
-/// no longer has to hand over its multi-writer entries.
+/// no longer has to hand over its multi-writer entries. Dropped groups do not count, so their
+/// assignments may name nodes that the view lacks.
 void remove_departed_nodes(cluster_view& view, const absences& absent);
 
 }  // namespace understudy::metadata

@@ -46,7 +46,7 @@ class planning_round {
     for (const auto& [name, placement] : view.placements)
       if (name == metadata_group_name)
         groups_.emplace_front(nodes_, name, placement);
-      else
+      else if (!view.is_dropped(name))
         groups_.emplace_back(nodes_, name, placement);
     for (const auto& group : groups_) count_moves_in_progress(group);
     check_absent_share();

@@ -61,6 +61,7 @@ cluster_view view_of_sole_survivor(const cluster_view& stored, cluster_view conf
                                    node_id survivor) {
   configured.version = next_generation_version(stored);
   configured.is_provisional = false;
+  configured.users = stored.users;
   if (const auto* known = stored.find(survivor))
     std::ranges::find(configured.nodes, survivor, &peer::id)->key_hash = known->key_hash;
   const assignment unknown{.replicas = {survivor}};

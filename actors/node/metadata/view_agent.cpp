@@ -1,6 +1,7 @@
 #include "actors/node/metadata/view_agent.hpp"
 
 #include "actors/node/metadata/controller.hpp"
+#include "actors/node/partitions/configured_view.hpp"
 #include "actors/node/partitions/partition_manager.hpp"
 #include "runtime/cluster/controller_client.hpp"
 #include "runtime/cluster/view_codec.hpp"
@@ -81,6 +82,7 @@ class view_agent final : public node_actor {
     else
       stop_controller();
     repeat_commands();
+    announce_missing_groups();
     after(interval(), [this] { tick(); });
   }
 
@@ -168,6 +170,22 @@ class view_agent final : public node_actor {
     reports_.clear();
   }
 
+  /// Corrects the node's entry in the view if an upgrade or a rollback has changed the groups that
+  /// this node runs, or if another node has added a group.
+  void announce_missing_groups() {
+    const auto view = node().view();
+    const auto* own = view->find(node().id);
+    if (view->is_provisional || own == nullptr || !announcement_.expired()) return;
+    const auto missing = missing_groups_of(*view, *cluster_);
+    if (missing == own->missing_groups) return;
+    const auto command = std::make_shared<pending_command>([](auto) {});
+    write_names(missing,
+                command->message().getRoot<message::ClusterCommand>().initUpdateMissingGroups(
+                    static_cast<unsigned>(missing.size())));
+    announcement_ = command;
+    submit(command);
+  }
+
   // -- Commands
 
   void submit(const std::shared_ptr<pending_command>& command) {
@@ -235,6 +253,7 @@ class view_agent final : public node_actor {
   view_ptr next_to_store_;
   std::vector<move_report> reports_;                   ///< The reports that are not sent yet.
   std::map<std::uint64_t, waiting_command> commands_;  ///< By nonce.
+  std::weak_ptr<pending_command> announcement_;        ///< Expires when the command has ended.
   caf::actor controller_;
   understudy::epoch controller_epoch_;
 };

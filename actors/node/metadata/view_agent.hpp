@@ -6,6 +6,7 @@
 ///   view to the partition manager. A node that the view names as removed stops permanently.
 /// - Reports and commands (runtime/cluster/controller_client.hpp): the agent sends them to the
 ///   agents of all members of the metadata group, and only the member with the controller reacts.
+/// - Upgrades: the agent tells the controller which groups of the view this node does not run.
 /// - Controller: the agent runs the controller while the local replica leads the metadata group.
 ///
 /// Receives ViewRequest, ViewUpdate, MoveReports, ControllerRequest, ClusterCommandReply and

@@ -4,6 +4,8 @@
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/node/metadata/planner.hpp"
 
+#include <algorithm>
+
 namespace understudy {
 
 namespace {
@@ -12,6 +14,15 @@ void add_placement(cluster_view& view, std::string_view name, cluster_view::plac
                    std::uint32_t partitions = 1) {
   group.partitions = metadata::initial_assignments(view, name, group, partitions);
   view.placements[std::string{name}] = std::move(group);
+}
+
+bool runs_group(const cluster_config& config, const std::string& name) {
+  const auto has_name = [&name](const service_config& each) {
+    return each.replication != replication_pattern::none &&
+           (each.name == name || (each.addresses && leader_address_name(each.name) == name));
+  };
+  return name == metadata_group_name || config.find_singleton(name) != nullptr ||
+         std::ranges::any_of(config.services, has_name);
 }
 
 }  // namespace
@@ -50,6 +61,13 @@ cluster_view configured_view(cluster_view base, const cluster_config& config) {
   }
   for (const auto& each : config.singletons) add_placement(base, each.name, {group_kind::lease});
   return base;
+}
+
+std::vector<std::string> missing_groups_of(const cluster_view& view, const cluster_config& config) {
+  std::vector<std::string> names;
+  for (const auto& [name, group] : view.placements)
+    if (!runs_group(config, name)) names.push_back(name);
+  return names;
 }
 
 }  // namespace understudy

@@ -14,4 +14,7 @@ peer configured_peer(const node_config& node);
 /// settings, and the initial placement of each replicated service, singleton and address group.
 cluster_view configured_view(cluster_view base, const cluster_config& config);
 
+/// Returns the sorted names of the groups in `view` that a node with `config` does not run.
+std::vector<std::string> missing_groups_of(const cluster_view& view, const cluster_config& config);
+
 }  // namespace understudy

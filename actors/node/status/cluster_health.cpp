@@ -326,8 +326,9 @@ bool is_elastic(const cluster_view& view) {
 std::size_t count_moves(const cluster_view& view) {
   std::size_t count = 0;
   for (const auto& [name, group] : view.placements)
-    count +=
-        static_cast<std::size_t>(std::ranges::count_if(group.partitions, &assignment::is_moving));
+    if (!view.is_dropped(name))
+      count +=
+          static_cast<std::size_t>(std::ranges::count_if(group.partitions, &assignment::is_moving));
   return count;
 }
 

@@ -1,6 +1,7 @@
 #include "actors/node/status/node_list.hpp"
 
 #include "actors/node/status/verdict.hpp"
+#include "runtime/cluster/view_codec.hpp"
 
 #include <fmt/format.h>
 
@@ -39,7 +40,7 @@ std::string uneven_zones_note(const cluster_view& view) {
       std::ranges::minmax_element(weights, {}, [](const auto& each) { return each.second; });
   for (const auto& [name, group] : view.placements) {
     const std::uint64_t factor = group.replication_factor;
-    if (factor < 2 || factor >= view.nodes.size()) continue;
+    if (factor < 2 || factor >= view.nodes.size() || view.is_dropped(name)) continue;
     if ((weights.size() <= factor && smallest->second * factor < total) ||
         (weights.size() >= factor && largest->second * factor > total))
       return fmt::format(
@@ -50,12 +51,41 @@ std::string uneven_zones_note(const cluster_view& view) {
   return {};
 }
 
+/// Returns the note about the group `name` if some nodes do not run the group, or an empty string.
+std::string missing_group_note(const cluster_view& view, const std::string& name) {
+  const auto& group = view.placements.at(name);
+  std::vector<std::string> lacking;
+  std::vector<std::string> storing;
+  for (const auto& node : view.nodes) {
+    if (std::ranges::count(node.missing_groups, name) > 0) lacking.push_back(node.name);
+    const auto involves_node = [&node](const assignment& row) { return row.involves(node.id); };
+    if (std::ranges::any_of(group.partitions, involves_node)) storing.push_back(node.name);
+  }
+  if (lacking.empty()) return {};
+  if (!view.is_dropped(name))
+    return fmt::format(
+        "\"{}\" does not run on {}, so its moves may wait; finish the upgrade or roll it back",
+        name, join_names(lacking));
+  if (group.kind == group_kind::lease || storing.empty()) return {};
+  return fmt::format(
+      "no active node runs \"{}\" any more; its records stay on {}, and a drain does not move them",
+      name, join_names(storing));
+}
+
+std::vector<std::string> notes_about(const cluster_view& view) {
+  std::vector<std::string> notes{uneven_zones_note(view)};
+  for (const auto& [name, group] : view.placements) notes.push_back(missing_group_note(view, name));
+  std::erase(notes, "");
+  return notes;
+}
+
 class node_list_writer {
  public:
   node_list_writer(const cluster_view& view, const cluster_health& health,
                    const controller_report* controller)
       : view_(view), health_(health), controller_(controller) {
     for (const auto& [name, group] : view.placements) {
+      if (view.is_dropped(name)) continue;
       const bool is_service = group.kind != group_kind::lease && name != metadata_group_name;
       for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
         const auto& row = group.partitions[i];
@@ -82,9 +112,8 @@ class node_list_writer {
     auto moves = out.initMoves(static_cast<unsigned>(moving_.size()));
     for (unsigned i = 0; i < moves.size(); ++i)
       write_move(moves[i], moving_[i].first, moving_[i].second);
-    const auto note = uneven_zones_note(view_);
-    auto notes = out.initNotes(note.empty() ? 0 : 1);
-    if (!note.empty()) notes.set(0, note);
+    const auto notes = notes_about(view_);
+    write_names(notes, out.initNotes(static_cast<unsigned>(notes.size())));
   }
 
  private:

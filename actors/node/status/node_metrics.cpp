@@ -73,6 +73,7 @@ void add_view_metrics(metrics& registry, const std::string& local_node, const no
   };
   std::uint64_t oldest_step = 0;
   for (const auto& [name, group] : cluster.placements) {
+    if (cluster.is_dropped(name)) continue;
     std::uint64_t stored = 0;
     for (const auto& row : group.partitions) {
       stored += row.involves(view.node) ? 1 : 0;

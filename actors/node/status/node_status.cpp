@@ -7,6 +7,7 @@
 #include "actors/node/status/resource_status.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/users/user_directory.hpp"
 
 #include <capnp/message.h>
 
@@ -61,6 +62,11 @@ void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_
   out.setWarning(warning);
 }
 
+bool has_other_users(const user_directory& users, const cluster_view& view) {
+  const auto own = users.own_file().text;
+  return !own.empty() && !view.users.text.empty() && own != view.users.text;
+}
+
 void fill_services(message::NodeStatus::Builder out, const node_view& view,
                    const std::vector<reported_service>& services, const std::string& node,
                    bool per_partition) {
@@ -107,6 +113,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   }
   fill_services(status, view, services, node.name, per_partition);
   if (node.certificates) fill_certificate(status.initCertificate(), node);
+  if (node.users) status.setUsersDiffer(has_other_users(*node.users, *view.cluster));
   add_entity_status(node, status);
   add_resource_status(node, status);
 }

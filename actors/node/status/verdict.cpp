@@ -225,6 +225,9 @@ void add_resource_findings(const node_health& node, std::vector<finding>& found)
   if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
     add("the certificate of " + node.name + " needs attention: " + warning.cStr(),
         "renew the certificate");
+  if (status.getUsersDiffer())
+    add("the users file of " + node.name + " differs from the users that the cluster has stored",
+        "copy the current users file to each node that has a users file");
   for (auto outbox : status.getOutboxes())
     if (outbox.hasBlocked())
       add(fmt::format("messages of {} are waiting on {}: {}", outbox.getService().cStr(), node.name,

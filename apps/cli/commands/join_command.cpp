@@ -121,15 +121,23 @@ class join_procedure {
 
   /// Finds the errors that would keep the node from starting, before the cluster counts on the
   /// node.
-  status check_startable(const cluster_config& config) {
+  status check_startable(const cluster_config& config, const cluster_view& view) {
     const auto& node = config.nodes.front();
     if (auto claimable = check_claimable(storage_, config.name, node.name); !claimable)
       return claimable;
-    if (const auto users = load_text(config.users); !config.users.empty() && !users)
-      return failure{errc::invalid_config,
-                     users.error().text +
-                         "; copy the cluster's users file to this machine, and name the copy with "
-                         "--users"};
+    for (const auto& name : missing_groups_of(view, config))
+      if (!view.is_dropped(name))
+        return failure{
+            errc::invalid_config,
+            "the cluster runs \"" + name +
+                "\", but this program does not; run the same program as the other nodes"};
+    if (!own_.users.empty()) {
+      const auto text = load_text(own_.users);
+      const auto users = text ? user_table::parse(*text, own_.users) : text.error();
+      if (!users)
+        return failure{errc::invalid_config,
+                       users.error().text + "; name no users file to use the cluster's users"};
+    }
     auto listeners = node.frontends;
     if (node.admin.port != 0) listeners["admin"] = node.admin;
     for (const auto& [key, address] : listeners)
@@ -144,7 +152,8 @@ class join_procedure {
     has_reached_node_ = static_cast<bool>(preview);
     auto config = preview ? received_config((*preview).view, own_, schema_) : preview.error();
     if (!config) return config;
-    if (const auto startable = check_startable(*config); !startable) return startable.error();
+    if (const auto startable = check_startable(*config, (*preview).view); !startable)
+      return startable.error();
     const auto& node = config->nodes.front();
     request_.cluster = config->name;
     request_.node = configured_peer(node);

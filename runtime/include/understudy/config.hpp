@@ -211,6 +211,9 @@ struct cluster_config {
   bool has_metadata_group = false;
   /// True if the local node has received this configuration from the cluster that it has joined.
   bool is_received = false;
+  /// True if the local node has no users file, and checks logins against the users that the other
+  /// nodes have published.
+  bool uses_published_users = false;
   /// Further addresses at which the local node looks for the cluster (the option `--join`).
   std::vector<endpoint> seeds = {};
 

@@ -136,7 +136,8 @@ TEST_F(Join, ExplainsBadInputAndChangesNothing) {
   EXPECT_THAT(failed_join("d", "a", {"--address", "192.0.2.1:7101"}),
               HasSubstr("--address: 192.0.2.1:7101 is not a loopback address"));
   EXPECT_THAT(failed_join("d", "a", {"--weight", "0"}), HasSubstr("--weight: must be from 1"));
-  EXPECT_THAT(failed_join("d", "a", {"--users", path("none.toml")}), HasSubstr("users file"));
+  EXPECT_THAT(failed_join("d", "a", {"--users", path("none.toml")}),
+              HasSubstr("none.toml: cannot be read"));
   EXPECT_THAT(
       failed_join("d", "a", {"--admin", "127.0.0.1:" + std::to_string(cluster->admin_port("a"))}),
       HasSubstr("is in use"));

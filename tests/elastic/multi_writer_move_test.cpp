@@ -464,7 +464,7 @@ TEST_P(MultiWriterResize, ThreeToSixToThreeNodesFailsNoRequest) {
 TEST(MultiWriterBudget, LimitsTheSnapshotAndTheLogOfAJoiningReplica) {
   constexpr std::size_t record_bytes = 32u << 10, records = 48;
   const auto join_time = [](std::uint64_t log_bytes, std::uint64_t bytes_per_second) {
-    auto options = elastic_options(leaderless, 3);
+    auto options = elastic_options(leaderless, 1);  // Each further sender has its own budget.
     options.configure = [log_bytes, bytes_per_second](cluster_config& config) {
       config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = log_bytes;
       config.moves.bytes_per_second = bytes_per_second;
@@ -484,7 +484,7 @@ TEST(MultiWriterBudget, LimitsTheSnapshotAndTheLogOfAJoiningReplica) {
   for (const auto& [log_bytes, expected_ms] : {std::pair{128u << 10, 6000}, {64u << 20, 12'000}}) {
     EXPECT_LT(join_time(log_bytes, 64u << 20), 2000) << log_bytes;
     const auto limited_ms = join_time(log_bytes, 256u << 10);
-    EXPECT_GT(limited_ms, expected_ms - 2000) << log_bytes;
+    EXPECT_GT(limited_ms, expected_ms * 6 / 10) << "only the last frame is paid for afterwards";
     EXPECT_LT(limited_ms, expected_ms + 2000) << log_bytes;
   }
 }

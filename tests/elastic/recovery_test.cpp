@@ -226,12 +226,15 @@ TEST_P(DroppedService, DelaysNoRemovalAndIsRepairedAfterARollback) {
   EXPECT_EQ(increment_numbered(run.client("c"), 2), numbered_counters);
 }
 
-TEST_P(DroppedService, StillMovesWhileOtherNodesRunIt) {
+TEST_P(DroppedService, KeepsItsReplicasWhileOnlyOneNodeLacksIt) {
   recoverable_cluster run{three_replicas_of(GetParam(), 4, 4)};
   run.upgrade("a", false);
-  run.operations.set_membership("a", node_membership::leaving);
-  run.world.run_for(3s);
-  run.world.node("a").crash();  // A multi-writer move waits for the hand-over of a running node.
+  run.operations.set_membership("d", node_membership::leaving);
+  run.world.run_for(5s);
+  if (GetParam() != replication_pattern::leader_leader) {
+    EXPECT_NE(run.operations.view()->find(node_id_of("d")), nullptr) << "a must first copy from d";
+  }
+  run.upgrade("a", true);
   ASSERT_EQ(run.settle(), "");
   run.world.node("b").crash();
   EXPECT_EQ(increment_numbered(run.client("c"), 2), numbered_counters);

@@ -39,3 +39,11 @@ extern "C" int clock_gettime(clockid_t clock_id, timespec* to) noexcept {
   to->tv_nsec = ns % second_ns;
   return 0;
 }
+
+// OpenSSL reads the time for certificates through time(), which does not call clock_gettime().
+extern "C" time_t time(time_t* to) noexcept {
+  timespec now{};
+  clock_gettime(CLOCK_REALTIME, &now);
+  if (to != nullptr) *to = now.tv_sec;
+  return now.tv_sec;
+}

@@ -4,6 +4,7 @@
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
+#include "tests/support/skewed_clock.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -357,6 +358,25 @@ TEST_F(TokenJoin, ReplacesANodeAndRevokesItsKey) {
   std::filesystem::rename(path("d"), path("old"));
   EXPECT_THAT(failed_join("d", "a", {"--tls", path("old/tls")}),
               HasSubstr("admits a node only once"));
+}
+
+// See moby/moby#25112. The cluster's clock decides about the token and dates the certificate.
+TEST_F(TokenJoin, WorksWithAClockThatIsADayOff) {
+  found({"a", "b", "c"});
+  const auto options = token("--valid-seconds 3600");
+  const skewed_clock ahead{path("d.clock")}, behind{path("e.clock")};
+  ahead.set_offset(std::chrono::hours{24});
+  cluster->set_environment("d", ahead.environment());
+  join("d", "a", options);
+  EXPECT_TRUE(replies("d", {"SET", "key", "value"}, "OK"));
+
+  // The certificate files of the first nodes are not valid yet on the previous day.
+  behind.set_offset(std::chrono::hours{-24});
+  cluster->set_environment("e", behind.environment());
+  cluster->join("e", "a", options);
+  EXPECT_TRUE(logs("e", "correct the clock of this machine"));
+  behind.set_offset({});
+  EXPECT_TRUE(replies("e", {"GET", "key"}, "value"));
 }
 
 // See k3s-io/k3s#1621.

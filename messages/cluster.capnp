@@ -61,6 +61,7 @@ struct ClusterView {
   struct Users {
     text @0 :Text;
     changedAtMillis @1 :Int64;
+    publisher @2 :Text;
   }
 }
 

@@ -27,8 +27,10 @@ struct NodeStatus {
   disk @14 :Usage;             # In bytes: the file system of the data directory.
   viewVersion @15 :UInt64 $Json.name("view_version");  # The version of the node's cluster view.
   controller @16 :Text;        # The leader of the metadata group. Absent if no leader is known.
-  usersDiffer @17 :Bool $Json.name("users_differ");
-  # True if the node's users file differs from the users in the cluster view.
+  otherUsersFrom @17 :Text $Json.name("other_users_from");
+  # The node that has published users which differ from this node's users file. Otherwise absent.
+  settingsOutdated @18 :Bool $Json.name("settings_outdated");
+  # True if the node has joined, and the shared settings have changed since the node's start.
 
   struct Usage {
     # The use of a limited resource.

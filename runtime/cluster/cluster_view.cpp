@@ -48,6 +48,13 @@ std::vector<node_id> cluster_view::replicas_of(std::string_view group,
   return all;
 }
 
+bool cluster_view::is_missing_somewhere(std::string_view group) const {
+  return std::ranges::any_of(nodes, [group](const peer& node) {
+    return node.membership == node_membership::active &&
+           std::ranges::count(node.missing_groups, group) > 0;
+  });
+}
+
 bool cluster_view::is_dropped(std::string_view group) const {
   const auto is_active = [](const peer& node) {
     return node.membership == node_membership::active;
@@ -55,10 +62,7 @@ bool cluster_view::is_dropped(std::string_view group) const {
   const auto runs_group = [&](const peer& node) {
     return is_active(node) && std::ranges::count(node.missing_groups, group) == 0;
   };
-  if (mutant(bug::group_dropped_by_one_node))
-    return std::ranges::any_of(nodes,
-                               [](const peer& node) { return !node.missing_groups.empty(); }) &&
-           group != metadata_group_name;
+  if (mutant(bug::group_dropped_by_one_node)) return is_missing_somewhere(group);
   return std::ranges::any_of(nodes, is_active) && std::ranges::none_of(nodes, runs_group);
 }
 

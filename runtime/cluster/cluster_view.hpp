@@ -126,6 +126,7 @@ struct join_token {
 struct published_users {
   std::string text = {};           ///< See user_table::to_toml(). Empty if no node has users.
   std::int64_t changed_at_ms = 0;  ///< The cluster time of the change.
+  std::string publisher = {};      ///< The name of the node that has the file.
 
   friend bool operator==(const published_users&, const published_users&) = default;
 };
@@ -173,6 +174,9 @@ struct cluster_view {
   const assignment* find_assignment(std::string_view group, std::uint32_t partition) const;
   /// Returns the replicas of a partition. Returns all nodes if `group` has no placement.
   std::vector<node_id> replicas_of(std::string_view group, std::uint32_t partition) const;
+  /// Returns true if an active node does not run `group`, as during an upgrade that adds or removes
+  /// the group.
+  bool is_missing_somewhere(std::string_view group) const;
   /// Returns true if no active node runs `group` any more. A dropped group keeps its placement for
   /// a rollback, but does not move, and delays no drain or removal.
   bool is_dropped(std::string_view group) const;

@@ -152,10 +152,11 @@ peer read_node(message::ClusterNode::Reader from) {
 void write_users(const published_users& users, message::ClusterView::Users::Builder to) {
   to.setText(users.text);
   to.setChangedAtMillis(users.changed_at_ms);
+  to.setPublisher(users.publisher);
 }
 
 published_users read_users(message::ClusterView::Users::Reader from) {
-  return {from.getText(), from.getChangedAtMillis()};
+  return {from.getText(), from.getChangedAtMillis(), from.getPublisher()};
 }
 
 void write_placement(const std::string& group, const cluster_view::placement& placement,

@@ -37,21 +37,23 @@ failure without_position(const config_error& error) {
   return {errc::invalid_config, text};
 }
 
-std::string list_of_names(std::vector<std::string> names) {
-  std::ranges::sort(names);
-  std::string text;
-  for (const auto& each : names) text += (text.empty() ? "" : ", ") + each;
-  return text;
+/// Removes the tables `[KIND.NAME]` whose names are not in `names`.
+void keep_only_tables(toml::table& root, const char* kind, const std::vector<std::string>& names) {
+  auto* tables = root[kind].as_table();
+  if (tables == nullptr) return;
+  for (auto each = tables->begin(); each != tables->end();)
+    each = std::ranges::count(names, each->first.str()) > 0 ? std::next(each) : tables->erase(each);
 }
 
-/// Checks that this program has the services that the cluster's settings name.
-status check_same_services(const toml_reader& root, const config_schema& schema) {
-  auto running = root.table("service") ? root.table("service")->keys() : std::vector<std::string>{};
-  const auto& offered = schema.services;
-  if (list_of_names(running) == list_of_names(offered)) return done{};
-  return failure{errc::invalid_config, "the cluster runs [" + list_of_names(running) +
-                                           "], but this program has [" + list_of_names(offered) +
-                                           "]; run the same program as the other nodes"};
+status check_has_services(const toml::table& root, const config_schema& schema) {
+  for (const auto& name : schema.services)
+    if (!root["service"][name])
+      return failure{
+          errc::invalid_config,
+          "this program has the service \"" + name +
+              "\", but the cluster does not; run the same program as the other nodes, or "
+              "first upgrade a node that has a configuration file"};
+  return done{};
 }
 
 std::vector<node_config> other_nodes_of(const cluster_view& view, const own_settings& own) {
@@ -109,9 +111,12 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
     table.insert_or_assign("node", toml::array{own_node_table(own)});
     if (auto* cluster = table["cluster"].as_table(); cluster != nullptr && !own.users.empty())
       cluster->insert_or_assign("users", own.users);
+    if (const auto known = check_has_services(table, schema); !known) return known.error();
+    keep_only_tables(table, "service", schema.services);
+    keep_only_tables(table, "singleton", schema.singletons);
     const toml_reader root{table, "", received_file};
-    if (const auto same = check_same_services(root, schema); !same) return same.error();
     auto config = read_received_file(root, received_file, schema, other_nodes_of(view, own));
+    config.shared_settings = view.settings;
     config.seeds = own.seeds;
     config.uses_published_users = !config.users.empty() && own.users.empty();
     if (own.cluster.empty() || own.cluster == config.name) return config;
@@ -122,6 +127,22 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
     return failure{errc::corrupted, received_file + " are not valid TOML"};
   } catch (const config_error& error) {
     return without_position(error);
+  }
+}
+
+std::string with_removed_services(const std::string& next, const std::string& previous) {
+  try {
+    auto merged = toml::parse(next);
+    const auto older = toml::parse(previous);
+    const auto* services = older["service"].as_table();
+    if (services == nullptr) return next;
+    merged.insert("service", toml::table{});
+    bool has_changed = false;
+    if (auto* kept = merged["service"].as_table())
+      for (const auto& [name, table] : *services) has_changed |= kept->insert(name, table).second;
+    return has_changed ? toml_reader{merged, "", received_file}.text_without("node") : next;
+  } catch (const toml::parse_error&) {
+    return next;
   }
 }
 

@@ -30,8 +30,12 @@ result<own_settings> complete_from_file(own_settings own, const std::string& fil
 result<node_config> read_own_node(const own_settings& own, const config_schema& schema);
 
 /// Returns the configuration of the node `own` in the cluster that `view` describes. The local node
-/// is the first of `nodes`.
+/// is the first of `nodes`. Ignores the services and singletons that `schema` lacks.
 result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
                                        const config_schema& schema);
+
+/// Returns the shared settings `next`, with the services of `previous` that `next` lacks. A node
+/// can then start with the version of the program from before or after the removal of a service.
+std::string with_removed_services(const std::string& next, const std::string& previous);
 
 }  // namespace understudy

@@ -146,6 +146,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->loop = system.loop();
   context->memory = options.memory;
   context->certificates = certificates;
+  if (cluster.is_received) context->received_settings = cluster.shared_settings;
   const auto users =
       user_directory::open(cluster, context->views, context->ports.log, context->metrics);
   if (!users) return users.error();

@@ -96,6 +96,9 @@ struct node_context {
   /// The users that may log in, and the rights of anonymous clients. Null if the node does not
   /// restrict its clients.
   std::shared_ptr<const user_directory> users;
+  /// The shared settings with which the node has started. Empty if the node has a configuration
+  /// file.
+  std::string received_settings;
   /// The program's entities, effects and plain actors on this node. The program sets this member
   /// once, before any actor starts. Null if the node runs no `app`.
   mutable std::shared_ptr<entities::entity_host> entity_host;

@@ -332,6 +332,13 @@ TEST_F(Readiness, NeedsOnlyReachableReplicasForAPartitionThatIsNotSettledHere) {
   EXPECT_EQ(reason_of("b", "acd"), "kv: the local replica does not respond");
 }
 
+TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {
+  add_fourth_node();
+  EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+  view.nodes[1].missing_groups = {"kv"};
+  EXPECT_EQ(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+}
+
 TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {
   using std::chrono::seconds;
   add_fourth_node();

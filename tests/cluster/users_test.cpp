@@ -1,5 +1,7 @@
 // Tests logins and rights with real processes: over the Redis port, over HTTP, and from the command
 // line.
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/live/live_disk.hpp"
 #include "tests/cluster/secure_cluster.hpp"
 
 #include <gmock/gmock.h>
@@ -178,6 +180,11 @@ TEST(Users, ReachANodeThatHasJoinedWithOnlyAToken) {
   const auto logs_in = [&](const std::string& node, const std::string& user) {
     return cluster.https("GET /metrics", cluster.bearer(user), "", node).starts_with("200");
   };
+  const auto stored_users = [&](const std::string& node) {
+    const auto storage = live_disk::open_read_only(path(node));
+    const auto view = storage ? load_view(**storage) : storage.error();
+    return view ? (*view).users.text : "";
+  };
   const scoped_variable secret{"UNDERSTUDY_SECRET", cluster.secrets.at("admin")};
   std::string token;
   ASSERT_TRUE(eventually([&] {
@@ -196,10 +203,19 @@ TEST(Users, ReachANodeThatHasJoinedWithOnlyAToken) {
 
   cluster.users("remove reader");
   EXPECT_TRUE(eventually([&] { return !logs_in("d", "reader"); }));
+  cluster.kill_hard("d");
+  cluster.secrets["late"] = cluster.users("add late --role read");
+  ASSERT_TRUE(eventually([&] { return stored_users("a").find("late") != std::string::npos; }));
+  const auto reloads_at_d = [&] { return cluster.output("d").rfind("reloaded the users"); };
+  const auto last_reload = reloads_at_d();
+  cluster.start("d");
+  EXPECT_TRUE(eventually([&] { return logs_in("d", "late"); }));
+  EXPECT_EQ(reloads_at_d(), last_reload) << "the node must fetch the users before it starts";
+
   cluster.join("e", "a", {"--users", path("old.toml")});
   EXPECT_TRUE(eventually([&] {
     return cluster.https("GET /api/v1/status", cluster.bearer("admin"), "", "e")
-               .find(R"("users_differ":true)") != std::string::npos;
+               .find(R"("other_users_from")") != std::string::npos;
   }));
   EXPECT_TRUE(eventually([&] {
     return cluster.command("a", "status").output.find("the users file of e differs") !=

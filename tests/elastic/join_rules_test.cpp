@@ -333,9 +333,21 @@ TEST_F(ReceivedConfig, HasTheSharedSettingsWithVariablesExpandedOnce) {
 }
 
 TEST_F(ReceivedConfig, RejectsAnotherProgram) {
-  EXPECT_EQ(received_config(view, own, {{"shop"}, {}}).error().text,
-            "the cluster runs [kv], but this program has [shop]; run the same program as the other "
-            "nodes");
+  EXPECT_THAT(received_config(view, own, {{"shop"}, {}}).error().text,
+              HasSubstr("this program has the service \"shop\", but the cluster does not"));
+}
+
+TEST_F(ReceivedConfig, SuitsTheProgramsFromBeforeAndAfterTheRemovalOfAService) {
+  const auto next = view.settings;
+  EXPECT_EQ(with_removed_services(next, next), next);
+  view.settings = with_removed_services(next, "[service.kv]\n[service.old]\npartitions = 2\n");
+  auto before = received_config(view, own, {{"kv", "old"}, {}});
+  auto after = received_config(view, own, schema);
+  ASSERT_TRUE(before && after);
+  EXPECT_EQ(before->find_service("old")->partitions, 2u);
+  EXPECT_EQ(after->services.size(), 1u);
+  EXPECT_EQ(after->services.at(0).partitions, 4u);
+  EXPECT_EQ(after->users, "${literal}");
 }
 
 TEST_F(ReceivedConfig, LetsANodeRestartWithAProgramThatHasDroppedASingleton) {

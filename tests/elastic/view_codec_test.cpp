@@ -21,7 +21,7 @@ cluster_view view_with_every_field() {
       .settings = "[cluster]",
       .tokens = {{"hash", 5, "d"}},
       .rebuild_after_ms = 8,
-      .users = {"[user.ann]", 9}};
+      .users = {"[user.ann]", 9, "a"}};
 }
 
 TEST(ViewCodec, PreservesEveryField) {

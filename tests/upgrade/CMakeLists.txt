@@ -3,7 +3,7 @@ understudy_test(upgrade_test LABEL sim
                 SOURCES rolling_restart_test.cpp unknown_fields_test.cpp forced_recovery_test.cpp
                 LINK understudy::testkit understudy::record_counter upgrade_schemas)
 
-understudy_executable(versioned_bank SOURCES versioned_bank_main.cpp LINK understudy::app upgrade_schemas)
+understudy_executable(versioned_bank SOURCES versioned_bank_main.cpp LINK understudy::app understudy::record_counter upgrade_schemas)
 set_target_properties(versioned_bank PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 if(TARGET kv)
   find_library(HIREDIS_LIBRARY hiredis REQUIRED)

@@ -184,6 +184,49 @@ TEST(SchemaChange, IsRejectedUntilTheLeaderRunsTheNewVersion) {
   EXPECT_THAT(pay("{}"), HasSubstr(R"({"value":-60,"payments":3})"));
 }
 
+TEST(ServiceChange, AddsAndRemovesAServiceNodeByNodeWithJoinedNodes) {
+  ::setenv("UNDERSTUDY_KV", VERSIONED_BANK, 1);
+  const std::shared_ptr<void> restore{nullptr, [](void*) { ::unsetenv("UNDERSTUDY_KV"); }};
+  operated_cluster cluster{raft};
+  const auto replies = [&](const std::string& node, const std::string& path, const char* text) {
+    return eventually([&] { return cluster.http_get(node, path).find(text) != std::string::npos; });
+  };
+  const auto restart = [&](const std::string& node, bool has_counter) {
+    SCOPED_TRACE(node);
+    if (cluster.running(node)) cluster.stop(node);
+    cluster.set_environment(node, {{has_counter ? "BANK_COUNTER" : "UNUSED", "1"}});
+    if (node < "d")
+      cluster.configure(node, raft + (has_counter ? "[service.counter]\nreplicas = 3\n" : ""));
+    cluster.start(node);
+    ASSERT_TRUE(replies(node, "/readyz", " 200 ")) << cluster.output(node);
+  };
+  const auto counts_to = [&](const std::string& request, const std::string& value) {
+    return eventually([&] {
+      return cluster.http_post("a", "/api/v1/services/counter/" + request, R"({"name":"x"})")
+                 .find("{\"value\":" + value) != std::string::npos;
+    });
+  };
+  cluster.join("d", "a");
+  ASSERT_TRUE(replies("d", "/readyz", " 200 "));
+  cluster.stop("d");  // The stored settings of d lack the new service.
+  for (const auto* node : {"a", "b", "c", "d"}) restart(node, true);
+  ASSERT_TRUE(counts_to("Get", "0"));
+  ASSERT_THAT(cluster.http_post("a", "/api/v1/services/counter/Add", R"({"name":"x","amount":7})"),
+              HasSubstr(" 200 "));
+
+  restart("a", false);
+  ASSERT_TRUE(replies("a", "/api/v1/nodes", "does not run on a"));
+  restart("d", true);  // A node with the previous version restarts during the upgrade.
+  cluster.join("e", "b");
+  ASSERT_TRUE(replies("e", "/readyz", " 200 ")) << cluster.output("e");
+  for (const auto* node : {"d", "b", "c"}) restart(node, false);
+  ASSERT_TRUE(replies("a", "/api/v1/nodes", "a drain does not move them"));
+  ASSERT_TRUE(cluster.succeeds("nodes remove c"));
+
+  for (const auto* node : {"e", "d", "b", "a"}) restart(node, true);
+  EXPECT_TRUE(counts_to("Get", "7"));
+}
+
 // -- docs/recovery.md
 
 TEST(LostMajority, IsRecoveredOnlyOnAStoppedNodeAfterAConfirmation) {

@@ -94,16 +94,16 @@ class node_announcer final : public node_actor {
 
   void announce_settings() {
     const auto wanted = configured_view({.nodes = node().nodes()}, *cluster_);
-    // A new version of the program can add a singleton without a change of the file.
-    auto described = wanted.settings;
-    for (const auto& each : wanted.placements) described += "\n" + each.first;
-    const auto hash = hash_secret(described);
+    const auto hash = hash_secret(wanted.settings);
     run_job(
         lane::bulk,
         [disk = node().ports.disk] { return read_whole_file(*disk, announced_settings_file, 128); },
         [this, wanted, hash](const result<std::string>& previous) {
-          if (!previous) return remember_settings(hash);
-          if (*previous != hash) send_settings(wanted, hash);
+          const bool adds_group = std::ranges::any_of(wanted.placements, [this](const auto& each) {
+            return !node().view()->placements.contains(each.first);
+          });
+          if (adds_group || (previous && *previous != hash)) return send_settings(wanted, hash);
+          if (!previous) remember_settings(hash);
         });
   }
 
@@ -139,6 +139,7 @@ class node_announcer final : public node_actor {
     const auto check_again = [this] { after(std::chrono::seconds{1}, [this] { check_users(); }); };
     auto own = node().users->own_file();
     const auto now_ms = node().cluster_time_ms();
+    own.publisher = node().name;
     own.changed_at_ms += now_ms - node().ports.clock->wall_ms();
     if (own.text == rejected_users_ || !supersedes(own, node().view()->users, now_ms))
       return check_again();

@@ -5,7 +5,8 @@
 /// the controller has replied:
 /// - `updateNode`, if the node's addresses, zone, host, weight or priority differ from the view.
 /// - `updateSettings`, if the shared settings of the node's file have changed since the node's
-///   previous start. A node with an old file therefore does not undo the change of another node.
+///   previous start, or if the node runs a group that has no placement. A node with an old file
+///   therefore does not undo the change of another node.
 /// - `updateUsers`, if the node's users file supersedes the users of the view (users_rules.hpp).
 ///   This check repeats every second.
 /// - `renewCertificate`, if the cluster has issued the node's certificate, and either a third of

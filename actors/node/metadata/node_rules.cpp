@@ -3,6 +3,7 @@
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "runtime/cluster/failure_domains.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/received_config.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
@@ -168,7 +169,7 @@ result<std::string> update_settings(cluster_view& view,
       found->second.replication_factor = replicas;
     }
   }
-  view.settings = settings.getText();
+  view.settings = with_removed_services(settings.getText(), view.settings);
   view.rebuild_after_ms = settings.getRebuildAfterMillis();
   return std::string{};
 }

@@ -22,7 +22,7 @@ bool supersedes(const published_users& next, const published_users& current, std
 }
 
 result<std::string> update_users(cluster_view& view, published_users next, std::int64_t now_ms) {
-  if (next.text.size() > published_users_bytes_max)
+  if (next.text.size() + next.publisher.size() > published_users_bytes_max)
     return failure{errc::invalid_config, "the users exceed 1 MiB; use fewer or shorter prefixes"};
   if (!supersedes(next, view.users, now_ms)) return std::string{};
   view.users = std::move(next);

@@ -113,7 +113,10 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   }
   fill_services(status, view, services, node.name, per_partition);
   if (node.certificates) fill_certificate(status.initCertificate(), node);
-  if (node.users) status.setUsersDiffer(has_other_users(*node.users, *view.cluster));
+  if (node.users && has_other_users(*node.users, *view.cluster))
+    status.setOtherUsersFrom(view.cluster->users.publisher);
+  status.setSettingsOutdated(!node.received_settings.empty() &&
+                             node.received_settings != view.cluster->settings);
   add_entity_status(node, status);
   add_resource_status(node, status);
 }

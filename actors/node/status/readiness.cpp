@@ -57,9 +57,12 @@ std::string partition_unready_reason(const node_view& view, const reported_servi
 
 std::string node_unready_reason(const node_view& view,
                                 const std::vector<reported_service>& services) {
-  for (const auto& service : services)
+  for (const auto& service : services) {
+    // Waiting for a quorum of this service would stop the upgrade that adds or removes the service.
+    if (view.cluster->is_missing_somewhere(service.name)) continue;
     for (std::uint32_t i = 0; i < service.partitions; ++i)
       if (auto reason = partition_unready_reason(view, service, i); !reason.empty()) return reason;
+  }
   return {};
 }
 

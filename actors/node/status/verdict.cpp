@@ -225,8 +225,12 @@ void add_resource_findings(const node_health& node, std::vector<finding>& found)
   if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
     add("the certificate of " + node.name + " needs attention: " + warning.cStr(),
         "renew the certificate");
-  if (status.getUsersDiffer())
-    add("the users file of " + node.name + " differs from the users that the cluster has stored",
+  if (status.getSettingsOutdated())
+    add(node.name + " still runs with the previous shared settings, including users and anonymous",
+        "restart " + node.name);
+  if (status.hasOtherUsersFrom())
+    add(fmt::format("the users file of {} differs from the users that {} has published", node.name,
+                    status.getOtherUsersFrom().cStr()),
         "copy the current users file to each node that has a users file");
   for (auto outbox : status.getOutboxes())
     if (outbox.hasBlocked())

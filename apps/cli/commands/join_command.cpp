@@ -46,6 +46,18 @@ result<std::optional<token_parts>> read_join_token(const join_options& options) 
   return std::optional{*token};
 }
 
+/// Returns the newest view that a node which has joined earlier can obtain before its start.
+cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own) {
+  join_request request{own.cluster, {node_id_of(own.name), own.name}};
+  if (own.keys.contains("tls")) {
+    const auto files = read_tls_files(own.keys.at("tls"));
+    const auto credentials = files ? tls_credentials::for_client(*files) : files.error();
+    if (!credentials) return stored;  // The start of the node reports the error.
+    request.credentials = *credentials;
+  }
+  return refresh_view(storage, stored, request, own.seeds);
+}
+
 /// Performs the join of a node whose data directory has no cluster view.
 class join_procedure {
  public:
@@ -126,7 +138,7 @@ class join_procedure {
     if (auto claimable = check_claimable(storage_, config.name, node.name); !claimable)
       return claimable;
     for (const auto& name : missing_groups_of(view, config))
-      if (!view.is_dropped(name))
+      if (!view.is_missing_somewhere(name))
         return failure{
             errc::invalid_config,
             "the cluster runs \"" + name +
@@ -233,7 +245,7 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
   const auto token_directory = node->data + "/tls";
   const auto view = load_view(**storage);
   if (view && is_existing_file(token_directory)) own->keys.try_emplace("tls", token_directory);
-  if (view) return received_config(*view, *own, schema);
+  if (view) return received_config(current_view(**storage, *view, *own), *own, schema);
   if (view.error().code != errc::not_found)
     return failure{view.error().code,
                    node->data + ": " + view.error().text + "; copy this file from another node"};

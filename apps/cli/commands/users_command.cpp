@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstring>
 #include <fcntl.h>
 #include <filesystem>
@@ -90,6 +91,9 @@ int run_users_command(users_options options,
   if (!report) return usage_error(options.file + ": " + report.error().text);
   if (const auto written = write_atomically(path, users->to_toml()); !written)
     return report_failure(written.error().text);
+  const auto operates = [](const auto& each) { return each.second.role == user_role::operate; };
+  if (options.action == "remove" && std::ranges::none_of(users->users(), operates))
+    fmt::print(stderr, "warning: no user has the role operate; add one with `users add`\n");
   fmt::print("{}\n", *report);
   return exit_ok;
 }

@@ -9,6 +9,8 @@
 #include "runtime/net/links/link_hello.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 
+#include <sys/timerfd.h>
+
 namespace understudy {
 
 namespace {
@@ -19,6 +21,8 @@ using namespace std::chrono_literals;
 constexpr auto join_reply_timeout = 30s;
 /// Twice the longest interval at which a peer dials a node whose link is down.
 constexpr auto grown_cluster_wait = 2000ms;
+/// The time after which refresh_view() asks no further node. Each attempt may take one second.
+constexpr auto refresh_time_max = 2s;
 
 frame make_join_request(const join_request& request, std::optional<std::uint64_t> probe_nonce) {
   return make_frame<message::JoinRequest>(
@@ -140,6 +144,14 @@ std::optional<hello> await_member(const std::string& cluster, const node_config&
   return std::nullopt;
 }
 
+/// Returns a descriptor that becomes readable after one second.
+owned_socket start_one_second_timer() {
+  owned_socket timer{::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)};
+  const itimerspec once{{0, 0}, {1, 0}};
+  ::timerfd_settime(timer.get(), 0, &once, nullptr);
+  return timer;
+}
+
 }  // namespace
 
 result<joined_cluster> preview_join(const endpoint& seed, const join_request& request, int cancel) {
@@ -164,6 +176,25 @@ status store_membership(live_disk& storage, const std::string& name,
   auto stored = claim_directory(storage, cluster.name, name);
   if (stored && !cluster.id.is_none()) stored = store_cluster_id(storage, cluster.id);
   return stored ? store_view(storage, cluster.view) : stored;
+}
+
+cluster_view refresh_view(live_disk& storage, cluster_view stored, const join_request& request,
+                          std::vector<endpoint> seeds) {
+  for (const auto& each : stored.nodes)
+    if (const auto address = parse_endpoint(each.address); address && each.id != request.node.id)
+      seeds.push_back(*address);
+  const auto own_id = load_cluster_id(storage);
+  const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
+  for (const auto& seed : seeds) {
+    if (own_id.is_none() || std::chrono::steady_clock::now() >= deadline) break;
+    auto current = preview_join(seed, request, start_one_second_timer().get());
+    if (!current || current->id != own_id) continue;
+    // A node that was removed learns of the removal over its links.
+    const bool is_usable =
+        current->view.version > stored.version && current->view.find(request.node.id) != nullptr;
+    return is_usable && store_view(storage, current->view) ? current->view : stored;
+  }
+  return stored;
 }
 
 status find_grown_cluster(const cluster_config& config, const node_config& node, int cancel) {

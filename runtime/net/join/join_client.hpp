@@ -48,6 +48,12 @@ result<joined_cluster> commit_join(const endpoint& seed, const join_request& req
 /// starts like a node that has lost its replicas.
 status store_membership(live_disk& storage, const std::string& name, const joined_cluster& cluster);
 
+/// Fetches the current view for a node that has joined earlier, so that the node starts with the
+/// current settings and users. Asks `seeds` and then the nodes of `stored`, for about 3 s at most.
+/// @returns the newer view, which is then in `storage`, or else `stored`.
+cluster_view refresh_view(live_disk& storage, cluster_view stored, const join_request& request,
+                          std::vector<endpoint> seeds);
+
 /// Keeps the only node of a configuration file from founding a second cluster after the loss of its
 /// disk. If the data directory is new, listens for 2 s for a node that has joined in the meantime,
 /// and stores that node's view. Returns early if the descriptor `cancel` is readable.

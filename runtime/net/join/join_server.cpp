@@ -23,6 +23,7 @@ struct join_origin {
   std::string address;
   bool may_use_cleartext = false;
   std::vector<std::string> certificate_names = {};
+  std::string key_hash = {};
 };
 
 /// The result of a request. In a failure, `unreachable` means that the new node may try again.
@@ -79,6 +80,12 @@ status authenticate_join(const node_context& self, const cluster_view& view,
                      "; pass the directory of that certificate with --tls, or join with a token");
 }
 
+/// Returns true if `origin` has the key with which the node `name` has joined.
+bool has_member_key(const cluster_view& view, const std::string& name, const join_origin& origin) {
+  const auto* known = view.find(node_id_of(name));
+  return known != nullptr && !known->key_hash.empty() && known->key_hash == origin.key_hash;
+}
+
 /// Checks that the process which has sent `request` listens at the address in `request`.
 status dial_back(const node_context& self, message::JoinRequest::Reader request, int cancel) {
   const auto address = parse_endpoint(request.getJoin().getNode().getAddress().cStr());
@@ -111,6 +118,8 @@ result<granted_join> decide_join(const node_context& self, message::JoinRequest:
     return failure{errc::unreachable, "node " + self.name +
                                           " is starting, or runs a program with a fixed set of "
                                           "nodes; repeat the command, or edit the [[node]] tables"};
+  if (request.getIsPreview() && has_member_key(*local, join.getNode().getName(), origin))
+    return granted_join{*local};
   const auto known = authenticate_join(self, *local, join, origin);
   if (known && request.getIsPreview() && committed_version_of(*local) != 0)
     return granted_join{*local};
@@ -175,7 +184,10 @@ void join_server::serve(const link_connection_ptr& connection, const frame& requ
   const auto remote = parse_endpoint(connection->remote_address);
   join_origin origin{connection->remote_address,
                      is_insecure_ || (remote && (*remote).is_loopback())};
-  if (connection->tls) origin.certificate_names = connection->tls->peer_names();
+  if (connection->tls) {
+    origin.certificate_names = connection->tls->peer_names();
+    origin.key_hash = connection->tls->peer_key_hash();
+  }
   const std::weak_ptr<link_connection> weak = connection;
   const auto job = [node = node_, running = running_, request, origin, weak, broker](int cancel) {
     auto reply = answer_join(*node, request, origin, cancel);

@@ -1,5 +1,6 @@
 // Tests `run --join`, changed addresses and join tokens with real kv processes.
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/toml_file.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "tests/cluster/process_cluster.hpp"
@@ -232,6 +233,28 @@ TEST_F(Join, UsesChangedSettingsAtTheNextStart) {
   join("d", "b", {"--priority", "7"});
   ASSERT_TRUE(eventually([&] { return view_of("d").priorities.contains(node_id_of("d")); }));
   EXPECT_THAT(view_of("d").settings, HasSubstr("rebuild_after_seconds = 77"));
+}
+
+TEST_F(Join, AppliesANewAccessRuleWithOneRestartAndAsksForThatRestart) {
+  found({"a", "b", "c"});
+  ASSERT_TRUE(eventually([&] { return std::filesystem::exists(path("a/announced-settings")); }));
+  join("d", "a");
+  join("e", "a");
+  cluster->kill_hard("e");
+  cluster->kill_hard("a");
+  auto text = *load_text(cluster->config_file());
+  std::ofstream{cluster->config_file()}
+      << text.insert(text.find("[cluster]\n") + 10, "anonymous = \"read\"\n");
+  cluster->start("a");
+  ASSERT_TRUE(
+      eventually([&] { return view_of("a").settings.find("anonymous") != std::string::npos; }));
+  cluster->start("e");
+  ASSERT_TRUE(is_linked("e", "a"));
+  EXPECT_THAT(redis_client(cluster->redis_port("e"), 20'000).run({"SET", "k", "1"}).text,
+              testing::StartsWith("NO"));
+  EXPECT_TRUE(eventually([&] {
+    return cluster->command("a", "status").output.find("next step: restart d") != std::string::npos;
+  }));
 }
 
 TEST_F(Join, TellsANodeThatHasMissedItsRemoval) {

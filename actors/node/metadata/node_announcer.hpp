@@ -10,8 +10,7 @@
 /// - `updateUsers`, if the node's users file supersedes the users of the view (users_rules.hpp).
 ///   This check repeats every second.
 /// - `renewCertificate`, if the cluster has issued the node's certificate, and either a third of
-/// the
-///   lifetime has passed or one of the node's hosts is missing. This check repeats every hour.
+///   the lifetime has passed or one of the node's hosts is missing. This check repeats every hour.
 
 #include <understudy/config.hpp>
 

@@ -235,7 +235,7 @@ TEST_F(Join, UsesChangedSettingsAtTheNextStart) {
   EXPECT_THAT(view_of("d").settings, HasSubstr("rebuild_after_seconds = 77"));
 }
 
-TEST_F(Join, AppliesANewAccessRuleWithOneRestartAndAsksForThatRestart) {
+TEST_F(Join, AppliesChangedAccessRulesWithOneRestartAndAsksForThatRestart) {
   found({"a", "b", "c"});
   ASSERT_TRUE(eventually([&] { return std::filesystem::exists(path("a/announced-settings")); }));
   join("d", "a");

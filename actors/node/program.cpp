@@ -228,10 +228,13 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
        .drain_timeout = seconds{8}},
       {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
-  if (plan->config->has_metadata_group)
-    spec.children.insert(spec.children.end() - 2,
-                         {.name = "view agent",
-                          .start = start_with(metadata::spawn_view_agent, node, plan->config)});
+  if (plan->config->has_metadata_group) {
+    const auto complete = std::make_shared<const cluster_config>(
+        with_all_groups(*plan->config, plan->application, *node));
+    spec.children.insert(
+        spec.children.end() - 2,
+        {.name = "view agent", .start = start_with(metadata::spawn_view_agent, node, complete)});
+  }
   const auto early = entity_children(node, plan);
   spec.children.insert(spec.children.begin() + 1, early.begin(), early.end());
   return spec;

@@ -102,6 +102,10 @@ class rocks_state_engine final : public state_engine {
     table.block_cache = cache_;
     table.cache_index_and_filter_blocks = true;
     table.pin_l0_filter_and_index_blocks_in_cache = true;
+    // Partition the index and the filter of each file. A whole index can exceed one shard of the
+    // block cache, and every lookup would then read and decompress the index again.
+    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+    table.partition_filters = true;
     table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
     table.format_version = 5;
     db_options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));

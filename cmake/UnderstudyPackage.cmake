@@ -20,6 +20,10 @@ foreach(schemas us_schemas us_node_schemas us_compare_schemas)
   endif()
 endforeach()
 
+# Every other library links us_messages, so these options reach every program that uses the package.
+target_compile_options(us_messages INTERFACE "$<INSTALL_INTERFACE:${hardening_compile_options}>")
+target_link_options(us_messages INTERFACE "$<INSTALL_INTERFACE:${hardening_link_options}>")
+
 add_custom_target(package_libraries DEPENDS ${package_targets})  # Builds every installed library.
 
 install(TARGETS ${package_targets} EXPORT understudyTargets

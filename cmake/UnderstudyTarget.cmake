@@ -26,6 +26,17 @@ function(understudy_warnings target)
   endif()
 endfunction()
 
+# Hardening, which the installed libraries also pass on to the programs that link them. _FORTIFY_SOURCE needs an
+# optimized build, and hides errors from the sanitizers.
+set(hardening_compile_options -fstack-protector-strong -fstack-clash-protection)
+if(NOT UNDERSTUDY_SANITIZE)
+  list(APPEND hardening_compile_options
+       "$<$<CONFIG:Release,RelWithDebInfo,MinSizeRel>:SHELL:-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2>")
+endif()
+set(hardening_link_options "LINKER:-z,relro,-z,now")
+add_compile_options(${hardening_compile_options})
+add_link_options(${hardening_link_options})
+
 function(understudy_compile_options target)
   understudy_warnings(${target})
   # GCC spends a tenth of its time on garbage collection unless its heap may grow to 768 MB first.

@@ -63,6 +63,7 @@ struct Invoke {
 struct OutboxRequest {
   # A step of the relay, or an operator's action on a dead letter.
   partition @0 :UInt32;
+  fetchCountMax @21 :UInt16 = 1024;  # fetchMessages: the maximum number of messages.
   union {
     rebuildIndex @1 :UInt64;
     # Scans the next chunk of records into the work index of the node with this incarnation.
@@ -106,7 +107,9 @@ struct OutboxReply {
   blocked @4 :Text;          # deliver and fireTimers: why a message must wait.
   events @5 :List(Text);     # Sentences for the operator's log.
   nowMillis @6 :Int64;       # The time of the partition.
-  isPaused @7 :Bool;         # deliver: true if no message was handled because of pauseDelivery.
+  isPostponed @7 :Bool;
+  # deliver and fireTimers: true if no handler has run, because of pauseDelivery or because the
+  # node's budget for background work is exhausted.
   pauseEndedEarly @8 :Bool;  # resumeDelivery: true if messages may have been handled meanwhile.
 }
 
@@ -128,6 +131,12 @@ struct ActorReply {
     rejection @3 :Text;      # The actor's handler rejected the request.
     undelivered @4 :Text;    # The request did not reach a handler.
   }
+}
+
+struct RunningEffects {
+  # Tells the relays on the other replicas not to start these effects for a while.
+  partition @0 :UInt32;
+  names @1 :List(Data);      # The names of the effects' records.
 }
 
 struct CrashReport {

@@ -167,6 +167,10 @@ enum class bug : unsigned char {
   crashes_ignored,
   watch_reads_uncommitted,
   actor_request_repeated,
+  backlog_not_sliced,
+  background_budget_ignored,
+  stop_abandons_effects,
+  running_effects_ignored,
   // Operation: limits, upgrades, recovery and backup.
   memory_limit_ignored,
   delete_rejected_at_memory_limit,

@@ -28,9 +28,16 @@ class actor_host final : public node_actor {
 
   caf::behavior make_behavior() override {
     register_as(entities::plain_actor_key(receiver_.name));
+    const handler_scope scope{*node().ports.busy_heartbeat, label_};
     object_->start();
     return serve(
         {}, {[this](const entities::actor_delivery& delivery) { run_handler(delivery.request); }});
+  }
+
+  /// Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
+  caf::invoke_message_result consume(caf::mailbox_element& element) override {
+    const handler_scope scope{*node().ports.busy_heartbeat, label_};
+    return node_actor::consume(element);
   }
 
   void on_exit() override {
@@ -70,6 +77,7 @@ class actor_host final : public node_actor {
   }
 
   receiver_info receiver_;
+  const char* label_ = intern_handler_label("actor " + receiver_.name);
   std::optional<actor_transport> transport_;
   std::shared_ptr<understudy::actor> object_;
 };

@@ -88,7 +88,7 @@ std::optional<time_point> effect_runner::start_due(std::uint32_t partition) {
       auto& count = active_counts_[destination];
       for (auto& name : queue.due(now_ms, limit - count)) {
         queue.postpone(name, now_ms + effect_lease / 1ms);
-        if (!active_.emplace(partition, name).second) continue;
+        if (!active_.emplace(effect_id{partition, name}, relay_.now()).second) continue;
         ++count;
         names.push_back(std::move(name));
       }
@@ -100,8 +100,38 @@ std::optional<time_point> effect_runner::start_due(std::uint32_t partition) {
     const auto last = first + std::min(names.end() - first, effects_per_fetch_max);
     fetch(partition, {std::exchange(first, last), last});
   }
+  schedule_report();
   if (!next_ms) return std::nullopt;
   return time_point{std::chrono::milliseconds{*next_ms}};
+}
+
+void effect_runner::schedule_report() {
+  if (is_idle() || std::exchange(is_report_scheduled_, true)) return;
+  const auto& node = relay_.node();
+  relay_.after(node.timing.heartbeat, [this, &node] {
+    std::map<std::uint32_t, std::vector<capnp::Data::Reader>> running;
+    for (const auto& [id, started_at] : active_)
+      if (relay_.now() - started_at < node.timing.stall_timeout)
+        running[id.first].push_back(data_of(id.second));
+    const auto view = node.view();
+    for (const auto& each : running)
+      for (const auto replica : view->replicas_of(owner_.name(), each.first))
+        if (replica != node.id)
+          (void)relay_.send_frame<message::RunningEffects>(
+              {replica, relay_.key()}, {}, [&](auto report) {
+                report.setPartition(each.first);
+                report.setNames(kj::arrayPtr(each.second.data(), each.second.size()));
+              });
+    is_report_scheduled_ = false;
+    schedule_report();
+  });
+}
+
+void effect_runner::on_running_elsewhere(message::RunningEffects::Reader report) {
+  if (report.getPartition() >= owner_.partitions || mutant(bug::running_effects_ignored)) return;
+  for (const auto name : report.getNames())
+    postpone({report.getPartition(), std::string{text_of(name)}},
+             relay_.node().timing.heartbeat_timeout);
 }
 
 /// Reads the records through the replication protocol, so a deposed leader starts no more effects.
@@ -189,12 +219,16 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
 void effect_runner::release(const effect_id& id, duration delay) {
   active_.erase(id);
   --active_counts_.find(effect_destination(id.second))->second;
+  postpone(id, delay);
+  wake_();
+}
+
+void effect_runner::postpone(const effect_id& id, duration delay) {
   owner_.index.with(id.first, [&](partition_work& work) {
     if (const auto queue = work.effects.find(effect_destination(id.second));
         queue != work.effects.end())
       queue->second.postpone(id.second, monotonic_ms(relay_.now() + delay));
   });
-  wake_();
 }
 
 bool effect_runner::is_pending(const effect_id& id) const {
@@ -204,7 +238,12 @@ bool effect_runner::is_pending(const effect_id& id) const {
   });
 }
 
-void effect_runner::prune() {
+void effect_runner::tick() {
+  for (const auto& [id, started_at] : active_)
+    if (relay_.now() - started_at > relay_.node().timing.stall_timeout)
+      client_.report_stuck("an attempt of the effect " +
+                           std::string{effect_destination(id.second)} +
+                           " has exceeded stall_timeout_ms; give its outside calls a timeout");
   std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
 }
 

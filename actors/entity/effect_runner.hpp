@@ -6,11 +6,16 @@
 /// repeats the effect under the same id. Effects use no ordered channel, and each effect class has
 /// its own limit of running attempts, so a system that does not respond delays only its own
 /// effects.
+///
+/// A handover does not repeat running effects. Suppose that a runs an effect and transfers its
+/// leadership to b. The attempt continues on a, which commits the result through b. Meanwhile a
+/// sends RunningEffects with every heartbeat, and each report makes b postpone the effect for one
+/// heartbeat timeout. If a crashes, the reports end, and b starts the effect. They also end after
+/// `stall_timeout`, so that an attempt that never returns cannot hold its effect for ever.
 
 #include "actors/entity/outbox_client.hpp"
 
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -26,8 +31,13 @@ class effect_runner {
   /// Starts the effects of `partition` that are due, within the limits.
   /// @returns the time at which the next effect that has a free slot is due, or nullopt.
   std::optional<time_point> start_due(std::uint32_t partition);
-  /// Forgets the failure counts of effects that are no longer pending.
-  void prune();
+  /// Postpones the effects that another node is running.
+  void on_running_elsewhere(message::RunningEffects::Reader report);
+  /// Returns true if no effect is running or waiting for the commit of its result.
+  bool is_idle() const { return active_.empty(); }
+  /// Reports attempts that do not return, and forgets the failure counts of effects that are no
+  /// longer pending. Call once per second.
+  void tick();
 
  private:
   /// Identifies a pending effect by its partition and the name of its record.
@@ -35,6 +45,8 @@ class effect_runner {
   struct attempt;
 
   const detail::receiver_info* find_effect(const std::string& destination) const;
+  /// Sends RunningEffects after one heartbeat, and repeats that while any effect is active.
+  void schedule_report();
   void fetch(std::uint32_t partition, const std::vector<std::string>& names);
   void run(const effect_id& id, std::string record);
   void on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended);
@@ -42,13 +54,16 @@ class effect_runner {
   void finish(const effect_id& id, const std::shared_ptr<attempt>& ended);
   /// Frees the effect's slot. The effect becomes due again after `delay`, if it is still pending.
   void release(const effect_id& id, duration delay);
+  void postpone(const effect_id& id, duration delay);
   bool is_pending(const effect_id& id) const;
 
   node_actor& relay_;
   const hosted_service& owner_;
   outbox_client& client_;
   std::function<void()> wake_;
-  std::set<effect_id> active_;  ///< The effects between their fetch and their release.
+  /// The effects between their fetch and their release, with the time of the fetch.
+  std::map<effect_id, time_point> active_;
+  bool is_report_scheduled_ = false;
   std::map<std::string, unsigned, std::less<>> active_counts_;  ///< By `SERVICE/EFFECT`.
   std::map<effect_id, unsigned> failures_;
 };

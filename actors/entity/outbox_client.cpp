@@ -67,6 +67,10 @@ void outbox_client::report_blocked(const std::string& reason, duration retry_del
       relay_.now() + retry_delay + relay_.node().timing.request_timeout + std::chrono::seconds{2};
 }
 
+void outbox_client::report_stuck(const std::string& symptom) {
+  if (blocked_until_.empty() || blocked_until_.contains(symptom)) report_blocked(symptom, {});
+}
+
 void outbox_client::expire_blocked() {
   std::erase_if(blocked_until_, [this](const auto& each) { return each.second <= relay_.now(); });
   owner_.index.set_blocked(blocked_until_.empty() ? "" : blocked_until_.begin()->first);

@@ -34,6 +34,8 @@ class outbox_client {
   /// Logs `reason` as an event, unless it was reported recently, and shows it in the node's status
   /// until no retry has repeated it for a while. The next retry is due after `retry_delay`.
   void report_blocked(const std::string& reason, duration retry_delay);
+  /// Reports `symptom` like report_blocked(), unless another obstacle already names a cause.
+  void report_stuck(const std::string& symptom);
   /// Forgets the obstacles that were not repeated. Call once per second.
   void expire_blocked();
 

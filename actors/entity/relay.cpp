@@ -25,16 +25,23 @@ constexpr duration relay_retry_delay = 100ms;
 constexpr duration relay_blocked_delay = 1s;
 constexpr std::int64_t relay_clock_tolerance_ms = 100;
 constexpr std::size_t timers_per_request_max = 512;
+constexpr std::uint64_t messages_per_fetch_min = 8;
+constexpr std::uint64_t messages_per_fetch_max = 1024;
 
 /// One step that is in flight, or that waits for its retry.
 struct relay_step {
   bool is_running = false;
   time_point not_before{};
+  /// For how long work has been due without any progress. Counts ticks, and so ignores pauses.
+  std::chrono::seconds stuck_for{};
 };
 
 struct channel_progress : relay_step {
   /// The last message that the receiver has handled and that the sender may still store.
   std::optional<std::pair<std::int64_t, std::uint64_t>> delivered;
+  /// Follows the number of messages that fit into the receiver's slice, so that a backlog of slow
+  /// messages is not copied again for each slice.
+  std::uint64_t fetch_count = messages_per_fetch_max;
 };
 
 /// What the relay knows about one multi-writer replica.
@@ -47,6 +54,8 @@ struct replica_readiness {
 
 struct partition_progress {
   bool is_leader = false;
+  /// Since when this relay has driven the partition's work, or nullopt if the relay does not.
+  std::optional<time_point> driver_since;
   std::uint64_t generation = 0;  ///< The latest reset of the local replica that the relay has seen.
   /// How far the partition's clock, by which timers are due, is ahead of this node's estimate.
   std::int64_t clock_lead_ms = 0;
@@ -62,7 +71,10 @@ class relay final : public node_actor {
   relay(caf::actor_config& config, node_ptr context, const std::string& service)
       : node_actor(config, std::move(context)),
         owner_(*node().entity_host->find_service(service)),
-        partitions_(owner_.partitions) {}
+        partitions_(owner_.partitions) {
+    node().entity_host->effects_deadline() = time_point{};  // An earlier relay may have stopped.
+    set_stop_handler([this] { finish_effects(); });
+  }
 
   const char* name() const override { return "relay"; }
 
@@ -74,7 +86,10 @@ class relay final : public node_actor {
     return serve(
         dispatch_table{
             {on<message::LeaderChanged>(std::bind_front(&relay::on_leader_changed, this)),
-             on<message::ServiceStatus>(std::bind_front(&relay::on_replica_status, this))}},
+             on<message::ServiceStatus>(std::bind_front(&relay::on_replica_status, this)),
+             on<message::RunningEffects>([this](auto report, const understudy::sender& from) {
+               if (node().has_node(from.node)) effects_.on_running_elsewhere(report);
+             })}},
         {[this](const wake_relay&) { wake_at(now()); },
          [this](const node_status_changed& change) {
            is_alive_[change.node] = change.state == node_state::alive;
@@ -100,16 +115,17 @@ class relay final : public node_actor {
     next_pass_.reset();
     last_pass_ = now();
     owner_.is_relay_waking = false;
+    if (is_stopping() && effects_.is_idle()) return quit();
     ++first_partition_;  // Rotates, so that the partitions share the slots for effects.
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
       const auto partition = (first_partition_ + i) % owner_.partitions;
       rebuild_index(partition);
       if (!owner_.index.with(partition, [](auto& work) { return work.has_pending_work(); }) ||
-          !is_driver(partition))
+          !update_driver(partition))
         continue;
       start_channels(partition);
       fire_timers(partition);
-      if (const auto next = effects_.start_due(partition)) wake_at(*next);
+      start_effects(partition);
     }
   }
 
@@ -122,8 +138,15 @@ class relay final : public node_actor {
   }
 
   void end(relay_step& step, duration retry_delay) {
-    step = {false, now() + retry_delay};
+    step.is_running = false;
+    step.not_before = now() + retry_delay;
     wake_at(step.not_before);
+  }
+
+  /// Returns the delay after a postponed request. The delay is random, because otherwise the same
+  /// channels would always be the first to find the receiver's budget refilled.
+  duration postponed_delay() const {
+    return relay_retry_delay / 100 * static_cast<int>(1 + node().ports.random->next() % 100);
   }
 
   /// Runs once per second.
@@ -138,19 +161,38 @@ class relay final : public node_actor {
       auto& progress = partitions_[i];
       progress.needs_clock |=
           has_stepped || std::abs(progress.clock_lead_ms) > relay_clock_tolerance_ms;
-      owner_.index.with(i, [&](const partition_work& work) {
+      const bool is_driving = update_driver(i);
+      const bool has_due_timer = owner_.index.with(i, [&](const partition_work& work) {
         // A leader-follower replica that restarts loses its subscribers.
         if (work.has_pending_work()) query_replicas(i);
         std::erase_if(progress.channels, [&](const auto& each) {
           return !each.second.is_running && !work.channels.contains(each.first);
         });
+        return work.timers.next_wake_ms().value_or(INT64_MAX) <=
+               node().cluster_time_ms() + progress.clock_lead_ms;
       });
+      report_stuck_work(i, is_driving, has_due_timer);
     }
     client_.expire_blocked();
-    effects_.prune();
+    effects_.tick();
     update_metrics();
     wake_at(now());
     after(1s, [this] { tick(); });
+  }
+
+  /// Names the channels and timers that make no progress, whatever the cause.
+  void report_stuck_work(std::uint32_t partition, bool is_driving, bool has_due_timer) {
+    const auto is_stuck = [&](relay_step& step, bool is_due) {
+      step.stuck_for = is_driving && is_due ? step.stuck_for + 1s : 0s;
+      return step.stuck_for >= node().timing.stall_timeout;
+    };
+    const auto from = [&] { return group_name(owner_.name(), {partition, owner_.partitions}); };
+    for (auto& [channel, step] : partitions_[partition].channels)
+      if (is_stuck(step, true))
+        client_.report_stuck("the messages from " + from() + " to " +
+                             channel_name::parse(channel).group() + " make no progress");
+    if (is_stuck(partitions_[partition].timers, has_due_timer))
+      client_.report_stuck("the timers of " + from() + " make no progress");
   }
 
   // -- Leadership
@@ -186,6 +228,7 @@ class relay final : public node_actor {
     const bool is_leader = notice.getLeader() == node().id.value;
     if (std::exchange(progress.is_leader, is_leader) == is_leader) return;
     progress.needs_clock = true;
+    update_driver(found->second);
     wake_at(now());
   }
 
@@ -210,13 +253,23 @@ class relay final : public node_actor {
     return false;
   }
 
+  /// Brings partition_progress::driver_since up to date, and returns is_driver().
+  bool update_driver(std::uint32_t partition) {
+    auto& since = partitions_[partition].driver_since;
+    since = is_driver(partition) ? std::optional{since.value_or(now())} : std::nullopt;
+    return since.has_value();
+  }
+
   /// Continues the scan that rebuilds the work index after a reset of the local replica.
   void rebuild_index(std::uint32_t partition) {
     auto& progress = partitions_[partition];
     const auto [generation, needs_scan] = owner_.index.with(partition, [](auto& work) {
       return std::pair{work.generation, work.scan_cursor.has_value()};
     });
-    if (std::exchange(progress.generation, generation) != generation) query_replicas(partition);
+    if (std::exchange(progress.generation, generation) != generation) {
+      progress.driver_since.reset();  // The new index knows of no effects that run elsewhere.
+      query_replicas(partition);
+    }
     if (!needs_scan || !try_start(progress.scan)) return;
     client_.submit_to(
         owner_.name(), partition, {.reads = {read_policy::kind::local}, .read_only = true},
@@ -260,7 +313,11 @@ class relay final : public node_actor {
               found->second.delivered.reset();
           });
     client_.fetch(
-        partition, [&](auto request) { request.setFetchMessages(channel); },
+        partition,
+        [&](auto request) {
+          request.setFetchMessages(channel);
+          request.setFetchCountMax(static_cast<std::uint16_t>(progress.fetch_count));
+        },
         [this, partition, channel,
          had_delivered = delivered.has_value()](const outbox_reply* reply) {
           auto& fetching = partitions_[partition].channels.at(channel);
@@ -275,6 +332,9 @@ class relay final : public node_actor {
   void deliver(std::uint32_t partition, const std::string& channel,
                capnp::List<capnp::Data>::Reader messages) {
     const auto to = channel_name::parse(channel);
+    const auto first_number = stored_message {
+      messages[0]
+      } -> getNumber();
     const stored_message last{messages[messages.size() - 1]};
     if (mutant(bug::message_erased_undelivered))
       partitions_[partition].channels.at(channel).delivered = {last->getCreatedMillis(),
@@ -288,11 +348,20 @@ class relay final : public node_actor {
           delivery.setSource(channel_name{owner_.name(), partition, to.writer}.text());
           delivery.setMessages(messages);
         },
-        [this, partition, channel](const outbox_reply* reply) {
+        [this, partition, channel, first_number,
+         last_number = last->getNumber()](const outbox_reply* reply) {
           auto& progress = partitions_[partition].channels.at(channel);
-          if (reply == nullptr || (*reply)->getIsPaused()) return end(progress, relay_retry_delay);
-          if (const auto through = (*reply)->getThrough(); through.getNumber() > 0)
+          if (reply == nullptr) return end(progress, relay_retry_delay);
+          const auto through = (*reply)->getThrough();
+          const auto handled = std::max(through.getNumber() + 1, first_number) - first_number;
+          progress.fetch_count =
+              std::clamp(2 * (through.getNumber() == last_number ? progress.fetch_count : handled),
+                         messages_per_fetch_min, messages_per_fetch_max);
+          if ((*reply)->getIsPostponed()) return end(progress, postponed_delay());
+          if (through.getNumber() > 0) {
             progress.delivered = {through.getCreatedMillis(), through.getNumber()};
+            progress.stuck_for = {};
+          }
           end(progress, (*reply)->hasBlocked() ? relay_blocked_delay : 0ms);
         });
   }
@@ -327,12 +396,15 @@ class relay final : public node_actor {
         [this, partition, local_ms](const outbox_reply* reply) {
           auto& fired = partitions_[partition];
           fired.needs_clock |= reply == nullptr;
+          if (reply == nullptr) return end(fired.timers, relay_retry_delay);
+          const bool has_fired = (*reply)->getTotal() > 0;
+          if (has_fired) fired.timers.stuck_for = {};
           // Without progress, the local index lags behind the replica that has executed the
           // request.
-          end(fired.timers, reply == nullptr            ? relay_retry_delay
-                            : (*reply)->getTotal() == 0 ? 2 * relay_pass_interval
-                                                        : 0ms);
-          if (reply != nullptr) on_timers_fired(partition, **reply, local_ms);
+          end(fired.timers, (*reply)->getIsPostponed() ? postponed_delay()
+                            : has_fired                ? 0ms
+                                                       : 2 * relay_pass_interval);
+          on_timers_fired(partition, **reply, local_ms);
         });
   }
 
@@ -346,6 +418,30 @@ class relay final : public node_actor {
     owner_.index.with(partition, [&](partition_work& work) {
       for (const auto waiting : reply.getRecords())
         work.timers.postpone(text_of(waiting), reply.getNowMillis() + relay_blocked_delay / 1ms);
+    });
+  }
+
+  // -- Effects
+
+  /// Starts the effects that are due. A new driver first waits for the previous driver's report of
+  /// its running effects.
+  void start_effects(std::uint32_t partition) {
+    if (node().entity_host->effects_deadline().load() != time_point{}) return;  // The node stops.
+    const auto start_at = *partitions_[partition].driver_since + node().timing.election_timeout_min;
+    if (const auto next = now() < start_at ? start_at : effects_.start_due(partition))
+      wake_at(*next);
+  }
+
+  /// Starts a graceful shutdown, which pass() ends once the running effects are committed.
+  void finish_effects() {
+    if (effects_.is_idle() || mutant(bug::stop_abandons_effects)) return quit();
+    auto& deadline = node().entity_host->effects_deadline();
+    if (deadline.load() == time_point{}) deadline = now() + effects_drain_timeout;
+    after(deadline.load() - now(), [this] {
+      node().ports.log->write(severity::event,
+                              node().name + " stops while effects of " + owner_.name() +
+                                  " are still running; another node will repeat them");
+      quit();
     });
   }
 

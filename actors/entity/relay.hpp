@@ -16,14 +16,23 @@
 /// level the services have. Otherwise a failover could undo a message that has left, or undo the
 /// handling of a message that the sender has erased.
 ///
-/// Receives: wake_relay, LeaderChanged, ServiceStatus, node_status_changed. Sends: WatchLeader,
-/// StatusRequest, and requests through the node's gateways.
+/// The receiver handles only as many messages as fit into one slice of time
+/// (background_budget.hpp), and the next batch starts with the rest. Timers are fired likewise.
+///
+/// On a graceful shutdown, the relay starts no further effect, and waits until the results of the
+/// running effects are committed, for at most effects_drain_timeout.
+///
+/// Receives: wake_relay, LeaderChanged, ServiceStatus, RunningEffects, node_status_changed. Sends:
+/// WatchLeader, StatusRequest, RunningEffects, and requests through the node's gateways.
 
 #include <understudy/actor.hpp>
 
 #include <string>
 
 namespace understudy::entities {
+
+/// How long all relays of a stopping node together wait for running effects.
+inline constexpr std::chrono::seconds effects_drain_timeout{5};
 
 /// Tells the relay that the service's work index has new work.
 struct wake_relay {};

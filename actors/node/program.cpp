@@ -125,7 +125,8 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   for (const auto& service : node->entity_host->services())
     if (service.has_entities())
       spec.children.push_back({.name = "relay " + service.name(),
-                               .start = start_with(entities::spawn_relay, node, service.name())});
+                               .start = start_with(entities::spawn_relay, node, service.name()),
+                               .drain_timeout = entities::effects_drain_timeout + seconds{1}});
   spec.children.push_back(
       {.name = "backup agent", .start = start_with(backup::spawn_agent, node, plan->config)});
   for (const auto& singleton : application.singletons)

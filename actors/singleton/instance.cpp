@@ -30,6 +30,11 @@ void singleton_instance::on_exit() {
   transport_.reset();
 }
 
+caf::invoke_message_result singleton_instance::consume(caf::mailbox_element& element) {
+  const handler_scope scope{*node().ports.busy_heartbeat, label_};
+  return node_actor::consume(element);
+}
+
 caf::behavior singleton_instance::serve_requests(std::vector<request_handler> handlers,
                                                  const caf::message_handler& extra_handlers) {
   handlers_ = std::move(handlers);

@@ -140,6 +140,8 @@ class singleton_instance : public node_actor, public caller {
   const char* name() const override { return context_.name.c_str(); }
   /// Releases the request handlers. An override must call this base implementation.
   void on_exit() override;
+  /// @internal Handles one message under the eyes of the node's stall detector.
+  caf::invoke_message_result consume(caf::mailbox_element& element) override;
 
  private:
   void handle_request(const pending_request& request);
@@ -148,6 +150,7 @@ class singleton_instance : public node_actor, public caller {
   detail::call_transport& transport() final { return *transport_; }
 
   singleton_context context_;
+  const char* label_ = intern_handler_label("singleton " + context_.name);
   std::vector<request_handler> handlers_;
   std::optional<actor_transport> transport_{std::in_place, *this};
 };

@@ -33,7 +33,7 @@ class loop_actor : public caf::event_based_actor {
                caf::execution_unit* unit) final;
   void launch(caf::execution_unit* unit, bool lazy, bool hide) final;
   subtype_t subtype() const final;
-  caf::invoke_message_result consume(caf::mailbox_element& element) final;
+  caf::invoke_message_result consume(caf::mailbox_element& element) override;
 
  protected:
   /// Enables or disables direct dispatch, which bypasses CAF's handler lookup because the lookup

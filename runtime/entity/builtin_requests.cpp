@@ -42,7 +42,8 @@ class outbox_step {
       case OutboxRequest::REBUILD_INDEX: rebuild_index(request.getRebuildIndex()); break;
       case OutboxRequest::FETCH_MESSAGES:
         view_.read_only();
-        set_records(reply_, outbox_.oldest_messages(request.getFetchMessages().cStr()));
+        set_records(reply_, outbox_.oldest_messages(request.getFetchMessages().cStr(),
+                                                    request.getFetchCountMax()));
         break;
       case OutboxRequest::ACKNOWLEDGE:
         outbox_.acknowledge(request.getAcknowledge().getChannel().cStr(),
@@ -105,13 +106,26 @@ class outbox_step {
     return false;
   }
 
+  /// Ends a request that may run no handler now. The relay repeats the request later.
+  void postpone() {
+    reply_.setIsPostponed(true);
+    view_.read_only();
+  }
+
+  bool is_budget_exhausted() const {
+    return host_.background().is_exhausted() && !mutant(bug::background_budget_ignored);
+  }
+
+  /// Returns true if the request must leave the remaining messages or timers to a later request.
+  bool must_yield(const background_slice& slice) const {
+    return dispatcher_.is_batch_full() || (slice.is_over() && !mutant(bug::backlog_not_sliced));
+  }
+
   /// Handles the messages after the channel's inbox position in order, and advances the position in
   /// the same log entry. The position makes a repeated delivery harmless.
   void deliver(OutboxRequest::Deliver::Reader delivery) {
-    if (is_delivery_paused()) {
-      reply_.setIsPaused(true);
-      return view_.read_only();
-    }
+    if (is_delivery_paused() || is_budget_exhausted()) return postpone();
+    const background_slice slice{host_.background()};
     const std::string source = delivery.getSource();
     small_message_builder position;
     position.setRoot(*stored_position{outbox_.get(section::inbox, source)});
@@ -120,7 +134,7 @@ class outbox_step {
     for (const auto bytes : delivery.getMessages()) {
       const stored_message sent{bytes};
       if (is_after(*sent, inbox) || mutant(bug::message_handled_twice)) {
-        if (dispatcher_.is_batch_full()) break;
+        if (must_yield(slice)) break;
         const auto work = key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,
                                                sent->getCreatedMillis(), sent->getNumber()));
         if (const auto reason = dispatcher_.reason_to_wait(work, *sent); !reason.empty()) {
@@ -162,10 +176,12 @@ class outbox_step {
 
   /// Fires the timers that are due. Erasing a timer and running its handler are one log entry.
   void fire_timers(capnp::List<capnp::Data>::Reader names) {
-    if (names.size() == 0) view_.read_only();  // The relay only asks for the time.
+    if (names.size() == 0) return view_.read_only();  // The relay only asks for the time.
+    if (is_budget_exhausted()) return postpone();
+    const background_slice slice{host_.background()};
     std::vector<record_bytes> waiting;
     for (const auto each : names) {
-      if (dispatcher_.is_batch_full()) break;
+      if (must_yield(slice)) break;
       const auto name = text_of(each);
       const auto stored = outbox_.get(section::timer, name);
       if (!stored) continue;
@@ -291,6 +307,8 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
     tasks[index].run = [host, &owner, index](record_view& view) {
       const auto work = entity_host::task_work(owner, index, view.partition().index);
       if (host->crashes().verdict(work) != crash_verdict::run) return false;
+      if (host->background().is_exhausted()) return true;  // As if work remained: tries again soon.
+      const background_slice slice{host->background()};
       const work_scope scope{host->crashes(), work, owner.definition.periodic_tasks()[index].label};
       return owner.definition.periodic_tasks()[index].run(view);
     };

@@ -31,7 +31,8 @@ entity_host::entity_host(settings from)
       incarnation_(from.incarnation),
       frame_bytes_(from.frame_bytes),
       crashes_(std::move(from.crashes)),
-      heartbeat_(std::move(from.heartbeat)) {
+      heartbeat_(std::move(from.heartbeat)),
+      background_(std::move(from.time)) {
   for (auto& each : from.services) {
     const auto& added =
         services_.emplace_back(std::move(each.definition), each.partitions, each.is_multi_writer);
@@ -83,7 +84,7 @@ std::vector<task_instance> entity_host::tasks() const {
 std::vector<std::string> entity_host::parked_tasks() const {
   std::vector<std::string> names;
   for (auto& each : tasks())
-    if (crashes_->verdict(each.work) == crash_verdict::park) names.push_back(std::move(each.name));
+    if (crashes_->is_parked(each.work)) names.push_back(std::move(each.name));
   return names;
 }
 

@@ -5,6 +5,7 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/entity/background_budget.hpp"
 #include "runtime/entity/work_index.hpp"
 #include "runtime/node/crash_ledger.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
@@ -72,6 +73,7 @@ class entity_host {
     std::size_t frame_bytes = 64u << 20;  ///< The maximum size of a frame between nodes.
     std::shared_ptr<crash_ledger> crashes = {};
     std::shared_ptr<busy_heartbeat> heartbeat = {};
+    std::shared_ptr<const clock> time = {};
   };
 
   explicit entity_host(settings from);
@@ -97,6 +99,11 @@ class entity_host {
   /// Returns the size at which a batch of messages, or of their changes, is full.
   std::size_t batch_bytes() const { return message_bytes_max(); }
 
+  background_budget& background() const { return background_; }
+  /// Returns the time until which the relays of a stopping node wait for their running effects. The
+  /// relays stop one after another, and share this deadline. Is time_point{} unless a relay stops.
+  std::atomic<time_point>& effects_deadline() const { return effects_deadline_; }
+
   crash_ledger& crashes() const { return *crashes_; }
   busy_heartbeat& heartbeat() const { return *heartbeat_; }
   /// Returns the work id of periodic task number `index` (from 0) in a partition of `owner`.
@@ -115,6 +122,8 @@ class entity_host {
   std::size_t frame_bytes_;
   std::shared_ptr<crash_ledger> crashes_;
   std::shared_ptr<busy_heartbeat> heartbeat_;
+  mutable background_budget background_;
+  mutable std::atomic<time_point> effects_deadline_{};
 };
 
 }  // namespace understudy::entities

@@ -9,12 +9,6 @@
 
 namespace understudy::entities {
 
-namespace {
-
-constexpr std::size_t messages_per_batch_max = 1024;
-
-}  // namespace
-
 bool is_after(message::StoredMessage::Reader sent, message::ChannelPosition::Reader last) {
   if (mutant(bug::restored_sender_ignored)) return sent.getNumber() > last.getNumber();
   return std::pair{sent.getCreatedMillis(), sent.getNumber()} >
@@ -35,7 +29,8 @@ void outbox::erase(section part, std::string_view name) {
   records_.erase(hidden_key{partition_, part, name}.stored());
 }
 
-std::string outbox::next_message(section part, const std::string& name, const message_filler& fill) {
+std::string outbox::next_message(section part, const std::string& name,
+                                 const message_filler& fill) {
   const stored_position last{get(part, name)};
   const auto number = last->getNumber() + 1;
   const auto created_ms = std::max(records_.now_ms(), last->getCreatedMillis());
@@ -57,7 +52,9 @@ std::string outbox::next_message(section part, const std::string& name, const me
 void outbox::send(const std::string& to_service, std::uint32_t to, const message_filler& fill) {
   const auto channel = channel_name{to_service, to, host_.writer_of(owner_, partition_)}.text();
   auto bytes = next_message(section::tail, channel, fill);
-  const auto number = stored_message{bytes}->getNumber();
+  const auto number = stored_message {
+    bytes
+    } -> getNumber();
   put(section::message, message_name(channel, number), std::move(bytes));
 }
 
@@ -68,7 +65,8 @@ void outbox::start_effect(const std::string& destination, const message_filler& 
     serial = fmt::format("{:013}-{:08}-{:x}", sent.getCreatedMillis(), sent.getNumber(), writer);
     fill(sent);
     // A replayed dead letter keeps its id.
-    if (!sent.hasEffectId()) sent.setEffectId(fmt::format("{}-{}-{}", owner_.name(), partition_, serial));
+    if (!sent.hasEffectId())
+      sent.setEffectId(fmt::format("{}-{}-{}", owner_.name(), partition_, serial));
   });
   put(section::effect, destination + '/' + serial, std::move(bytes));
 }
@@ -88,13 +86,15 @@ std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader
 // With several writers, two relays can erase concurrently, and the lower head can win. The messages
 // after the head are then missing, and both loops below skip them.
 
-std::vector<record_bytes> outbox::oldest_messages(std::string_view channel) const {
-  const auto last = stored_position{get(section::tail, channel)}->getNumber();
+std::vector<record_bytes> outbox::oldest_messages(std::string_view channel,
+                                                  std::size_t count_max) const {
+  const auto last = stored_position {
+    get(section::tail, channel)
+    } -> getNumber();
   std::vector<record_bytes> messages;
   std::size_t bytes = 0;
-  for (auto number = stored_position{get(section::head, channel)}->getNumber() + 1;
-       number <= last && messages.size() < messages_per_batch_max && bytes < host_.batch_bytes();
-       ++number)
+  for (auto number = stored_position { get(section::head, channel) } -> getNumber() + 1;
+       number <= last && messages.size() < count_max && bytes < host_.batch_bytes(); ++number)
     if (auto stored = get(section::message, message_name(channel, number))) {
       bytes += stored->size();
       messages.push_back(std::move(stored));
@@ -103,8 +103,12 @@ std::vector<record_bytes> outbox::oldest_messages(std::string_view channel) cons
 }
 
 void outbox::acknowledge(std::string_view channel, message::ChannelPosition::Reader through) {
-  const auto last = stored_position{get(section::tail, channel)}->getNumber();
-  const auto old_head = stored_position{get(section::head, channel)}->getNumber();
+  const auto last = stored_position {
+    get(section::tail, channel)
+    } -> getNumber();
+  const auto old_head = stored_position {
+    get(section::head, channel)
+    } -> getNumber();
   auto head = old_head;
   for (; head < last; ++head) {
     const auto name = message_name(channel, head + 1);
@@ -122,7 +126,8 @@ std::optional<std::uint32_t> partition_of_dead_letter(std::string_view id) {
   std::uint32_t partition = 0;
   const auto* end = id.data() + id.size();
   const auto [rest, error] = std::from_chars(id.data(), end, partition);
-  return error == std::errc{} && rest != end && *rest == '-' ? std::optional{partition} : std::nullopt;
+  return error == std::errc{} && rest != end && *rest == '-' ? std::optional{partition}
+                                                             : std::nullopt;
 }
 
 }  // namespace understudy::entities

@@ -42,10 +42,11 @@ class outbox {
   void start_effect(const std::string& destination, const message_filler& fill);
   /// Stores a copy of `failed` as the dead letter of `work`.
   /// @returns the dead letter's id.
-  std::string add_dead_letter(work_id work, message::StoredMessage::Reader failed, std::string_view failure);
+  std::string add_dead_letter(work_id work, message::StoredMessage::Reader failed,
+                              std::string_view failure);
 
-  /// Returns the oldest messages of `channel`, up to the size of one batch.
-  std::vector<record_bytes> oldest_messages(std::string_view channel) const;
+  /// Returns the oldest messages of `channel`, up to `count_max` and the size of one batch.
+  std::vector<record_bytes> oldest_messages(std::string_view channel, std::size_t count_max) const;
   /// Erases the messages of `channel` that are not after `through`.
   void acknowledge(std::string_view channel, message::ChannelPosition::Reader through);
 

@@ -32,15 +32,13 @@ std::vector<peer> nodes_of(const cluster_config& cluster) {
   return nodes;
 }
 
-/// Starts a thread that reloads `users` every second. A slow file system then delays no actor.
-std::jthread start_users_reloader(std::shared_ptr<user_directory> users) {
-  return std::jthread{[users = std::move(users)](const std::stop_token& stop) {
+/// Starts a thread that calls `step` every `interval`.
+std::jthread start_periodic_thread(duration interval, std::function<void()> step) {
+  return std::jthread{[interval, step = std::move(step)](const std::stop_token& stop) {
     std::mutex mutex;
     std::unique_lock lock{mutex};
     std::condition_variable_any timer;
-    while (
-        !timer.wait_for(lock, stop, std::chrono::seconds{1}, [&] { return stop.stop_requested(); }))
-      users->reload();
+    while (!timer.wait_for(lock, stop, interval, [&] { return stop.stop_requested(); })) step();
   }};
 }
 
@@ -54,6 +52,7 @@ live_node::~live_node() {
 
 void live_node::stop() {
   users_reloader_ = {};
+  watchdog_ = {};
   if (local_ && node_) local_->leave(node_->id);
   local_.reset();
   certificate_monitor_.reset();
@@ -71,6 +70,12 @@ void live_node::stop() {
   if (disk_) disk_->release();
 }
 
+/// Runs the stall detector on a node whose busy heartbeat has no thread that would do so.
+void live_node::start_watchdog() {
+  watchdog_ = start_periodic_thread(stall_detector::check_interval,
+                                    [this] { heartbeat_->check_stalls(*node_); });
+}
+
 status live_node::start_links(const cluster_config& cluster, const node_config& self_config) {
   auto bound = listen_endpoint(self_config);
   auto listeners = listen_on_all(bound, self_config.listen.port != 0 ? "listen" : "address");
@@ -84,9 +89,11 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
                            const auto* out = network->find(to);
                            return out == nullptr ? std::size_t{0} : out->inflight_bytes();
                          }});
-  if (!heartbeat_started)
+  if (!heartbeat_started) {
     node_->ports.log->write(severity::warning, "busy_heartbeat_disabled",
                             {{"reason", heartbeat_started.error().text}});
+    start_watchdog();
+  }
   auto setup = std::make_shared<link_setup>();
   setup->node = node_;
   setup->cluster = cluster;
@@ -151,10 +158,15 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
       user_directory::open(cluster, context->views, context->ports.log, context->metrics);
   if (!users) return users.error();
   context->users = *users;
-  if (*users) live->users_reloader_ = start_users_reloader(*users);
+  // On a thread of its own, so that a slow file system delays no actor.
+  if (*users)
+    live->users_reloader_ = start_periodic_thread(std::chrono::seconds{1},
+                                                  [directory = *users] { directory->reload(); });
 
   if (options.local) {
     context->ports.network = live->local_ = options.local;
+    context->ports.busy_heartbeat = live->heartbeat_ = std::make_shared<live_busy_heartbeat>();
+    live->start_watchdog();
     options.local->join(live->node_);
   } else if (options.network) {
     context->ports.network = options.network;

@@ -57,6 +57,7 @@ class live_node {
   friend result<std::unique_ptr<live_node>> make_live_node(live_system&, const cluster_config&,
                                                            const node_config&, live_node_options);
   explicit live_node(live_system& system);
+  void start_watchdog();
   status start_links(const cluster_config& cluster, const node_config& self_config);
 
   live_system& system_;
@@ -69,6 +70,7 @@ class live_node {
   caf::actor links_;
   std::unique_ptr<dialer> dialer_;
   std::jthread users_reloader_;
+  std::jthread watchdog_;
 };
 
 /// Creates a node: locks the data directory, binds the node's address and starts the link broker

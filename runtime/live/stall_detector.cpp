@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <bit>
+#include <csignal>
+#include <cstdlib>
 #include <string>
 #include <utility>
 
@@ -13,11 +15,15 @@ using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
 constexpr milliseconds slow_handler_min = 100ms;
-constexpr milliseconds check_interval = 50ms;  // The maximum time between two calls of check().
 constexpr milliseconds stall_report_min = 1s;
 /// A gap of this length between two checks counts as a process pause. Scheduling delays on a loaded
 /// machine are shorter.
 constexpr milliseconds process_pause_min = 500ms;
+/// The checks from the event about an endless handler to the signal, in which the log is written.
+constexpr unsigned checks_until_signal = 4;
+/// The checks after which the process exits without the signal, which process 1 of a container
+/// ignores once the crash ledger has handled it.
+constexpr unsigned checks_until_exit = 100;
 
 milliseconds to_ms(duration d) {
   return std::chrono::duration_cast<milliseconds>(d);
@@ -29,6 +35,7 @@ milliseconds stall_detector::check(const node_context& node) {
   const auto now = node.ports.clock->now();
   check_process_pause(node, now);
   check_slow_handler(node, now);
+  check_endless_handler(node);
   const time_point last_iteration{duration{last_iteration_.load(std::memory_order_relaxed)}};
   const auto elapsed = last_iteration == time_point{} ? 0ms : to_ms(now - last_iteration);
   const auto busy = elapsed > 2 * node.timing.heartbeat ? elapsed : 0ms;
@@ -42,6 +49,7 @@ void stall_detector::check_process_pause(const node_context& node, time_point no
   if (before == time_point{} || gap < process_pause_min) return;
   resumed_at_ = now;
   sample_.first_seen += gap;
+  sample_.last_seen += gap;
   if (gap >= stall_report_min)
     node.ports.log->write(severity::event,
                           node.name + " did not run for " + std::to_string(to_ms(gap).count()) +
@@ -61,6 +69,8 @@ stall_detector::handler_sample stall_detector::sample_handler(time_point now) co
 void stall_detector::check_slow_handler(const node_context& node, time_point now) {
   const auto current = sample_handler(now);
   if (current.sequence == sample_.sequence) {
+    if (current.label != nullptr && *is_loop_reading_disk_.load())
+      sample_.disk_wait += now - sample_.last_seen;
     sample_.last_seen = now;
     return;
   }
@@ -79,6 +89,20 @@ void stall_detector::check_slow_handler(const node_context& node, time_point now
                         {{"handler", previous.label},
                          {"took_ms", to_ms(now - previous.first_seen).count()},
                          {"count", count}});
+}
+
+void stall_detector::check_endless_handler(const node_context& node) {
+  if (sample_.label == nullptr || sample_.length() - sample_.disk_wait < node.timing.stall_timeout)
+    return;
+  const auto checks = sample_.overdue_checks++;
+  if (checks == 0)
+    node.ports.log->write(severity::event,
+                          node.name + " aborts, because the handler " + sample_.label +
+                              " has not returned within stall_timeout_ms (" +
+                              std::to_string(node.timing.stall_timeout.count()) + ")");
+  if (end_process_) return checks == checks_until_signal ? end_process_() : void();
+  if (checks == checks_until_signal) ::pthread_kill(loop_thread_.load(), SIGABRT);
+  if (checks == checks_until_exit) std::_Exit(128 + SIGABRT);
 }
 
 void stall_detector::report_stall(const node_context& node, milliseconds busy) {

@@ -10,16 +10,32 @@
 /// invocation, because another handler may have used the time while the watchdog thread was
 /// delayed. A very long gap between two samples means that the whole process or machine was paused.
 /// The detector reports such a gap as a pause and does not charge a handler.
+///
+/// A C++ handler cannot be interrupted. Once one handler has been charged `stall_timeout`, the
+/// detector therefore ends the process, by sending SIGABRT to the event loop's thread. The crash
+/// ledger then records the handler's work, and a core file shows where the handler was stuck. Time
+/// in which the handler waits for the records on disk (disk_wait.hpp) does not count toward this.
 
 #include "runtime/node/context.hpp"
+#include "runtime/ports/disk_wait.hpp"
+
+#include <pthread.h>
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 
 namespace understudy {
 
 class stall_detector {
  public:
+  /// The maximum time between two calls of check().
+  static constexpr std::chrono::milliseconds check_interval{50};
+
+  /// `end_process` replaces the signal, for tests.
+  explicit stall_detector(std::function<void()> end_process = {})
+      : end_process_(std::move(end_process)) {}
+
   // Records that the event loop is making progress. Called on the event loop thread.
   void on_loop_iteration(time_point now) {
     last_iteration_.store(now.time_since_epoch().count(), std::memory_order_relaxed);
@@ -31,11 +47,13 @@ class stall_detector {
     sequence_.store(sequence + 1, std::memory_order_relaxed);
     std::atomic_thread_fence(std::memory_order_release);
     current_handler_.store(label, std::memory_order_relaxed);
+    loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
+    is_loop_reading_disk_.store(&disk_wait_scope::flag_of_this_thread(), std::memory_order_release);
     sequence_.store(sequence + 2, std::memory_order_release);
   }
 
-  // Samples the event loop and logs stalls. The watchdog thread must call this function at least
-  // every 50 ms.
+  // Samples the event loop and logs stalls. The watchdog thread must call this function every
+  // `check_interval`.
   // @returns the time since the last loop iteration, or 0 if the loop has run within two heartbeat
   //   intervals or has not started.
   std::chrono::milliseconds check(const node_context& node);
@@ -47,20 +65,28 @@ class stall_detector {
     const char* label = nullptr;
     time_point first_seen;  ///< When the watchdog thread first observed this handler invocation.
     time_point last_seen;   ///< When the watchdog thread last observed this handler invocation.
+    duration disk_wait{};   ///< The part of length() in which the handler waited for the disk.
+    /// The number of checks since the handler has exceeded the stall timeout.
+    unsigned overdue_checks = 0;
     duration length() const { return last_seen - first_seen; }
   };
 
   handler_sample sample_handler(time_point now) const;
   void check_process_pause(const node_context& node, time_point now);
   void check_slow_handler(const node_context& node, time_point now);
+  void check_endless_handler(const node_context& node);
   void report_stall(const node_context& node, std::chrono::milliseconds busy);
 
   std::atomic<time_point::rep> last_iteration_{0};
   /// A seqlock counter that is odd while `current_handler_` is being updated.
   std::atomic<std::uint64_t> sequence_{0};
   std::atomic<const char*> current_handler_{nullptr};
+  // The event loop's thread and its flag. Both are valid while a handler runs.
+  std::atomic<pthread_t> loop_thread_{};
+  std::atomic<const std::atomic<bool>*> is_loop_reading_disk_{nullptr};
 
   // The remaining fields are used only by the watchdog thread.
+  std::function<void()> end_process_;
   time_point checked_at_;  ///< The time of the previous check().
   /// When the process last resumed after a pause of the whole process or machine.
   time_point resumed_at_;

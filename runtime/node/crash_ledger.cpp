@@ -36,14 +36,16 @@ thread_local work_id current_work = 0;
 void record_crash() {
   const char* path = std::exchange(current_crash_file, nullptr);
   if (path == nullptr || is_exiting) return;
+  const int descriptor =
+      current_work == 0 ? -1 : ::open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (descriptor >= 0) {
+    const crash_entry entry{.work = current_work};
+    [[maybe_unused]] const auto written = ::write(descriptor, &entry, sizeof entry);
+    ::close(descriptor);
+  }
+  // Comes last, because the standard error stream may be blocked.
   for (const char* text : {"the process is crashing in the handler: ", current_label, "\n"})
     if (::write(STDERR_FILENO, text, std::strlen(text)) < 0) break;
-  if (current_work == 0) return;
-  const int descriptor = ::open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-  if (descriptor < 0) return;
-  const crash_entry entry{.work = current_work};
-  [[maybe_unused]] const auto written = ::write(descriptor, &entry, sizeof entry);
-  ::close(descriptor);
 }
 
 void on_fatal_signal(int number, siginfo_t* info, void*) {
@@ -103,18 +105,26 @@ crash_ledger::crash_ledger(node_id self, std::shared_ptr<const clock> time, disk
     set_crashes(self, decode_crashes(*content));
 }
 
-crash_verdict crash_ledger::verdict(work_id work) const {
+/// The caller holds the mutex.
+std::ptrdiff_t crash_ledger::count_crashes(work_id work) const {
+  std::ptrdiff_t count = 0;
+  for (const auto& [node, crashes] : nodes_) count += std::ranges::count(crashes, work);
+  return count;
+}
+
+crash_verdict crash_ledger::verdict(work_id work) {
   if (!has_crashes_ || mutant(bug::crashes_ignored)) return crash_verdict::run;
   const std::lock_guard lock{mutex_};
-  std::ptrdiff_t count = 0;
-  bool is_recent = false;
-  for (const auto& [node, crashes] : nodes_) {
-    const auto own = std::ranges::count(crashes.work, work);
-    count += own;
-    is_recent |= own > 0 && clock_->now() < crashes.changed_at + second_attempt_delay;
-  }
-  if (count >= 2) return crash_verdict::park;
-  return is_recent ? crash_verdict::wait : crash_verdict::run;
+  if (const auto count = count_crashes(work); count != 1)
+    return count == 0 ? crash_verdict::run : crash_verdict::park;
+  const auto now = clock_->now();
+  const auto attempt_at = second_attempt_at_.try_emplace(work, now + second_attempt_delay).first;
+  return now < attempt_at->second ? crash_verdict::wait : crash_verdict::run;
+}
+
+bool crash_ledger::is_parked(work_id work) const {
+  const std::lock_guard lock{mutex_};
+  return count_crashes(work) >= 2;
 }
 
 void crash_ledger::set_crashes(node_id node, std::vector<work_id> crashes) {
@@ -122,21 +132,22 @@ void crash_ledger::set_crashes(node_id node, std::vector<work_id> crashes) {
     crashes.erase(crashes.begin(), crashes.end() - crashes_per_node_max);
   const std::lock_guard lock{mutex_};
   if (!crashes.empty()) has_crashes_ = true;
-  if (auto& known = nodes_[node]; known.work != crashes)
-    known = {std::move(crashes), clock_->now()};
+  nodes_[node] = std::move(crashes);
+  std::erase_if(second_attempt_at_,
+                [&](const auto& each) { return count_crashes(each.first) == 0; });
 }
 
 std::vector<work_id> crash_ledger::crashes_of(node_id node) const {
   const std::lock_guard lock{mutex_};
   const auto found = nodes_.find(node);
-  return found == nodes_.end() ? std::vector<work_id>{} : found->second.work;
+  return found == nodes_.end() ? std::vector<work_id>{} : found->second;
 }
 
 void crash_ledger::forget(const std::vector<work_id>& resumed) {
   const std::lock_guard lock{mutex_};
   for (auto& [node, crashes] : nodes_)
-    std::erase_if(crashes.work,
-                  [&](work_id each) { return std::ranges::count(resumed, each) > 0; });
+    std::erase_if(crashes, [&](work_id each) { return std::ranges::count(resumed, each) > 0; });
+  for (const auto each : resumed) second_attempt_at_.erase(each);
 }
 
 std::string crash_ledger::encode(const std::vector<work_id>& crashes) {

@@ -6,7 +6,8 @@
 /// SIGSEGV, SIGBUS, SIGFPE or SIGILL on that thread, or calls exit(), the work's id is appended to
 /// the file `crashes` in the data directory. After the restart, the node announces its crashes to
 /// the other nodes (actors/entity/crash_reporter.hpp), and each node counts the crashes of all
-/// nodes.
+/// nodes. A handler that never returns counts too, because the stall detector then sends SIGABRT to
+/// the handler's thread (runtime/live/stall_detector.hpp).
 ///
 /// The evidence is exact: a failover, a power loss or `kill -9` never counts against any work. The
 /// ledger therefore does not detect work that the kernel's out-of-memory killer ends.
@@ -30,8 +31,9 @@ using work_id = std::uint64_t;
 
 enum class crash_verdict : unsigned char {
   run,
-  /// The work has crashed one node, which has just returned. The work must wait, because the work
-  /// may already have crashed a second node that has not returned yet.
+  /// The work has crashed one node, and must wait, because it may already have crashed a second
+  /// node. Suppose that a message freezes the leader a, and then the leader b. When b exits, a has
+  /// long reported its crash, but b needs a moment to restart. The next leader waits that moment.
   wait,
   park,  ///< The work has crashed two nodes, or one node twice, and must not run again.
 };
@@ -43,13 +45,16 @@ class crash_ledger {
   static constexpr const char* file_name = "crashes";
   /// How many crashes of one node are remembered. Older crashes are forgotten.
   static constexpr std::size_t crashes_per_node_max = 64;
-  /// How long work waits after the report of its first crash.
+  /// How long work that has crashed one node waits, from the time when this node wants to run it.
   static constexpr duration second_attempt_delay = std::chrono::seconds{5};
 
   /// Creates the ledger of the node `self`, and loads that node's crashes from `storage`. Blocks.
   crash_ledger(node_id self, std::shared_ptr<const clock> time, disk& storage);
 
-  crash_verdict verdict(work_id work) const;
+  /// Decides whether this node may run `work` now. The first call after a crash starts the wait.
+  crash_verdict verdict(work_id work);
+  /// Returns true if verdict() would return `park`. Starts no wait.
+  bool is_parked(work_id work) const;
   /// Replaces the known crashes of `node` by `crashes`, which has one element per crash.
   void set_crashes(node_id node, std::vector<work_id> crashes);
   std::vector<work_id> crashes_of(node_id node) const;
@@ -61,16 +66,16 @@ class crash_ledger {
 
  private:
   friend class work_scope;
-  struct node_crashes {
-    std::vector<work_id> work;
-    time_point changed_at;
-  };
+
+  std::ptrdiff_t count_crashes(work_id work) const;
 
   std::shared_ptr<const clock> clock_;
   std::string real_path_;  ///< Empty if the disk has no real files.
   std::atomic<bool> has_crashes_{false};
   mutable std::mutex mutex_;
-  std::map<node_id, node_crashes> nodes_;
+  std::map<node_id, std::vector<work_id>> nodes_;
+  /// The end of the wait for each piece of work that has crashed one node.
+  std::map<work_id, time_point> second_attempt_at_;
 };
 
 /// A scope guard that attributes a crash of the current thread to one piece of work.

@@ -5,12 +5,13 @@
 /// would take over. A stall that exceeds timing.stall_timeout still counts as a failure.
 ///
 /// A live node sends UDP datagrams from a separate thread. The simulator models busy nodes with the
-/// fault "stall". All functions are thread-safe.
+/// fault "stall" and with simulate_work(). All functions are thread-safe.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <cstdint>
+#include <string>
 
 namespace understudy {
 
@@ -42,7 +43,11 @@ class busy_heartbeat {
   }
 };
 
-/// A scope guard that labels the running handler for reports about slow handlers.
+/// Returns a copy of `label` that is never freed. Equal labels share one copy. Thread-safe.
+const char* intern_handler_label(const std::string& label);
+
+/// A scope guard that labels the running handler. The node reports a labeled handler that is slow,
+/// and exits if the handler does not return within timing.stall_timeout.
 class handler_scope {
  public:
   /// Publishes `label` as the name of the running message handler, for log messages about slow

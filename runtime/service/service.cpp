@@ -1,6 +1,7 @@
 #include <understudy/service.hpp>
 
 #include "runtime/entity/hidden_keys.hpp"
+#include "runtime/ports/busy_heartbeat.hpp"
 #include "runtime/service/import_records.hpp"
 
 #include <mutex>
@@ -12,11 +13,15 @@ namespace understudy {
 
 /// Labels are never freed, because threads that outlive the service may still log a label. The
 /// number of labels is small.
-const char* service::intern_label(const std::string& subject) const {
+const char* intern_handler_label(const std::string& label) {
   static std::mutex mutex;
   static auto& labels = *new std::set<std::string>;
   std::lock_guard lock{mutex};
-  return labels.insert(subject + " of " + name_).first->c_str();
+  return labels.insert(label).first->c_str();
+}
+
+const char* service::intern_label(const std::string& subject) const {
+  return intern_handler_label(subject + " of " + name_);
 }
 
 service& service::add_receiver(detail::receiver_info receiver) {

@@ -37,6 +37,17 @@ class incarnation {
   /// The virtual time of the earliest `caf_timer` event that is scheduled for `caf_timers`.
   std::optional<duration> caf_wakeup;
 
+  /// The virtual time until which the event loop is busy with handlers that have called
+  /// simulate_work(). Events wait until then.
+  duration busy_until{};
+  /// The part of the busy time in which the process sends busy heartbeats ends at this time.
+  std::optional<duration> busy_heartbeats_until;
+  /// The running handler, or null, and the virtual time at which that handler has started.
+  const char* handler_label = nullptr;
+  duration handler_started_at{};
+  /// While an effect runs: receives the time that the effect takes. Null otherwise.
+  duration* blocking_time = nullptr;
+
   std::shared_ptr<disk_access> disk;
   std::shared_ptr<executor_port> executor;
   node_ptr context;

@@ -2,6 +2,8 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/node/crash_ledger.hpp"
+#include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/event_queue.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/process_ports.hpp"
@@ -157,6 +159,8 @@ void node::stall() {
 
 std::optional<duration> node::last_busy_heartbeat() const {
   if (!incarnation_) return std::nullopt;
+  if (const auto until = incarnation_->busy_heartbeats_until; until && !paused_)
+    return std::max(last_busy_heartbeat_, std::optional{std::min(world_.now(), *until)});
   if (!stall_started_at_) return last_busy_heartbeat_;
   return std::min(world_.now(), *stall_started_at_ + world_.options().timing.stall_timeout);
 }
@@ -176,6 +180,33 @@ void node::resume() {
 
 void node::defer(event e) {
   deferred_events_.push_back(std::move(e));
+}
+
+void node::freeze() {
+  // Whatever the actors do in the rest of this iteration has no effect, as the ports are dead.
+  incarnation_->died_at = clock_.now();
+  incarnation_->alive = false;
+  const auto* label = incarnation_->handler_label;
+  world_.schedule_call({}, [this, start = start_count_, work = work_scope::current(),
+                            name = std::string{label != nullptr ? label : "without a label"}] {
+    abort_frozen(start, work, name);
+  });
+  incarnation_->busy_until += duration{1};  // No event may come before the exit.
+}
+
+void node::abort_frozen(std::uint64_t start, std::uint64_t work, const std::string& label) {
+  if (!incarnation_ || start_count_ != start) return;
+  world_.log_event(name_ + " aborts, because the handler " + label + " has not returned",
+                   severity::event);
+  if (work != 0) {
+    auto& storage = *incarnation_->context->ports.disk;
+    const auto earlier = read_whole_file(storage, crash_ledger::file_name, 1u << 20);
+    // On a full disk, the evidence is lost.
+    (void)replace_file(storage, crash_ledger::file_name,
+                       (earlier ? *earlier : "") + crash_ledger::encode({work}));
+  }
+  terminate(exit_kind::process_crash);
+  schedule_restart();
 }
 
 void node::upgrade() {
@@ -237,6 +268,10 @@ void node::handle_root_exit() {
   if (process->live_actors != 0)
     world_.fail(std::to_string(process->live_actors) + " actors of " + name_ + " outlive its root");
   terminate(graceful ? exit_kind::graceful : exit_kind::process_crash);
+  schedule_restart();
+}
+
+void node::schedule_restart() {
   const auto restart_delay = restart_pending_ ? duration{1} : world_.options().restart_delay;
   if ((stopping_ && !restart_pending_) || restart_delay <= duration{0}) return;
   world_.schedule_call(restart_delay, [this, start = start_count_] {

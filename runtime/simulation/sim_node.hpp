@@ -98,8 +98,8 @@ class node {
   /// closes its listening sockets, so clients cannot connect.
   bool stopping() const { return stopping_; }
   /// Returns the virtual time of the node's last busy heartbeat, the signal that a node sends while
-  /// its event loop is blocked. Returns nullopt if the node is down or has not been blocked by
-  /// stall() since the last start.
+  /// its event loop is blocked. Returns nullopt if the node is down or has not been blocked
+  /// since the last start.
   std::optional<duration> last_busy_heartbeat() const;
   /// Returns the number of times that the node has been started.
   std::uint64_t start_count() const { return start_count_; }
@@ -144,6 +144,7 @@ class node {
   void defer(event e);
 
  private:
+  friend class world;
   friend void limit_memory(node& target, std::optional<std::uint64_t> record_bytes);
 
   enum class exit_kind { power_loss, process_crash, graceful };
@@ -152,6 +153,12 @@ class node {
   void end_stall();
   void terminate(exit_kind kind);
   void handle_root_exit();
+  /// Freezes the process in a handler that has reached the stall timeout at the current time, which
+  /// is ahead of the simulation. Once the simulation gets there, the process records the handler's
+  /// work and exits, as the stall detector makes a real process do.
+  void freeze();
+  void abort_frozen(std::uint64_t start, std::uint64_t work, const std::string& label);
+  void schedule_restart();
 
   world& world_;
   std::size_t index_;

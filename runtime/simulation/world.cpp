@@ -24,6 +24,12 @@ constexpr std::size_t iteration_jobs_max = 1'000'000;
 /// A later CAF timer takes several wakeups, so that the virtual time of a wakeup cannot overflow.
 constexpr duration caf_wakeup_delay_max = std::chrono::hours{24};
 
+/// The process whose event loop is running on this thread, or null.
+thread_local incarnation* running_process = nullptr;
+
+/// Ends a handler that would never return. Is no std::exception, which the handler might catch.
+struct handler_frozen {};
+
 }  // namespace
 
 world::world(simulation_options options)
@@ -152,6 +158,8 @@ void world::dispatch_to_node(node& target, event& e) {
                               e.kind == event_kind::disk_job;
   if (bound_to_incarnation && (process == nullptr || process->start_count != e.start_count)) return;
   if (target.paused()) return target.defer(std::move(e));
+  if (process != nullptr && now_ < process->busy_until)
+    return queue_.push(process->busy_until, std::move(e));
   switch (e.kind) {
     case event_kind::frame: return network_.on_arrival(e.from, e.to, std::move(e.payload), false);
     case event_kind::damaged_frame:
@@ -252,6 +260,14 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
     fail(*violation_);
   }
   in_iteration_ = true;
+  // A test's call into a busy process takes effect after the handler.
+  const auto event_time = std::exchange(now_, std::max(now_, process.busy_until));
+  iteration_started_at_ = now_;
+  running_process = &process;
+  const auto restore = kj::defer([&] {
+    now_ = event_time;
+    running_process = nullptr;
+  });
   const coverage_scope coverage_guard{coverage_};
   const stepped_timers::scope clock_guard{system_, process.caf_timers, process.clock->now()};
   const auto actors_before = static_cast<std::int64_t>(system().registry().running());
@@ -264,6 +280,20 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
   in_iteration_ = false;
   if (jobs >= iteration_jobs_max)
     fail("the actors of " + process.name + " never become idle (livelock)");
+}
+
+void world::spend_time(incarnation& process, duration length) {
+  if (process.blocking_time != nullptr) return (void)(*process.blocking_time += length);
+  if (!process.alive) throw handler_frozen{};
+  const auto started_at = process.handler_label != nullptr ? process.handler_started_at : now_;
+  const auto limit = started_at + options_.timing.stall_timeout;
+  now_ = process.busy_until = std::min(now_ + length, limit);
+  if (now_ - iteration_started_at_ > 2 * options_.timing.heartbeat)
+    process.busy_heartbeats_until =
+        std::min(now_, iteration_started_at_ + options_.timing.stall_timeout);
+  if (now_ < limit) return;
+  nodes_[process.node_index]->freeze();
+  throw handler_frozen{};
 }
 
 std::size_t world::run_actors(const incarnation& process) {
@@ -297,3 +327,7 @@ void world::fail(const std::string& message) {
 }
 
 }  // namespace understudy::sim
+
+void understudy::simulate_work(duration length) {
+  if (auto* process = sim::running_process) process->sim->spend_time(*process, length);
+}

@@ -7,12 +7,17 @@
 /// network of a node reach this class through an `incarnation` object, which represents one process
 /// of the node. They do nothing after that process has ended. While the actors of a node run,
 /// CAF's own clock reads that node's clock.
+///
+/// A handler that takes time runs ahead of the rest of the simulation: for the remainder of that
+/// iteration, now() is later, so frames and timers start after the handler. The time then returns
+/// to that of the event, and the node's further events wait until the others have caught up.
 
 #include "runtime/caf/systems.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/simulation/event_queue.hpp"
 #include "runtime/simulation/faults/foreign_cluster.hpp"
 #include "runtime/simulation/incarnation.hpp"
+#include "runtime/simulation/simulate_work.hpp"
 #include "runtime/simulation/simulation.hpp"
 #include "runtime/simulation/trace_hash.hpp"
 
@@ -110,6 +115,10 @@ class world {
   std::uint64_t plan_generation = 0;
 
  private:
+  friend void understudy::simulate_work(duration length);
+
+  /// Advances the time within the running iteration of `process`. See simulate_work().
+  void spend_time(incarnation& process, duration length);
   std::size_t run_actors(const incarnation& process);
   void dispatch(event e);
   void dispatch_to_node(node& target, event& e);
@@ -122,6 +131,7 @@ class world {
   simulation_options options_;
   seed_tree seeds_;
   duration now_{0};
+  duration iteration_started_at_{0};
   stepped_system system_;
   event_queue queue_;
   timeline timeline_;

@@ -4,7 +4,13 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("courier");
 
-enum Behavior { accept @0; reject @1; crash @2; }
+enum Behavior {
+  accept @0;
+  reject @1;
+  crash @2;
+  compute @3;              # Takes 40 ms, or 2 s in an effect.
+  hang @4;                 # Never returns.
+}
 
 struct Source {
   sent @0 :UInt64;

@@ -4,6 +4,7 @@
 
 #include <understudy/entity.hpp>
 
+#include <chrono>
 #include <cstdlib>
 #include <functional>
 
@@ -16,7 +17,17 @@ namespace us = understudy;
 /// Ends the process. Simulations replace this function.
 inline std::function<void()> crash_process = [] { std::abort(); };
 
-inline void behave(Behavior behavior) {
+/// Keeps the thread busy for some time. Simulations replace this function.
+inline std::function<void(std::chrono::nanoseconds)> compute_for = [](auto length) {
+  const auto end = std::chrono::steady_clock::now() + length;
+  while (std::chrono::steady_clock::now() < end) {
+  }
+};
+
+inline void behave(Behavior behavior,
+                   std::chrono::milliseconds length = std::chrono::milliseconds{40}) {
+  if (behavior == Behavior::COMPUTE) compute_for(length);
+  if (behavior == Behavior::HANG) compute_for(std::chrono::hours{24});
   if (behavior == Behavior::REJECT) throw us::rejected{"told to reject"};
   if (behavior == Behavior::CRASH) crash_process();
 }
@@ -56,7 +67,7 @@ struct mailer : us::effect {
   using messages = us::list<Mail, Note>;
   void on(Note::Reader) { behave(Behavior::REJECT); }
   void on(Mail::Reader mail, Receipt::Builder receipt) {
-    behave(mail.getBehavior());
+    behave(mail.getBehavior(), std::chrono::seconds{2});
     receipt.setCount(id().size());
   }
 };

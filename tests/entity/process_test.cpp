@@ -56,6 +56,9 @@ class event_reader {
 
 class EntityProcesses : public testing::Test {
  protected:
+  explicit EntityProcesses(const std::string& tables = "")
+      : cluster_{{"a", "b", "c"}, tables, "partitions = 2\n"} {}
+
   void SetUp() override {
     ASSERT_TRUE(runs_courier);
     cluster_.start_all();
@@ -99,7 +102,7 @@ class EntityProcesses : public testing::Test {
     return crashes;
   }
 
-  process_cluster cluster_{{"a", "b", "c"}, "", "partitions = 2\n"};
+  process_cluster cluster_;
   unsigned post_count_ = 0;
 };
 
@@ -201,6 +204,24 @@ TEST_F(EntityProcesses, ParkMessagesAndEffectsThatAbort) {
   post("source/from/Emit", R"({"to":"to"})");
   EXPECT_TRUE(
       eventually([&] { return get("sink/to").find(R"("count":1,)") != std::string::npos; }));
+}
+
+struct StallingProcesses : EntityProcesses {
+  StallingProcesses()
+      : EntityProcesses("[timing]\nrequest_timeout_ms = 1500\nstall_timeout_ms = 2000\n") {}
+};
+
+TEST_F(StallingProcesses, ParkAMessageWhoseHandlerNeverReturns) {
+  EXPECT_GE(supervise_until([&] {
+              (void)cluster_.http_post("a", "/api/v1/services/kv/source/from/Emit",
+                                       R"({"to":"to","behavior":"hang"})",
+                                       "Idempotency-Key: k\r\n");
+              return cluster_.http_get("a", "/api/v1/dead-letters/kv").find(R"("total":1)") !=
+                     std::string::npos;
+            }),
+            2u);
+  EXPECT_THAT(all_output(), HasSubstr("the handler Item to sink of kv has not returned"));
+  EXPECT_THAT(post("sink/to/Add", R"({"amount":1})"), HasSubstr(R"({"count":1})"));
 }
 
 TEST_F(EntityProcesses, ParkAPeriodicTaskThatAbortsUntilItIsResumed) {

@@ -45,7 +45,8 @@ struct StallDetector : testing::Test {
   std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
   std::shared_ptr<captured_log_lines> log = std::make_shared<captured_log_lines>();
   node_ptr node;
-  stall_detector detector;
+  unsigned aborts = 0;
+  stall_detector detector{[this] { ++aborts; }};
 };
 
 TEST_F(StallDetector, ReportsTheSlowHandler) {
@@ -92,6 +93,32 @@ TEST_F(StallDetector, DistinguishesAProcessPauseFromASlowHandler) {
   detector.set_current_handler("Add of kv");
   check_repeatedly_for(1200ms);
   EXPECT_THAT(log->lines.back(), HasSubstr("a has been busy with Add of kv for 1"));
+}
+
+TEST_F(StallDetector, EndsTheProcessWhenOneHandlerReachesTheStallTimeout) {
+  detector.set_current_handler("Add of kv");
+  check_repeatedly_for(29s);
+  detector.set_current_handler("Add of kv");  // The next invocation starts from zero.
+  check_repeatedly_for(29s);
+  EXPECT_EQ(aborts, 0u);
+  check_repeatedly_for(2s);
+  EXPECT_EQ(aborts, 1u);
+  EXPECT_THAT(log->lines, testing::Contains(HasSubstr("the handler Add of kv has not returned")));
+}
+
+TEST_F(StallDetector, DoesNotEndTheProcessForAPauseASlowDiskOrItsOwnWork) {
+  check_repeatedly_for(40s);
+  detector.set_current_handler("Add of kv");
+  check_repeatedly_for(20s);
+  advance_and_check(60s);
+  {
+    const disk_wait_scope reading;
+    check_repeatedly_for(60s);
+  }
+  check_repeatedly_for(9s);
+  EXPECT_EQ(aborts, 0u);
+  check_repeatedly_for(2s);
+  EXPECT_EQ(aborts, 1u);
 }
 
 // A single loop iteration runs many short handlers.

@@ -30,6 +30,7 @@
 #include "runtime/simulation/ports/sim_disk.hpp"      // IWYU pragma: export
 #include "runtime/simulation/ports/sim_network.hpp"   // IWYU pragma: export
 #include "runtime/simulation/sim_node.hpp"            // IWYU pragma: export
+#include "runtime/simulation/simulate_work.hpp"       // IWYU pragma: export
 #include "runtime/simulation/simulation.hpp"          // IWYU pragma: export
 #include "runtime/simulation/simulation_failure.hpp"  // IWYU pragma: export
 

@@ -18,7 +18,6 @@ using std::chrono::milliseconds;
 /// An idle node sends one keepalive datagram per this many heartbeat intervals, so that the peers
 /// know the node's address.
 constexpr int keepalive_heartbeats = 12;
-constexpr milliseconds interval_max = 50ms;
 constexpr duration silence_warning_delay = 15s;
 /// A link with at least this many queued bytes counts as congested, because a slow link needs
 /// noticeable time to send the backlog.
@@ -40,7 +39,7 @@ status live_busy_heartbeat::start(node_ptr node, const endpoint& local, sources 
                     .on_timer =
                         [this] {
                           send_heartbeats();
-                          return std::min(node_->timing.heartbeat, interval_max);
+                          return std::min(node_->timing.heartbeat, stall_detector::check_interval);
                         }});
   return done{};
 }

@@ -49,6 +49,8 @@ class live_busy_heartbeat final : public busy_heartbeat {
   };
   /// Binds the UDP socket to `local` and starts the heartbeat thread, which calls `inputs`.
   status start(node_ptr node, const endpoint& local, sources inputs);
+  /// Runs the stall detector of a node that has no heartbeat thread. See stall_detector::check().
+  void check_stalls(const node_context& node) { (void)stall_detector_.check(node); }
   /// Stops the heartbeat thread and releases the reference to the node.
   void stop();
   /// Takes the keys for `other` from a new link, and also the address if this node has dialed.

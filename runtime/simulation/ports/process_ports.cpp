@@ -75,13 +75,18 @@ class log_port final : public log_sink {
 };
 
 /// Simulates busy heartbeats, with which a node tells its peers that it is alive although its event
-/// loop is blocked. A peer is reported as busy while the peer is stalled (node::stall()), unless
-/// the link from the peer is cut. The implementation reads the peer's state directly and schedules
-/// no events.
+/// loop is blocked. A peer is reported as busy while the peer is stalled (node::stall()) or runs a
+/// slow handler, unless the link from the peer is cut. The implementation reads the peer's state
+/// directly and schedules no events.
 class busy_heartbeat_port final : public understudy::busy_heartbeat {
  public:
   explicit busy_heartbeat_port(std::shared_ptr<incarnation> process)
       : incarnation_(std::move(process)) {}
+
+  void set_current_handler(const char* label) override {
+    incarnation_->handler_label = label;
+    incarnation_->handler_started_at = incarnation_->sim->now();
+  }
 
   void set_incarnation(node_id node, std::uint64_t incarnation) override {
     known_incarnations_[node] = incarnation;

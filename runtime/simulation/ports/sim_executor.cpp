@@ -55,14 +55,27 @@ void executor_port::try_run_inline(understudy::lane target_lane, std::function<v
 
 void executor_port::run_blocking(std::function<void()> work, caf::actor receiver, task callback) {
   if (!incarnation_->alive) return;
-  const auto delay = [this] { return random_.between(duration{microseconds{500}}, duration{microseconds{20'000}}); };
+  const auto delay = [this] {
+    return random_.between(duration{microseconds{500}}, duration{microseconds{20'000}});
+  };
   const auto schedule = [&](duration after, task step) {
     incarnation_->sim->schedule_timer(*incarnation_, after, receiver, std::move(step));
   };
+  const auto length = std::make_shared<duration>();  // What the last run passed to simulate_work().
+  const task run{[process = incarnation_.get(), length, work = std::move(work)] {
+    *length = {};
+    process->blocking_time = length.get();
+    work();
+    process->blocking_time = nullptr;
+  }};
   auto elapsed = delay();
-  schedule(elapsed, task{work});
-  if (random_.bernoulli(0.25)) schedule(elapsed += delay(), task{work});
-  schedule(elapsed + delay(), std::move(callback));
+  schedule(elapsed, run);
+  if (random_.bernoulli(0.25)) schedule(elapsed += delay(), run);
+  schedule(elapsed + delay(),
+           task{[process = incarnation_.get(), length, receiver, callback = std::move(callback)] {
+             if (*length == duration{}) return callback();
+             process->sim->schedule_timer(*process, *length, receiver, callback);
+           }});
 }
 
 void executor_port::start_job(std::size_t lane_index) {

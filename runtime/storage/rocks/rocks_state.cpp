@@ -1,6 +1,7 @@
 #include "runtime/storage/rocks/rocks_state.hpp"
 
 #include "runtime/ensure.hpp"
+#include "runtime/ports/disk_wait.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
@@ -56,6 +57,7 @@ std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_bud
     const auto value = it.value();
     aligned.resize(value.size() / sizeof(std::uint64_t) + 1);
     std::memcpy(aligned.data(), value.data(), value.size());
+    const disk_wait_scope visiting{/*is_waiting=*/false};
     visit(it.key().ToStringView().substr(slot_bytes),
           {reinterpret_cast<const char*>(aligned.data()), value.size()});
     budget.spend(steps_per_key + value.size() / bytes_per_step);
@@ -114,6 +116,7 @@ void rocks_state::throw_if_failed(const rocksdb::Status& outcome) const {
 }
 
 record_bytes rocks_state::get(std::string_view key) const {
+  const disk_wait_scope reading;
   encode_key(key_buffer_, slot_of(key), key);
   rocksdb::PinnableSlice value;
   const auto outcome = db_->db().Get({}, db_->db().DefaultColumnFamily(), key_buffer_, &value);
@@ -175,6 +178,7 @@ void rocks_state::apply(std::span<const state_change> changes, const entry_id& e
 /// where there are many tombstones.
 std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
                                 const record_callback& visit) const {
+  const disk_wait_scope reading;
   std::string end;
   rocksdb::Slice bound;
   rocksdb::ReadOptions options;

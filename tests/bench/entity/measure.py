@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures entities with three node processes of the test program `courier` on loopback.
 
-Usage: tests/bench/entity/measure.py BUILD_DIRECTORY [rates] [timers] [latency] [watchers]
+Usage: tests/bench/entity/measure.py BUILD_DIRECTORY [rates] [timers] [latency] [watchers] [backlog]
 
 Requires wrk and the ports 7561 to 7583. Each measurement starts a new cluster, and the script stops
 the processes that it has started.
@@ -45,12 +45,13 @@ def leader():
 
 
 @contextlib.contextmanager
-def cluster(partitions):
+def cluster(partitions, profile="local", memory_max=None):
     with tempfile.TemporaryDirectory() as work:
         with open(f"{work}/c.toml", "w") as out:
-            out.write(f'[cluster]\nname = "bench"\n[service.kv]\nreplication = "leader-follower"\npartitions = {partitions}\n')
+            out.write(f'[cluster]\nname = "bench"\nprofile = "{profile}"\n[service.kv]\nreplication = "leader-follower"\npartitions = {partitions}\n')
             for n in NODES:
                 out.write(f'[[node]]\nname = "n{n}"\naddress = "127.0.0.1:756{n}"\nadmin = "127.0.0.1:757{n}"\ndata = "{work}/{n}"\n')
+                out.write(f'memory_max = "{memory_max}"\n' if memory_max else "")
         program = [f"{sys.argv[1]}/tests/courier", "run", "--config", f"{work}/c.toml", "--node"]
         nodes = {n: subprocess.Popen(program + [f"n{n}"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for n in NODES}
         try:
@@ -105,8 +106,8 @@ def cpu_percent(nodes, seconds=10):
     return max(ticks(each) - start for each, start in zip(nodes.values(), before)) * 100 / os.sysconf("SC_CLK_TCK") / seconds
 
 
-def memory_mib(process):
-    return int(re.search(r"VmRSS:\s*(\d+)", open(f"/proc/{process.pid}/status").read())[1]) // 1024
+def memory_mib(process, field="VmRSS"):
+    return int(re.search(field + r":\s*(\d+)", open(f"/proc/{process.pid}/status").read())[1]) // 1024
 
 
 def timers():
@@ -172,8 +173,35 @@ def watchers():
                   f"({min(ratios):.2f} to {max(ratios):.2f}); {before} MiB before and {after} MiB after the last round")
 
 
+def backlog():
+    """Runs a light client beside backlogs of handlers that compute for 40 ms each."""
+    slow = {"behavior": "compute"}
+    cases = (("1,000 messages", 1, [("source/k/Emit", {"to": "hot", "count": 1000, "asNote": True, **slow})]),
+             ("250 timers", 1, [("source/k/Arm", {"count": 250, **slow})]),
+             ("480 messages in 12 partitions", 12,
+              [(f"source/k{i}/Emit", {"to": f"hot{i % 7}", "count": 10, "asNote": True, **slow}) for i in range(48)]))
+    for name, partitions, calls in cases:
+        with cluster(partitions, "lan", "256MiB") as nodes:
+            time.sleep(12 if partitions > 1 else 0)  # Lets the leaders balance.
+            epochs = lambda: sum(each["epoch"] for each in status(1)["services"])
+            first_epochs, started, latencies, failures = epochs(), time.monotonic(), [], 0
+            for path, body in calls:
+                request(1, "POST", BASE + path, body)
+            while len(latencies) % 10 or any(outbox(n)["messages"] + outbox(n)["timers"] for n in NODES):
+                sent = time.monotonic()
+                try:
+                    request(NODES[len(latencies) % 3], "POST", f"{BASE}sink/light{len(latencies) % 16}/Add", {"amount": 1})
+                except OSError:
+                    failures += 1
+                latencies.append((time.monotonic() - sent) * 1000)
+                time.sleep(0.01)
+            print(f"{name}: worked off in {time.monotonic() - started:.0f} s; {failures} of {len(latencies)} light calls failed,",
+                  f"p99 {statistics.quantiles(latencies, n=100, method='inclusive')[98]:.0f} ms; {epochs() - first_epochs} elections;",
+                  f"at most {max(memory_mib(each, 'VmHWM') for each in nodes.values())} MiB")
+
+
 if __name__ == "__main__":
-    measurements = {each.__name__: each for each in (rates, timers, latency, watchers)}
+    measurements = {each.__name__: each for each in (rates, timers, latency, watchers, backlog)}
     if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(measurements):
         sys.exit(__doc__)
     for name in sys.argv[2:] or measurements:

@@ -21,9 +21,10 @@ PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidch
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 PACKAGES += $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 
+FUZZ_SECONDS ?= 600
 SOURCES = git ls-files '*.cpp' '*.hpp'
 
-.PHONY: help deps build run install package check-deploy $(PROGRAMS) test docs sanitize mutants bench format tidy clean
+.PHONY: help deps build run install package check-deploy $(PROGRAMS) test docs sanitize fuzz mutants bench format tidy clean
 
 help:
 	@echo "make run       build the kv sample and start three nodes on this machine"
@@ -34,6 +35,7 @@ help:
 	@echo "make package   build the Debian packages into $(BUILD)/packages"
 	@echo "make check-deploy  check the packages, the systemd unit, the Dockerfile and the Helm chart (needs root)"
 	@echo "make sanitize  run the tests and fuzzers under AddressSanitizer and UBSan, then the tests under ThreadSanitizer"
+	@echo "make fuzz      run each fuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS) seconds under AddressSanitizer and UBSan"
 	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
 	@echo "make bench     build and run the benchmarks"
 	@echo "make format    run clang-format on all source files"
@@ -102,6 +104,13 @@ sanitize: deps
 	@cmake --build $(BUILD)-tsan -j $(JOBS)
 	@ctest --test-dir $(BUILD)-tsan --output-on-failure -LE 'net|cluster|sim'
 
+# Only the fuzzers are built with the sanitizers. The programs that write the seeds link the ordinary libraries.
+fuzz: deps
+	@cmake/install-packages.sh clang libclang-rt-dev
+	@cmake -S . -B $(BUILD)-fuzz -G Ninja -DUNDERSTUDY_FUZZERS=ON -DFUZZ_SECONDS=$(FUZZ_SECONDS) >/dev/null
+	@cmake --build $(BUILD)-fuzz -j $(JOBS) --target fuzzers
+	@ctest --test-dir $(BUILD)-fuzz --output-on-failure -j $(JOBS) -R '_fuzz$$'
+
 mutants: deps
 	@cmake -S . -B $(BUILD)-mutants -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_MUTANTS=ON >/dev/null
 	@cmake --build $(BUILD)-mutants -j $(JOBS) --target leader_follower_sim_test leader_follower_rules_test simulated_cluster_test client_test loss_test log_test log_property_test multi_writer_test crdt_test leader_leader_test leaderless_test entity_test upgrade_test elastic_test
@@ -126,4 +135,4 @@ tidy: deps
 	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
 
 clean:
-	@rm -rf $(BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-mutants $(BUILD)-tidy
+	@rm -rf $(BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-fuzz $(BUILD)-mutants $(BUILD)-tidy

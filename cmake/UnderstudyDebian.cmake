@@ -10,7 +10,7 @@ install(FILES deploy/systemd/understudy@.service DESTINATION ${units} ${programs
 install(FILES deploy/systemd/virtual-address.conf DESTINATION ${units}/understudy@guard.service.d ${programs})
 install(FILES deploy/systemd/low-ports.conf DESTINATION ${units}/understudy@balance.service.d ${programs})
 install(FILES deploy/systemd/kv.toml deploy/systemd/kv.env DESTINATION /etc/understudy ${programs})
-install(FILES README.md CHANGELOG.md DESTINATION share/doc/understudy ${programs})
+install(FILES README.md CHANGELOG.md SECURITY.md DESTINATION share/doc/understudy ${programs})
 install(DIRECTORY docs deploy DESTINATION share/doc/understudy ${programs} PATTERN debian EXCLUDE)
 install(FILES docs/dependencies.md DESTINATION share/doc/understudy RENAME copyright ${programs})
 

@@ -361,7 +361,7 @@ executed_batch replica_core::execute(const frame& batch, const sender& from,
 
 bool replica_core::run_periodic_task(const service::periodic_task& task) {
   if (is_merging()) return false;
-  const bool has_more = open_->executor.run_periodic_task(task);
+  const bool has_more = open_->executor.run_periodic_task(task, replication().peers().horizons());
   if (open_->data->latest_index() > open_->data->log().changes().durable_index()) schedule_flush();
   return has_more;
 }

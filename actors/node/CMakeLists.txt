@@ -5,7 +5,7 @@ target_link_libraries(us_node_schemas PUBLIC us_schemas)
 file(GLOB node_sources CONFIGURE_DEPENDS *.cpp admin/*.cpp backup/*.cpp dashboard/*.cpp metadata/*.cpp partitions/*.cpp status/*.cpp)
 understudy_library(node SOURCES ${node_sources}
                    LINK understudy::actors understudy::json understudy::live understudy::rocks us_node_schemas
-                   LINK_PRIVATE CapnProto::capnp-json fmt::fmt)
+                   LINK_PRIVATE fmt::fmt)
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_VERSION="${PROJECT_VERSION}"
                            UNDERSTUDY_VERSION_MAJOR=${PROJECT_VERSION_MAJOR}
                            UNDERSTUDY_VERSION_MINOR=${PROJECT_VERSION_MINOR}

@@ -1,4 +1,4 @@
 # The library that implements understudy::main(): the subcommands and the launcher for local
 # clusters.
 file(GLOB_RECURSE app_sources CONFIGURE_DEPENDS *.cpp)
-understudy_library(app SOURCES ${app_sources} LINK understudy::node LINK_PRIVATE CapnProto::capnp-json fmt::fmt)
+understudy_library(app SOURCES ${app_sources} LINK understudy::node LINK_PRIVATE fmt::fmt)

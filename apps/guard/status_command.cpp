@@ -4,6 +4,7 @@
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/printable.hpp"
 
 #include <capnp/message.h>
 #include <fmt/format.h>
@@ -35,7 +36,9 @@ node_report query(const config& settings, const understudy::node_config& node) {
   auto response = arena.initRoot<understudy::message::ClusterStatus::Node>();
   if (const auto queried = understudy::query_node_status(settings.cluster, node, response);
       !queried)
-    return {false, fmt::format("{:12}  unreachable  {}\n", node.name, queried.error().text),
+    return {false,
+            fmt::format("{:12}  unreachable  {}\n", node.name,
+                        understudy::printable(queried.error().text)),
             "{\"node\":" + understudy::to_json(node.name) +
                 ",\"error\":" + understudy::to_json(queried.error().text) + "}"};
   const auto status = response.asReader().getStatus();
@@ -46,7 +49,7 @@ node_report query(const config& settings, const understudy::node_config& node) {
                               understudy::role_name(group.getRole()), group.getEpoch(),
                               group.getLeader().size() == 0 ? "none" : group.getLeader().cStr());
     if (group.getReason().startsWith("cannot authenticate"))
-      report.row += fmt::format("{:12}  {}\n", "", group.getReason().cStr());
+      report.row += fmt::format("{:12}  {}\n", "", understudy::printable(group.getReason().cStr()));
   }
   if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
     report.row += fmt::format("{:12}  {}\n", "", warning.cStr());

@@ -67,15 +67,6 @@ bool holds_numbers(const merge_plan& plan, std::string_view record) {
   });
 }
 
-std::string initial_counters(const merge_plan& plan) {
-  small_message_builder builder;
-  auto record = builder.initRoot<capnp::DynamicStruct>(plan.type);
-  for (const auto& merged : plan.merged_fields)
-    if (const auto initial = counter_value(record.asReader().get(merged.field)))
-      set_counter_value(*initial, merged.field, record);
-  return to_bytes(builder);
-}
-
 std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,
                                 const cell_map& record_cells) {
   record_message written{base_record};

@@ -34,9 +34,6 @@ std::optional<std::vector<field_increment>> find_increments(const merge_plan& pl
 /// incremented.
 bool holds_numbers(const merge_plan& plan, std::string_view record);
 
-/// Returns a serialized record whose counters hold their initial values. An empty text becomes "0".
-std::string initial_counters(const merge_plan& plan);
-
 /// Returns `base_record` with the increments of all writers added to the counter fields.
 /// `base_record` is the last value that was written as a whole, or nullopt if the record was only
 /// ever incremented.

@@ -1,6 +1,5 @@
 #include "runtime/crdt/records.hpp"
 
-#include "runtime/crdt/renewal.hpp"
 #include "runtime/crdt/varint.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
@@ -193,20 +192,13 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
 }
 
 /// Returns a conflict if the entry wrote a version that now has a concurrent sibling. Set elements
-/// have no value and never conflict. A renewal conflicts only as the version that it renews.
+/// and renewals have no value and never conflict.
 std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_cells,
                                                          const entry& writer_entry,
                                                          std::uint64_t tag) const {
   for (const auto& each : record_cells.items()) {
     const auto written = std::ranges::find(each.siblings, tag, &sibling::tag);
     if (written == each.siblings.end() || each.id == renewal_cell_id) continue;
-    if (each.id.empty() && each.siblings.size() == 1)
-      if (const auto renewed = find_unobserved_original(record_cells, writer_entry))
-        return conflict{conflict_kind::updated_both,
-                        {},
-                        writer_entry.id,
-                        renewed->id,
-                        renewed->timestamp > written->timestamp ? renewed->id : writer_entry.id};
     if (each.siblings.size() < 2) continue;
     if (written->value.empty() && !each.id.empty()) continue;
     const auto& concurrent = each.siblings[written == each.siblings.begin() ? 1 : 0];

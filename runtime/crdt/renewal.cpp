@@ -4,35 +4,22 @@
 
 namespace understudy::crdt {
 
-std::string encode_renewal(const value_version& renewal) {
+std::string encode_renewal(const renewal& source) {
   std::string bytes;
-  put_fixed64(renewal.id.origin.value, bytes);
-  put_varint(renewal.id.number, bytes);
-  put_fixed64(renewal.timestamp.value, bytes);
-  put_text(renewal.node, bytes);
-  put_signed_varint(renewal.deadline_ms, bytes);
-  put_signed_varint(renewal.alive_at_ms, bytes);
-  put_text(renewal.record, bytes);
+  put_signed_varint(source.deadline_ms, bytes);
+  put_signed_varint(source.alive_at_ms, bytes);
+  for (const auto& each : source.versions) {
+    put_fixed64(each.origin.value, bytes);
+    put_varint(each.number, bytes);
+  }
   return bytes;
 }
 
-value_version decode_renewal(std::string_view bytes) {
+renewal decode_renewal(std::string_view bytes) {
   varint_reader in{bytes};
-  return {{{in.fixed64()}, in.varint()},
-          {in.fixed64()},
-          in.text(),
-          in.signed_varint(),
-          in.signed_varint(),
-          in.text()};
-}
-
-std::optional<value_version> find_unobserved_original(const cell_map& record_cells,
-                                                      const entry& writer_entry) {
-  if (const auto* renewals = record_cells.find(renewal_cell_id))
-    for (const auto& each : renewals->siblings)
-      if (auto renewal = decode_renewal(each.value); !writer_entry.supersedes(renewal.id))
-        return renewal;
-  return std::nullopt;
+  renewal decoded{in.signed_varint(), in.signed_varint()};
+  while (in.ok() && !in.at_end()) decoded.versions.push_back({{in.fixed64()}, in.varint()});
+  return decoded;
 }
 
 }  // namespace understudy::crdt

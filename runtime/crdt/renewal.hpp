@@ -1,43 +1,46 @@
 #pragma once
 /// A renewal is a write that changes only the expiry time of a record, such as Redis's EXPIRE.
 ///
-/// A renewal replaces the version that the handler read with a copy. The copy has the new expiry
-/// time, but keeps the timestamp and the identity of the original version. A concurrent write of
-/// the value therefore wins over the renewal, whereas a concurrent delete, such as the expiry sweep
-/// of another node, does not remove the renewed record. Renewals are the versions of the cell
-/// `renewal_cell_id`. single_value_record.hpp describes how renewals are read.
+/// A renewal holds no value and replaces no version. It only names the versions whose expiry time
+/// it overrides. A concurrent write of the value therefore wins over the renewal, and so does a
+/// concurrent delete, without a tombstone: the renewal then names a version that no longer exists.
+/// Renewals are the versions of the cell `renewal_cell_id`. single_value_record.hpp describes how
+/// renewals are read.
+///
+/// The removal of an expired record is also a delete. Suppose that b renews a session while it is
+/// cut off from a. The session expires at a, which cannot know of the renewal. Therefore a keeps
+/// the expired record until it has heard from b again (see peer_horizon).
 
-#include "runtime/crdt/cells.hpp"
+#include "runtime/crdt/version_vector.hpp"
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace understudy::crdt {
 
-/// A version of a single-value record: either an original version or a renewal.
-struct value_version {
-  /// The write of the original version. The id is none if the record was only ever incremented.
-  dot id = {};
-  hlc_timestamp timestamp = {};
-  std::string_view node = {};
+struct renewal {
   /// The expiry time in milliseconds since 1970. The maximum of int64_t means never.
   std::int64_t deadline_ms = 0;
   /// A time at which the record was alive, as early as is known. Data that expired before this time
   /// belongs to an earlier record with the same key.
   std::int64_t alive_at_ms = 0;
-  std::string_view record = {};  ///< The serialized record, without increments. Not aligned.
+  /// The writes of the renewed versions. Empty if the record was only ever incremented.
+  std::vector<dot> versions = {};
 };
 
-std::string encode_renewal(const value_version& renewal);
-/// Decodes the output of encode_renewal(). The result points into `bytes`. Malformed input yields
-/// an empty `record`.
-value_version decode_renewal(std::string_view bytes);
+std::string encode_renewal(const renewal& source);
+/// Decodes the output of encode_renewal(). Malformed input yields zeros for the missing parts.
+renewal decode_renewal(std::string_view bytes);
 
-/// Returns a renewal in `record_cells` whose original version is concurrent with `writer_entry`, or
-/// nullopt if there is none.
-std::optional<value_version> find_unobserved_original(const cell_map& record_cells,
-                                                      const entry& writer_entry);
+/// Bounds the renewals of one peer that this replica may still lack. The times are milliseconds
+/// since 1970.
+struct peer_horizon {
+  /// This replica has every renewal that the peer made before this time.
+  std::int64_t synchronized_ms = 0;
+  /// The peer has been silent since this time, and so is unlikely to have newer versions to renew.
+  std::int64_t last_contact_ms = 0;
+};
 
 }  // namespace understudy::crdt

@@ -64,6 +64,7 @@ request_view::resolved_record request_view::resolve_cells(std::string_view key) 
   if (plan->uses_cells)
     return {aligned_copy(materialize(*plan, records_.cells_of(key))), {{}, true}};
   const single_value_record record{*plan, records_, key, now_ms()};
+  if (record.is_deleted()) return {std::nullopt, {}};
   if (const auto stored = record.view()) return {*stored, {record.version_id()}};
   return {aligned_copy(record.read()), {record.version_id()}};
 }
@@ -129,10 +130,19 @@ std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget,
   if (!write_set_.is_cleared())
     next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {
       if (write_set_.find(key) != nullptr) return;
-      const auto* plan = found.form == record_form::cells ? plans_.find(key) : nullptr;
-      if (!is_single_value(plan)) return visit(key, *resolve(key, std::move(found)).value);
+      const bool has_cells = found.form == record_form::cells;
+      const auto* plan = has_cells || !renewing_peers_.empty() ? plans_.find(key) : nullptr;
+      if (!has_cells || !is_single_value(plan)) {
+        const auto value = resolve(key, std::move(found)).value;
+        const bool may_wait = is_single_value(plan) && has_expired(*plan, *value, now_ms());
+        if (!may_wait || !single_value_record{*plan, records_, key, now_ms()}.is_awaiting_renewals(
+                             renewing_peers_))
+          visit(key, *value);
+        return;
+      }
       const single_value_record record{*plan, records_, key, now_ms()};
-      if (!record.is_awaiting_increments()) visit(key, record.read());
+      if (!record.is_awaiting_increments() && !record.is_awaiting_renewals(renewing_peers_))
+        visit(key, record.read());
     });
   write_set_.for_each_latest([&](const request_changes::value_type& each) {
     const auto slot = state::slot_of(each.key);

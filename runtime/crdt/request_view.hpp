@@ -15,6 +15,7 @@
 
 #include "runtime/crdt/merge_plan.hpp"
 #include "runtime/crdt/records.hpp"
+#include "runtime/crdt/renewal.hpp"
 #include "runtime/service/request_changes.hpp"
 
 #include <list>
@@ -40,14 +41,17 @@ class request_view : public request_view_base {
   void erase(std::string_view key) override;
   void clear() override { write_set_.clear(); }
   std::uint64_t size() override;
-  /// Scans the records, but skips expired counters that an expiry sweep must not erase yet. See
-  /// single_value_record::is_awaiting_increments().
+  /// Scans the records, but skips expired records that an expiry sweep must not erase yet. See
+  /// is_awaiting_increments() and is_awaiting_renewals() of single_value_record.
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) override;
   /// Returns a revision that changes when the record changes. For an existing record, all replicas
   /// that return the same version return the same revision. Returns 0 if this request has changed
   /// the record.
   std::uint64_t revision(std::string_view key) override;
+
+  /// Makes scan() skip the expired records that one of `peers` may have renewed.
+  void await_renewals(std::vector<peer_horizon> peers) { renewing_peers_ = std::move(peers); }
 
   /// Discards the recorded reads and buffered writes, so that the view can serve the next request.
   /// The store may change between requests.
@@ -92,6 +96,7 @@ class request_view : public request_view_base {
   const record_store& records_;
   const merge_plans& plans_;
   request_changes write_set_;
+  std::vector<peer_horizon> renewing_peers_;
   /// For each key, the record version that the request handler read. Kept only for records with
   /// concurrent versions or independently merged parts.
   std::map<std::string, read_base, std::less<>> read_bases_;

@@ -8,7 +8,8 @@
 ///   the expiry time that the writer saw, so that an increment which survives a concurrent delete
 ///   still expires.
 /// - The renewals, which change only the expiry time (renewal.hpp). The record expires at the
-///   latest time that the winning version or any concurrent renewal names.
+///   latest time that the winning version or any concurrent renewal names. A record of which only
+///   renewals remain has been deleted.
 ///
 /// A key can be used again after its record has expired. A version or contribution that expired
 /// before the current record was alive belongs to the earlier record, and is ignored.
@@ -19,11 +20,15 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace understudy::crdt {
+
+/// Returns true if the serialized, 8-byte aligned `record` has an expiry time of at most `now_ms`.
+bool has_expired(const merge_plan& plan, std::string_view record, std::int64_t now_ms);
 
 class single_value_record {
  public:
@@ -32,7 +37,11 @@ class single_value_record {
   single_value_record(const merge_plan& plan, const record_store& records, std::string_view key,
                       std::int64_t now_ms);
 
-  /// Returns the serialized record that handlers read. The record must exist.
+  /// Returns true if a delete has left only renewals that the delete had not seen.
+  bool is_deleted() const { return is_deleted_; }
+  /// Returns the serialized record that handlers read. The store must have the key. A deleted
+  /// record is returned as an empty record that has expired, so that an expiry sweep erases the
+  /// renewals.
   std::string read() const;
   /// Returns the same bytes as read() without copying, if the store holds these bytes 8-byte
   /// aligned. Otherwise returns nullopt.
@@ -44,6 +53,10 @@ class single_value_record {
   /// would survive the erase and never expire. The wait ends when the renewals are causally stable,
   /// and at the latest an hour after the expiry.
   bool is_awaiting_increments() const;
+  /// Returns true if the record is an expired value that must not be erased yet, because one of
+  /// `peers` may have renewed the value in time. The wait ends at the latest an hour after the
+  /// expiry.
+  bool is_awaiting_renewals(std::span<const peer_horizon> peers) const;
 
   /// Returns the encoded cell_delta for a handler's edit of the record, if the edit only increments
   /// counters, changes the expiry time, or both. An edit that gives an expired record another
@@ -53,6 +66,14 @@ class single_value_record {
   std::optional<std::string> encode_edit(std::string_view after, origin_id origin) const;
 
  private:
+  /// A version of the value, with the deadline of its renewals if there are any.
+  struct value_version {
+    dot id;
+    hlc_timestamp timestamp;
+    std::string_view node;
+    std::int64_t deadline_ms;
+    std::string_view record;  ///< The serialized record, without increments. Not aligned.
+  };
   struct ended_contribution {
     std::string_view cell_id;
     observed_total observed;
@@ -60,8 +81,8 @@ class single_value_record {
 
   bool is_expired() const { return deadline_ms_ <= now_ms_; }
   bool has_ended(std::int64_t deadline_ms) const;
-  std::vector<value_version> load_versions() const;
-  void choose_winner(const std::vector<value_version>& versions);
+  void load_versions();
+  void choose_winner();
   void drop_ended_contributions();
   std::string make_renewal(std::int64_t deadline_ms, bool starts_record) const;
 
@@ -72,9 +93,12 @@ class single_value_record {
   /// True if the record has only whole versions, which the store keeps 8-byte aligned.
   bool is_aligned_;
   std::vector<ended_contribution> ended_;
+  std::vector<renewal> renewals_;
+  std::vector<value_version> versions_;  ///< Without the versions of earlier records.
   std::optional<value_version> winner_;
-  std::int64_t deadline_ms_;  ///< See value_version::deadline_ms.
-  std::int64_t alive_at_ms_;  ///< The minimum of value_version::alive_at_ms of unexpired versions.
+  bool is_deleted_ = false;
+  std::int64_t deadline_ms_;  ///< See renewal::deadline_ms.
+  std::int64_t alive_at_ms_;  ///< The minimum of renewal::alive_at_ms of the unexpired parts.
 };
 
 }  // namespace understudy::crdt

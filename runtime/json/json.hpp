@@ -1,10 +1,9 @@
 #pragma once
-/// Converts Cap'n Proto structs to and from JSON, for the HTTP API and the CLI.
+/// Converts Cap'n Proto structs to and from JSON, for the HTTP API and the CLI. from_json() accepts
+/// what to_json() writes, and restores the same values. docs/operations.md describes the format.
 ///
-/// The format follows capnp::JsonCodec and honors $Json.name, with these differences:
-/// - 64-bit integers are written as exact JSON numbers. The parser also accepts strings, and
-///   requires a string above 2^53 because JSON numbers are parsed as doubles.
-/// - Data is written as a string if the bytes are valid UTF-8, and as an array of bytes otherwise.
+/// capnp::JsonCodec is not used. Its version 0.9 decodes Unicode escapes wrongly, rounds 64-bit
+/// integers, and silently drops repeated fields and all but one member of a union.
 
 #include <understudy/error.hpp>
 #include <understudy/service.hpp>
@@ -17,14 +16,15 @@
 namespace understudy {
 
 /// Encodes a struct as JSON. Throws kj::Exception for a field of type AnyPointer or of an interface
-/// type. With HasMode::NON_DEFAULT, omits the numbers, booleans and enums that have their defaults.
+/// type. With HasMode::NON_DEFAULT, omits the fields that have their defaults.
 std::string to_json(capnp::DynamicStruct::Reader value,
                     capnp::HasMode written = capnp::HasMode::NON_NULL);
-/// Encodes `text` as a quoted JSON string.
+/// Encodes `text` as a quoted JSON string. Replaces each byte that is not valid UTF-8 by U+FFFD.
 std::string to_json(std::string_view text);
 
 /// Selects how from_json() treats a JSON member that the schema lacks. Use `reject` for user input,
-/// and `skip` for responses of nodes that may run a newer version.
+/// and `skip` for responses of nodes that may run a newer version. `reject` also applies the limits
+/// of a request: 32 levels of nesting, and 8 MiB of structs.
 enum class unknown_fields { reject, skip };
 
 /// Parses a JSON object into the newly initialized struct `out`. Returns errc::invalid_config with

@@ -128,7 +128,8 @@ bool is_inside_root(const std::string& path) {
          std::none_of(parts.begin(), parts.end(), [](const auto& part) { return part == ".."; });
 }
 
-/// Creates and locks the data directory. Returns the file descriptor that holds the lock.
+/// Creates and locks the data directory, and closes it to other users. Returns the file descriptor
+/// that holds the lock.
 result<owned_socket> lock_directory(const std::string& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
@@ -142,6 +143,12 @@ result<owned_socket> lock_directory(const std::string& directory) {
         "data directory " + directory +
             " is in use by a running node; stop that node, or set 'data' to another directory"};
   }
+  // RocksDB creates its files with the process's umask, so only the directory can protect them. A
+  // directory that is shared by design (sticky, as /tmp) or that another user owns keeps its mode.
+  using std::filesystem::perms;
+  if ((std::filesystem::status(directory, error).permissions() & perms::sticky_bit) == perms::none)
+    std::filesystem::permissions(directory, perms::group_all | perms::others_all,
+                                 std::filesystem::perm_options::remove, error);
   return lock;
 }
 

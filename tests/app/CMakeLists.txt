@@ -9,6 +9,10 @@ if(TARGET counter)
   target_compile_definitions(app_cluster_test PRIVATE COUNTER_PROGRAM="$<TARGET_FILE:counter>"
                                                       KV_PROGRAM="$<TARGET_FILE:kv>")
   add_dependencies(app_cluster_test counter kv)
+  if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT UNDERSTUDY_SANITIZE)
+    add_test(NAME hardening_test COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/hardening_test.sh $<TARGET_FILE:kv>)
+    set_tests_properties(hardening_test PROPERTIES LABELS unit)
+  endif()
   understudy_test(app_losses_test LABEL cluster SOURCES losses_test.cpp program.cpp
                   LINK understudy::app counter_schemas)
   target_compile_definitions(app_losses_test PRIVATE COUNTER_PROGRAM="$<TARGET_FILE:counter>")

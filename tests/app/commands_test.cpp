@@ -1,6 +1,8 @@
 // Tests the output of the commands that need no running node: `call --help` and `losses`.
 #include <understudy/app.hpp>
 
+#include "apps/cli/commands/name_waiter.hpp"
+#include "apps/cli/commands/table.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
@@ -49,6 +51,7 @@ class LossesCommand : public testing::Test {
     loss lost;
     lost.key = {{9}, {1}, 0};
     lost.service = "bank";
+    lost.reason = "x\n\x1b";
     lost.origin_node = lost.node = "a";
     lost.keys = {"\0account\0x2"s, "plain key"};
     lost.type = capnp::typeId<ledger::Transfer>();
@@ -69,10 +72,27 @@ TEST(CallCommand, HelpOmitsInternalRequests) {
   EXPECT_THAT(help, testing::Not(HasSubstr("Transfer")));
 }
 
+TEST(TextTable, EscapesControlCharacters) {
+  testing::internal::CaptureStdout();
+  print(text_table{{"a\r", "b\nc"}, {"d", "e"}});
+  EXPECT_EQ(testing::internal::GetCapturedStdout(), "a\\x0d  b\\nc\nd      e\n");
+}
+
+TEST(RunCommand, WarnsIfTheOwnNameResolvesOnlyToLoopback) {
+  const endpoint name{"kv-a.kv.test", 7101};
+  auto resolved = *resolve_host({"127.0.1.1", 7101});
+  EXPECT_THAT(loopback_warning("address", name, resolved).value_or(""),
+              testing::AllOf(HasSubstr("loopback address 127.0.1.1:7101"),
+                             HasSubstr("set listen to 0.0.0.0:7101")));
+  resolved.push_back(resolve_host({"10.77.0.1", 7101})->front());
+  EXPECT_EQ(loopback_warning("address", name, resolved), std::nullopt);
+}
+
 TEST_F(LossesCommand, ShowsKeysAsTheAuthorWroteThem) {
   const auto table = output_of({"losses", "--data", directory.path()});
   EXPECT_THAT(table, HasSubstr(R"(Transfer  keys account[x2] plain\x20key)"));
   EXPECT_THAT(table, HasSubstr("account[x2] 3 times"));
+  EXPECT_THAT(table, HasSubstr(R"((x\n\x1b))"));
   const auto json = output_of({"losses", "--data", directory.path(), "--json"});
   EXPECT_THAT(json, HasSubstr(R"("keys":["account[x2]","plain\\x20key"])"));
   EXPECT_THAT(json, HasSubstr(R"("key":"account[x2]")"));

@@ -3,6 +3,8 @@
 #include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
+#include <fmt/format.h>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <limits>
@@ -25,19 +27,20 @@ struct parsed {
   std::string error() const { return outcome ? "accepted" : outcome.error().text; }
 };
 
-TEST(Json, WritesSixtyFourBitIntegersAsExactNumbers) {
+TEST(Json, WritesIntegersBeyondTheRangeOfJavaScriptAsStrings) {
   capnp::MallocMessageBuilder memory;
   auto value = memory.initRoot<Everything>();
   value.setSigned(std::numeric_limits<std::int64_t>::min());
   value.setUnsigned(std::numeric_limits<std::uint64_t>::max());
   auto list = value.initList(2);
-  list.set(0, 1'000'000'000'000'000);
-  list.set(1, 9'007'199'254'740'993);
+  list.set(0, 9'007'199'254'740'991);
+  list.set(1, 9'007'199'254'740'992);
   value.initInner().setRenamed(7);
   auto text = understudy::to_json(value.asReader());
-  EXPECT_NE(text.find("\"signed\":-9223372036854775808,"), std::string::npos) << text;
-  EXPECT_NE(text.find("\"unsigned\":18446744073709551615,"), std::string::npos) << text;
-  EXPECT_NE(text.find("\"list\":[1000000000000000,9007199254740993]"), std::string::npos) << text;
+  EXPECT_NE(text.find("\"signed\":\"-9223372036854775808\","), std::string::npos) << text;
+  EXPECT_NE(text.find("\"unsigned\":\"18446744073709551615\","), std::string::npos) << text;
+  EXPECT_NE(text.find("\"list\":[9007199254740991,\"9007199254740992\"]"), std::string::npos)
+      << text;
   EXPECT_NE(text.find("\"inner\":{\"other_name\":7}"), std::string::npos) << text;
 }
 
@@ -57,7 +60,7 @@ TEST(Json, ReadsIntegersFromNumbersAndStrings) {
 TEST(Json, RejectsIntegersThatCannotBeRepresentedExactly) {
   const std::string wanted = "signed: must be an integer (beyond 2^53 in double quotes), is ";
   EXPECT_EQ(parsed{R"({"signed":1.5})"}.error(), wanted + "1.5");
-  EXPECT_EQ(parsed{R"({"signed":1e300})"}.error(), wanted + "1e300");
+  EXPECT_EQ(parsed{R"({"signed":1e300})"}.error(), wanted + "1e+300");
   EXPECT_FALSE(parsed{R"({"signed":9007199254740993})"}.outcome) << "would be rounded to 2^53";
   EXPECT_TRUE(parsed{R"({"signed":9007199254740991})"}.outcome);
   EXPECT_EQ(parsed{R"({"signed":"12x"})"}.error(), wanted + "\"12x\"");
@@ -68,7 +71,6 @@ TEST(Json, RejectsIntegersThatCannotBeRepresentedExactly) {
             "small: must be an integer from -2147483648 to 2147483647, is 5000000000");
 }
 
-// The JSON library's own error is a failed condition that names neither the field nor the type.
 TEST(Json, NamesTheFieldAndTheExpectedTypeInErrors) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {R"({"text":7})", "text: must be a string, is 7"},
@@ -83,6 +85,12 @@ TEST(Json, NamesTheFieldAndTheExpectedTypeInErrors) {
        "inner.other_name: must be an integer of at least 0 (beyond 2^53 in double quotes), is "
        "null"},
       {R"({"data":[256]})", "data: must be a string or an array of bytes (0 to 255), is [256]"},
+      {R"({"text":[65]})", "text: must be a string, is [65]"},
+      {R"({"single":1e39})", "single: must be a number from -3.4e38 to 3.4e38, is 1e+39"},
+      {R"({"color":"darkBlue"})",
+       "color: must be one of the strings red, dark blue, is \"darkBlue\""},
+      {R"({"hex":"0g"})", "hex: must be a string of hexadecimal digits, is \"0g\""},
+      {R"({"flag":{"a":[1],"b":2}})", R"(flag: must be true or false, is {"a":[1],"b":2})"},
       {"[]", "the request: must be an object, is []"},
   };
   for (const auto& [text, error] : cases) EXPECT_EQ(parsed{text}.error(), error);
@@ -103,6 +111,8 @@ TEST(Json, ReportsThePositionOfSyntaxErrors) {
       {"{\"small\":1,\n \"list\":[1 2]}",
        "line 2, column 12: syntax error while parsing array - unexpected number literal; expected "
        "']'"},
+      {std::string_view{"{}\0x", 4}, "byte 3: a zero byte must be written as \\u0000"},
+      {R"({"number":1e999})", "byte 15: the number is too large"},
       {"{} {}",
        "line 1, column 4: syntax error while parsing value - unexpected '{'; expected end of "
        "input"},
@@ -121,11 +131,12 @@ TEST(Json, CarriesDataAsTextOrBytes) {
 }
 
 TEST(Json, ReadsEscapedCharactersAsUtf8) {
-  parsed p{R"({"text":"\u00e9\u4e2d\ud83d\ude00\u0041\\u00e9\ud83d!"})"};
+  parsed p{R"({"text":"\u00e9\u4e2d\ud83d\ude00\u0041\\u00e9!"})"};
   ASSERT_TRUE(p.outcome) << p.error();
   EXPECT_EQ(std::string_view{p.value().getText().cStr()},
             "\xc3\xa9\xe4\xb8\xad\xf0\x9f\x98\x80"
-            "A\\u00e9\xef\xbf\xbd!");
+            "A\\u00e9!");
+  EXPECT_FALSE(parsed{R"({"text":"\ud83d!"})"}.outcome) << "half of a surrogate pair";
 }
 
 TEST(Json, RejectsUnknownFieldsUnlessSkippingIsEnabled) {
@@ -147,6 +158,70 @@ TEST(Json, RejectsInvalidInputWithAOneLineError) {
 TEST(Json, RejectsExcessiveNesting) {
   EXPECT_FALSE(parsed{std::string(100'000, '[')}.outcome);
   EXPECT_FALSE(parsed{"{\"list\":" + std::string(100'000, '[')}.outcome);
+}
+
+TEST(Json, DecodesEveryEscapeInBothCasesOfTheDigits) {
+  for (unsigned code = 0; code < 0x80; ++code) {
+    parsed p{fmt::format(R"({{"text":"\u{0:04x}\u{0:04X}","data":"\u{0:04x}\u{0:04X}"}})", code)};
+    ASSERT_TRUE(p.outcome) << p.error();
+    const std::string expected(2, static_cast<char>(code));
+    EXPECT_EQ(std::string(p.value().getText().begin(), p.value().getText().end()), expected);
+    EXPECT_EQ(std::string(p.value().getData().begin(), p.value().getData().end()), expected);
+  }
+}
+
+TEST(Json, WritesWhatItHasRead) {
+  for (const std::string member : {R"("signed":"637831257272814404")",
+                                   R"("text":"\u0000\u001b\u007f\u009b")",
+                                   R"("text":[97,255])",
+                                   R"("number":-0)",
+                                   R"("number":0.1)",
+                                   R"("number":5e-324)",
+                                   R"("number":"NaN")",
+                                   R"("single":"-Infinity")",
+                                   R"("single":3.4028234663852886e+38)",
+                                   R"("flag":false)",
+                                   R"("greeting":"")",
+                                   R"("color":"dark blue")",
+                                   R"("color":7)",
+                                   R"("pay":{"nothing":null})",
+                                   R"("pay":{"split":null})",
+                                   R"("pay":{"card":""})",
+                                   R"("place":{"x":0})",
+                                   R"("grid":[[],["a"]])",
+                                   R"("base64":"AP8=")",
+                                   R"("hex":"00ff")"}) {
+    parsed p{"{" + member + "}"};
+    ASSERT_TRUE(p.outcome) << p.error();
+    EXPECT_THAT(understudy::to_json(p.value()), testing::HasSubstr(member));
+    EXPECT_EQ(understudy::to_json(p.value(), capnp::HasMode::NON_DEFAULT), "{" + member + "}");
+  }
+}
+
+TEST(Json, ShowsTheDefaultsThatAReaderShows) {
+  EXPECT_THAT(
+      understudy::to_json(Everything::Reader{}),
+      testing::HasSubstr(
+          R"("flag":true,"greeting":"hello","color":"red","pay":{"cash":0},"place":{"x":-1})"));
+  EXPECT_EQ(understudy::to_json(json_test::Endless::Reader{}), R"({"next":null})");
+}
+
+TEST(Json, IgnoresNoPartOfARequest) {
+  EXPECT_EQ(parsed{R"({"pay":{"cash":5,"card":"x"}})"}.error(),
+            "pay: has both cash and card, but a union takes only one member");
+  EXPECT_EQ(parsed{R"({"small":1,"children":[{"small":2}],"small":3})"}.error(),
+            "the request: has the field small twice");
+  EXPECT_FALSE(parsed{R"({"small\u0000x":1})"}.outcome);
+}
+
+TEST(Json, RejectsARequestThatWouldExpandBeyondTheLimitBeforeAllocating) {
+  std::string text = R"({"children":[{})";
+  for (int i = 0; i < 100'000; ++i) text += ",{}";
+  parsed p{text + "]}"};
+  EXPECT_EQ(
+      p.error(),
+      "children: the objects of the request exceed the limit of 8 MiB as Cap'n Proto structs");
+  EXPECT_LT(p.value().totalSize().wordCount, 100u);
 }
 
 TEST(Json, QuotesText) {

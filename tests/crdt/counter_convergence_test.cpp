@@ -26,9 +26,6 @@ struct amount_operation {
   /// The increment. nullopt means that the operation replaces all operations that it observed.
   std::optional<std::int64_t> adds = {};
   std::optional<std::string> sets = {};
-  /// True for a change of the expiry time, which replaces no increments. `sets` and `order` are
-  /// those of the value that the operation observed.
-  bool renews = false;
 };
 
 std::string amount_in(const crdt::record_store& all, record_form* form = nullptr) {
@@ -48,16 +45,12 @@ class amounts : public random_replicas {
   std::vector<const amount_operation*> surviving_operations(const version_vector& applied) const {
     std::vector<const amount_operation*> surviving;
     for (const auto& [id, each] : operations_) {
-      const auto replaces = [&](const auto& other, const dot& of, bool of_increment) {
+      const auto replaces = [&, &of = id](const auto& other) {
         const auto& [other_id, by] = other;
-        return applied.covers(other_id) && had_seen(by.seen, of) &&
-               (by.renews ? !of_increment : !by.adds);
+        return applied.covers(other_id) && had_seen(by.seen, of) && !by.adds;
       };
-      const auto survives = [&, &of = id](bool of_increment) {
-        return std::ranges::none_of(
-            operations_, [&](const auto& other) { return replaces(other, of, of_increment); });
-      };
-      if (applied.covers(id) && survives(each.adds.has_value())) surviving.push_back(&each);
+      if (applied.covers(id) && std::ranges::none_of(operations_, replaces))
+        surviving.push_back(&each);
     }
     return surviving;
   }
@@ -79,16 +72,9 @@ class amounts : public random_replicas {
     return std::to_string(std::stoll(*newest->sets) + *sum);
   }
 
-  /// Changes the expiry time of `target` to a time that the test never reaches.
-  void renew(const replica& at, record<merges::Amount>& target) {
-    target.edit().setExpires(1000 + static_cast<std::int64_t>(operations_.size()));
-    amount_operation renewal{{}, seen_by(at), std::nullopt, "0", true};
-    if (const auto* value = newest_value(at.records.applied())) {
-      renewal.order = value->order;
-      renewal.sets = value->sets;
-    }
-    operations_.emplace(next_id(at), std::move(renewal));
-  }
+  /// Changes the expiry time of `target` to a time that the test never reaches. The model ignores
+  /// renewals, because a renewal must neither change the value nor undo a delete.
+  void renew(record<merges::Amount>& target) { target.edit().setExpires(++expires_); }
 
   void write(replica& at) override {
     const auto timestamp = next_timestamp(at);
@@ -99,14 +85,14 @@ class amounts : public random_replicas {
     const auto dice = below(before == "text" ? 6 : 24);
     const bool renews = dice < 3 && before != "none";
     if (renews) {
-      renew(at, target);
+      renew(target);
     } else if (dice < 3 || dice >= 6) {
       const auto amount = static_cast<std::int64_t>(below(9)) - 4;
       const auto number = before == "none" ? 0 : std::stoll(before);
       target.edit().setValue(std::to_string(number + amount));
       created.adds = amount;
       ++added;
-      if (dice == 6 && amount != 0) renew(at, target);
+      if (dice == 6 && amount != 0) renew(target);
     } else if (dice < 5) {
       created.sets = below(3) == 0 ? "text" : std::to_string(below(100));
       target.reset().setValue(*created.sets);
@@ -128,13 +114,12 @@ class amounts : public random_replicas {
   void expect_matches_model(const replica& one) override {
     const auto& applied = one.records.applied();
     for (const auto& [id, each] : operations_)
-      if (!each.adds && !each.renews && applied.covers(id) && missed_stable_entry(id, each.seen))
-        return;
+      if (!each.adds && applied.covers(id) && missed_stable_entry(id, each.seen)) return;
     EXPECT_EQ(amount_in(one.records), expected_value(applied)) << one.name;
   }
 
-  /// An entry that increments and renews has two operations.
-  std::multimap<dot, amount_operation> operations_;
+  std::map<dot, amount_operation> operations_;
+  std::int64_t expires_ = 1000;
 };
 
 TEST(CounterConvergence, StateDependsOnlyOnTheSetOfAppliedOperations) {

@@ -43,6 +43,7 @@ class key_request {
     if (is_live()) key_.edit().setExpires(view_.now_ms() + ttl_ms);
   }
   void erase() { key_.erase(); }
+  void await_renewals(const peer_horizon& peer) { view_.await_renewals({peer}); }
   void sweep() {
     bool is_visited = false;
     scan_budget budget{1 << 20};
@@ -196,13 +197,53 @@ TEST_F(Expiry, RenewalKeepsAConcurrentValue) {
   for (const auto& each : conflicts_) EXPECT_THAT(each, testing::IsEmpty());
 }
 
+/// Returns a sweep of a replica that has last heard from its peer at the time 1.
+void sweep_while_cut_off(key_request& key) {
+  key.await_renewals({1, 1});
+  key.sweep();
+}
+
 TEST_F(Expiry, RenewalSurvivesAConcurrentSweep) {
   run(0, [](auto& key) { key.set("book", 10); });
   sync();
   run(1, [](auto& key) { key.expire(900); });
   now_ms_ += 10;
-  run(0, &key_request::sweep);
+  run(0, sweep_while_cut_off);
   EXPECT_EQ(merged(), "book for 890");
+}
+
+TEST_F(Expiry, SweepWaitsForRenewalsAtMostAnHour) {
+  run(0, [](auto& key) { key.set("book", 10); });
+  now_ms_ += 10 + 60 * 60 * 1000;
+  run(0, sweep_while_cut_off);
+  EXPECT_EQ(stores_[0].size(), 0u);
+}
+
+TEST_F(Expiry, RenewalDoesNotUndoAConcurrentDelete) {
+  const std::vector<key_handler> creators{[](auto& key) { key.set("in", 600); },
+                                          [](auto& key) { key.set("in"); },
+                                          &key_request::increment};
+  for (const auto& create : creators) {
+    run(0, create);
+    sync();
+    run(1, [](auto& key) { key.expire(900); });
+    run(1, [](auto& key) { key.expire(950); });
+    run(0, &key_request::erase);
+    EXPECT_EQ(merged(), "nil");
+    run(0, &key_request::sweep);
+    EXPECT_EQ(stores_[0].size(), 0u);
+  }
+}
+
+TEST_F(Expiry, RenewalDoesNotRestoreAValueThatWasOverwrittenAndDeleted) {
+  run(0, [](auto& key) { key.set("10", 600); });
+  sync();
+  run(1, [](auto& key) { key.expire(900); });
+  run(0, [](auto& key) { key.set("20", 600); });
+  run(0, &key_request::erase);
+  EXPECT_EQ(merged(), "nil");
+  count(1, 1);
+  EXPECT_EQ(merged(), "1 forever");
 }
 
 TEST_F(Expiry, ConcurrentIncrementDoesNotUndoAShorterExpiry) {

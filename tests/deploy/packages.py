@@ -72,11 +72,11 @@ class Packages:
         container = run(*buildah, "from", "scratch").split()[-1]
         run(*buildah, "add", container, self.base, "/")
         run(*buildah, "commit", "--rm", container, "docker.io/library/debian:12-slim")
-        run(*build, "-f", SOURCE / "deploy/Dockerfile", "-t", "understudy:0.1.0", self.directory)
+        run(*build, "-f", SOURCE / "deploy/Dockerfile", "-t", "localhost/understudy:0.1.0", self.directory)
         (shop.parent / "Dockerfile").write_text(manual("Dockerfile"))
-        run(*build, "-t", "shop:1.0", shop.parent)
+        run(*build, "-t", "localhost/shop:1.0", shop.parent)
         images = {}
-        for name in ("understudy:0.1.0", "shop:1.0"):
+        for name in ("localhost/understudy:0.1.0", "localhost/shop:1.0"):
             container = run(*buildah, "from", "--pull-never", name).split()[-1]
             config = json.loads(run(*buildah, "inspect", container))["OCIv1"]["config"]
             expect(config["User"] == "10001:10001", f"the image {name} runs as '{config['User']}'")

@@ -8,7 +8,7 @@
 set -eu
 cd "$1"
 
-pages=$(find README.md CHANGELOG.md docs -name '*.md')
+pages=$(find README.md CHANGELOG.md SECURITY.md docs -name '*.md')
 
 # The first pass collects the anchors of all headings. The second pass checks the links.
 awk '

@@ -1,8 +1,9 @@
 # Fuzz targets. Every build replays the seeds and the regression inputs. With UNDERSTUDY_FUZZERS
-# (`make sanitize`), clang also builds the targets with libFuzzer and sanitizers, regardless of the
+# (`make fuzz` and `make sanitize`), clang also builds the targets with libFuzzer and sanitizers, regardless of the
 # project's compiler, and ctest runs each fuzzer.
 if(UNDERSTUDY_FUZZERS)
   find_program(FUZZ_COMPILER NAMES clang++-14 clang++ REQUIRED)
+  add_custom_target(fuzzers)
 endif()
 set(FUZZ_SECONDS 10 CACHE STRING "How long ctest runs each fuzz target")
 
@@ -37,6 +38,7 @@ function(fuzz_program name work)
                      COMMAND ${FUZZ_COMPILER} ${fuzz_flags} ${objects} ${arg_LIBRARIES} -o ${program}
                      DEPENDS ${objects} COMMENT "Linking the fuzz target ${name}" VERBATIM)
   add_custom_target(${name}_fuzz ALL DEPENDS ${program})
+  add_dependencies(fuzzers ${name}_fuzz ${name}_seeds)
   add_test(NAME ${name}_fuzz
            COMMAND ${CMAKE_COMMAND} -DFUZZER=${program} -DSEEDS=${work}-seeds -DCORPUS=${work}-corpus
                    -DSECONDS=${FUZZ_SECONDS} -P ${CMAKE_CURRENT_SOURCE_DIR}/run_fuzzer.cmake)
@@ -73,8 +75,9 @@ endfunction()
 
 fuzz_target(frames
             SOURCES tests/fuzz/frames_fuzz.cpp tests/fuzz/frame_traversal.cpp LINK us_messages
-            PRODUCT messages/frame.cpp messages/wire.cpp
+            PRODUCT messages/frame.cpp messages/memory.cpp messages/wire.cpp
             SCHEMAS messages/frame messages/link messages/request messages/leader_follower messages/status
+                    messages/snapshot
             LIBRARIES -lcapnp -lkj -lxxhash)
 fuzz_target(resp
             SOURCES tests/fuzz/resp_fuzz.cpp LINK us_kv_frontend
@@ -83,11 +86,13 @@ fuzz_target(resp
 fuzz_target(users
             SOURCES tests/fuzz/users_fuzz.cpp LINK us_runtime
             PRODUCT runtime/users/user_table.cpp runtime/config/toml_file.cpp runtime/config/toml_reader.cpp
+                    runtime/config/variables.cpp
             LIBRARIES -lcrypto -lfmt -ltomlplusplus)
 fuzz_target(crdt
             SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_crdt
             PRODUCT runtime/crdt/cells.cpp runtime/crdt/entry.cpp runtime/crdt/sibling_store.cpp
                     runtime/crdt/records.cpp runtime/crdt/version_vector.cpp
+                    runtime/crdt/reset_log.cpp runtime/crdt/absent_revisions.cpp messages/memory.cpp
                     runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
                     runtime/storage/state/record_heap.cpp
             LIBRARIES -lxxhash)
@@ -96,4 +101,19 @@ fuzz_target(tls
             PRODUCT runtime/net/tls/tls_channel.cpp runtime/net/tls/tls_credentials.cpp runtime/net/tls/pem.cpp
                     runtime/net/tls/certificate_authority.cpp runtime/net/datagrams/datagram_keyring.cpp
                     runtime/net/socket.cpp runtime/live/posix_error.cpp runtime/config/endpoint.cpp
+                    runtime/config/ip_prefix.cpp runtime/live/atomic_file.cpp
             LIBRARIES -lssl -lcrypto -lfmt)
+fuzz_target(json
+            SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_json app_test_schemas
+            PRODUCT runtime/json/json_decoder.cpp runtime/json/json_document.cpp runtime/json/json_encoder.cpp
+            SCHEMAS tests/app/json_test
+            LIBRARIES -lcapnp -lkj -lfmt)
+fuzz_target(http
+            SOURCES tests/fuzz/http_fuzz.cpp LINK us_live
+            PRODUCT runtime/net/http/request_filter.cpp runtime/net/http/message.cpp runtime/net/http/kj_support.cpp
+            LIBRARIES -lkj-http -lkj-async -lkj -lfmt)
+fuzz_target(dns
+            SOURCES tests/fuzz/dns_fuzz.cpp tests/dns/sample_zone.cpp LINK us_runtime ${LDNS_LIBRARY}
+            PRODUCT runtime/dns/answer_table.cpp runtime/dns/query.cpp runtime/dns/record_encoder.cpp
+                    runtime/dns/respond.cpp runtime/dns/rotation.cpp runtime/dns/zone.cpp runtime/config/ip_prefix.cpp
+            LIBRARIES -lldns -lfmt)

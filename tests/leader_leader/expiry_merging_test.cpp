@@ -145,6 +145,31 @@ TEST_F(ExpiryMerging, ExpireDoesNotRestoreAnOldValue) {
   EXPECT_EQ(lost_writes_at("a") + lost_writes_at("b"), 0u);
 }
 
+TEST_F(ExpiryMerging, ExpireDoesNotUndoADelete) {
+  for (const words& remove : {words{"DEL", "s"}, words{"FLUSHALL"}}) {
+    ASSERT_EQ(run("a", {"SET", "s", "in", "EX", "600"}), "OK");
+    partition();
+    ASSERT_EQ(run("b", {"EXPIRE", "s", "900"}), "1");
+    run("a", remove);
+    expect_after_heal({"GET", "s"}, "nil");
+    expect_after_heal({"DBSIZE"}, "0");
+    EXPECT_EQ(lost_writes_at("a") + lost_writes_at("b"), 0u);
+  }
+}
+
+TEST_F(ExpiryMerging, SweepSparesOnlyTheKeysThatAnUnreachableNodeMayHaveRenewed) {
+  ASSERT_EQ(run("a", {"SET", "renewed", "in", "EX", "3"}), "OK");
+  ASSERT_EQ(run("a", {"SET", "idle", "in", "EX", "3"}), "OK");
+  partition();
+  ASSERT_EQ(run("b", {"EXPIRE", "renewed", "900"}), "1");
+  cluster_.advance(1s);
+  ASSERT_EQ(run("a", {"SET", "newer", "in", "EX", "1"}), "OK");
+  cluster_.advance(10s);
+  EXPECT_EQ(run("a", {"DBSIZE"}), "2");
+  expect_after_heal({"GET", "renewed"}, "in");
+  expect_after_heal({"DBSIZE"}, "1");
+}
+
 TEST_F(ExpiryMerging, OnlyTheOverwrittenValueIsListedAsLost) {
   partition();
   ASSERT_EQ(run("a", {"SET", "s", "older"}), "OK");

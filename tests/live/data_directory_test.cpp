@@ -30,6 +30,14 @@ TEST_F(DataDirectory, BelongsToTheNodeThatClaimedIt) {
   EXPECT_TRUE(claim_directory(*opened(), "demo", "a"));
 }
 
+TEST_F(DataDirectory, IsClosedToOtherUsers) {
+  using std::filesystem::perms;
+  std::filesystem::create_directories(path);
+  std::filesystem::permissions(path, perms::all);
+  opened();
+  EXPECT_EQ(std::filesystem::status(path).permissions(), perms::owner_all);
+}
+
 TEST_F(DataDirectory, RejectsAnotherNode) {
   ASSERT_TRUE(claim_directory(*opened(), "demo", "a"));
   auto outcome = claim_directory(*opened(), "demo", "b");

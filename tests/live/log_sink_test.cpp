@@ -34,6 +34,14 @@ TEST(LiveLogSink, WritesJsonFields) {
             R"("level":"warning","node":"a","message":"w","k":"\"v\"")");
 }
 
+TEST(LiveLogSink, WritesEachEventAsOneLineWithoutControlCharacters) {
+  testing::internal::CaptureStdout();
+  live_log_sink{{}}.write(severity::event, "\xc3\xa9\naudit: ann\r\x1b[2J\xc2\x9b\xff");
+  EXPECT_EQ(testing::internal::GetCapturedStdout(),
+            "\xc3\xa9\\naudit: ann\\x0d\\x1b[2J\\xc2\\x9b\\xff\n");
+  EXPECT_EQ(format_log_line({}, severity::warning, "x\ny", {}), "x\\ny");
+}
+
 TEST(LiveLogSink, WritesEventsAsPlainSentencesToStdout) {
   testing::internal::CaptureStdout();
   live_log_sink{{}}.write(severity::event, "b is leader, epoch 2");

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <fstream>
 #include <future>
 #include <thread>
 
@@ -21,6 +22,20 @@ struct Loop : testing::Test {
   test::running_node a = test::start_node(system, cluster, "a", local);
   std::shared_ptr<event_recorder> events = std::make_shared<event_recorder>();
 };
+
+TEST(LiveNode, WarnsOfAUsersFileThatOthersCanChange) {
+  const test::temporary_directory home;
+  live_system system;
+  auto cluster = test::make_cluster({"a"}, home.path());
+  cluster.users = home / "users.toml";
+  std::ofstream{cluster.users} << "[user.ann]\nrole = \"operate\"\n";
+  for (const auto mode : {0640, 0666}) {
+    std::filesystem::permissions(cluster.users, static_cast<std::filesystem::perms>(mode));
+    const auto a = test::start_node(system, cluster, "a", std::make_shared<local_network>());
+    EXPECT_EQ(a.log->count("file_mode_unsafe"), mode == 0666 ? 1u : 0u);
+    EXPECT_EQ(a.log->count("users.toml mode=0666"), mode == 0666 ? 1u : 0u);
+  }
+}
 
 // An actor without message handlers, which only runs the tasks that a test sends.
 class worker final : public node_actor {

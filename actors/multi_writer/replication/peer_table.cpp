@@ -275,6 +275,18 @@ log_index peer_table::majority_index() const {
   return majority_index_;
 }
 
+std::vector<crdt::peer_horizon> peer_table::horizons() const {
+  const auto to_ms = [this, now_ms = node_.cluster_time_ms()](time_point when) {
+    return now_ms - std::chrono::duration_cast<std::chrono::milliseconds>(now() - when).count();
+  };
+  std::vector<crdt::peer_horizon> all;
+  for (const auto& each : peers_)
+    if (each.role != replica_role::joining)
+      all.push_back({each.caught_up_at == time_point{} ? 0 : to_ms(each.caught_up_at),
+                     to_ms(is_reachable(each) ? now() : std::max(each.last_contact, opened_at_))});
+  return all;
+}
+
 std::optional<time_point> peer_table::synchronized_at() const {
   auto oldest = now();
   for (const auto& each : peers_)

@@ -15,6 +15,7 @@
 #include "actors/multi_writer/replication/heartbeat_history.hpp"
 #include "actors/multi_writer/replication/replication_progress.hpp"
 #include "actors/multi_writer/storage/store.hpp"
+#include "runtime/crdt/renewal.hpp"
 
 #include <map>
 #include <optional>
@@ -135,6 +136,8 @@ class peer_table {
   log_index majority_index() const;
   /// See replication_progress::synchronized_at.
   std::optional<time_point> synchronized_at() const;
+  /// Returns for each peer up to which time this replica has the peer's renewals.
+  std::vector<crdt::peer_horizon> horizons() const;
   /// Returns the progress of the other replicas.
   std::vector<peer_progress> progress() const;
 

@@ -317,11 +317,13 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
   return view.only_erases() ? batch.options.reject_deletes : batch.options.reject_writes;
 }
 
-bool request_executor::run_periodic_task(const service::periodic_task& task) {
+bool request_executor::run_periodic_task(const service::periodic_task& task,
+                                         std::vector<crdt::peer_horizon> peers) {
   advance_time();
   const auto agreed_ms = mutant(bug::expired_by_one_clock) ? now_ms_ : node_.majority_time_ms();
   if (!agreed_ms) return false;
   tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
+  view.await_renewals(std::move(peers));
   auto ran = understudy::execute(group_.service, task, view, *node_.ports.busy_heartbeat);
   const auto bytes_max = group_.limits.request_bytes();
   if (!ran.error && view.bytes() > bytes_max)

@@ -10,11 +10,13 @@
 #include "actors/multi_writer/requests/executed_batch.hpp"
 #include "actors/multi_writer/storage/store.hpp"
 #include "actors/replica/replies.hpp"
+#include "runtime/crdt/renewal.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/telemetry/handler_timer.hpp"
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "messages/request.capnp.h"
 
@@ -58,8 +60,9 @@ class request_executor {
   /// Runs one periodic task. Returns true if the task has more work to do immediately.
   ///
   /// Periodic tasks erase expired records, so a task sees only the time that the clocks of a
-  /// majority have reached. The task does not run while too few clocks are known.
-  bool run_periodic_task(const service::periodic_task& task);
+  /// majority have reached. The task does not run while too few clocks are known. The task's
+  /// scans skip the expired records that one of `peers` may have renewed.
+  bool run_periodic_task(const service::periodic_task& task, std::vector<crdt::peer_horizon> peers);
   /// Returns the log index of the newest entry that only deletes records.
   log_index last_delete_index() const { return last_delete_index_; }
 

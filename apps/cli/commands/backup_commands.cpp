@@ -145,7 +145,7 @@ result<backup::byte_source> open_backup_file(const std::string& path) {
 
 void print_backup_warnings(const backup::manifest& content) {
   for (const auto& each : content.warnings)
-    fmt::print(stderr, "warning: the backup may lack writes or messages: {}\n", each);
+    fmt::print(stderr, "warning: the backup may lack writes or messages: {}\n", printable(each));
 }
 
 std::string describe_backup(const backup::manifest& content, const backup::totals& size) {

@@ -5,6 +5,7 @@
 #include <understudy/error.hpp>
 
 #include "runtime/ports/log_sink.hpp"
+#include "runtime/printable.hpp"
 
 #include <cstdio>
 #include <functional>
@@ -18,9 +19,9 @@ constexpr int exit_ok = 0;
 constexpr int exit_failed = 1;
 constexpr int exit_usage = 2;
 
-/// Prints `text` to stderr and returns `code`.
+/// Prints `text` to stderr as one line, with control characters escaped, and returns `code`.
 inline int report_failure(const std::string& text, int code = exit_failed) {
-  std::fprintf(stderr, "%s\n", text.c_str());
+  std::fprintf(stderr, "%s\n", printable(text).c_str());
   return code;
 }
 /// Prints an error in the command line or configuration file to stderr and returns exit_usage.

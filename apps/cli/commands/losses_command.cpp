@@ -1,5 +1,6 @@
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/loss_list.hpp"
+#include "apps/cli/commands/table.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
@@ -52,9 +53,9 @@ void print_json(const loss_list& list) {
 
 void print_conflicts(const loss_list::service_conflicts& entry) {
   if (entry.list.unresolved_count > 0)
-    fmt::print(
+    print_line(
         "{} with unresolved conflicts in {}: the lost writes are determined once all nodes are "
-        "reachable\n",
+        "reachable",
         entry.list.unresolved_count == 1 ? "1 record"
                                          : fmt::format("{} records", entry.list.unresolved_count),
         entry.service);
@@ -65,7 +66,7 @@ void print_conflicts(const loss_list::service_conflicts& entry) {
     records += fmt::format("{}{} {} times{}", i == 0 ? "" : ", ", each.key, each.conflicts,
                            each.unresolved ? " (unresolved)" : "");
   }
-  if (!records.empty()) fmt::print("write conflicts since this node started: {}\n", records);
+  if (!records.empty()) print_line("write conflicts since this node started: {}", records);
 }
 
 void print_table(const loss_list& list) {
@@ -74,7 +75,7 @@ void print_table(const loss_list& list) {
   std::size_t uncertain = 0;
   for (const auto& entry : list.losses) {
     const auto& lost = entry.record;
-    fmt::print("{}  {}  {}  {}  epoch {} entry {}  from {} at {}{}  {}  keys {}  ({})\n",
+    print_line("{}  {}  {}  {}  epoch {} entry {}  from {} at {}{}  {}  keys {}  ({})",
                format_time(lost.lost_at_ms), group_name(lost.service, lost.partition),
                to_string(lost.kind), to_string(entry.state), lost.key.epoch.value,
                lost.key.index.value, lost.origin_node, lost.node, entry.is_copy() ? " (copy)" : "",

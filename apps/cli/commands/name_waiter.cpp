@@ -17,6 +17,20 @@ result<std::unique_ptr<http_server>> bind_admin_port(const cluster_config& confi
   return http_server::bind(node.admin, std::move(names));
 }
 
+std::optional<std::string> loopback_warning(const std::string& key, const endpoint& address,
+                                            const std::vector<resolved_address>& resolved) {
+  const auto is_loopback = [](const resolved_address& each) {
+    const auto numeric = parse_endpoint(address_text(each.storage));
+    return numeric && numeric->is_loopback();
+  };
+  if (!std::ranges::all_of(resolved, is_loopback)) return std::nullopt;
+  return key + " " + to_string(address) + " resolves to the loopback address " +
+         address_text(resolved.front().storage) +
+         ", so other machines cannot connect; correct /etc/hosts, or set " +
+         (key == "address" ? "listen" : key) + " to " +
+         to_string(endpoint{"0.0.0.0", address.port});
+}
+
 name_waiter::name_waiter(const cluster_config& config, const node_config& node,
                          const log_style& style, live_system& system,
                          shutdown_coordinator& shutdown)
@@ -47,7 +61,10 @@ result<bool> name_waiter::wait(bool uses_links, const std::vector<endpoint>& pee
 status name_waiter::check(const awaited_name& name) const {
   const auto resolved = resolve_addresses(name.address, name.label, shutdown_.signal_descriptor());
   if (!resolved) return resolved.error();
-  if (!name.is_local || std::ranges::any_of(*resolved, is_local_address)) return done{};
+  if (!name.is_local) return done{};
+  if (const auto warning = loopback_warning(name.label, name.address, *resolved))
+    log_->write(severity::warning, "listens_on_loopback", {{"reason", *warning}});
+  if (std::ranges::any_of(*resolved, is_local_address)) return done{};
   return failure{errc::invalid_config, name.label + " " + to_string(name.address) +
                                            " resolves to " +
                                            address_text((*resolved).front().storage) +

@@ -9,14 +9,21 @@
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
 #include "runtime/net/http/http_server.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <mutex>
+#include <optional>
 
 namespace understudy {
 
 /// Binds the admin port of `node`, and makes the server accept all of the node's names.
 result<std::unique_ptr<http_server>> bind_admin_port(const cluster_config& config,
                                                      const node_config& node);
+
+/// Returns a warning if the host name in the configuration key `key` has resolved only to loopback
+/// addresses, as a machine's own name does with the line 127.0.1.1 in Debian's /etc/hosts.
+std::optional<std::string> loopback_warning(const std::string& key, const endpoint& address,
+                                            const std::vector<resolved_address>& resolved);
 
 class name_waiter {
  public:

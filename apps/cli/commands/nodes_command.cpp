@@ -92,18 +92,17 @@ void print_rebuilds(node_list::Reader list) {
   for (const auto each : list.getNodes()) {
     const auto seconds = (each.getRebuildInMillis() + 999) / 1000;
     if (each.getRebuildInMillis() == 0)
-      fmt::print("the replicas of {} are due to be rebuilt on other nodes\n",
-                 each.getName().cStr());
+      print_line("the replicas of {} are due to be rebuilt on other nodes", each.getName().cStr());
     else if (seconds > 0)
-      fmt::print(
+      print_line(
           "the replicas of {0} are rebuilt on other nodes in {1} s, or at once after: nodes remove "
-          "{0}\n",
+          "{0}",
           each.getName().cStr(), seconds);
   }
 }
 
 void print_node_list(node_list::Reader list) {
-  fmt::print("cluster {}, view {} of node {}, controller {}\n", list.getCluster().cStr(),
+  print_line("cluster {}, view {} of node {}, controller {}", list.getCluster().cStr(),
              version_in_generation(list.getViewVersion()), list.getNode().cStr(),
              list.getController().size() == 0 ? "none" : list.getController().cStr());
   text_table rows{
@@ -114,9 +113,9 @@ void print_node_list(node_list::Reader list) {
                     std::to_string(each.getLeaders()), each.getInMetadataGroup() ? "yes" : "-"});
   print(rows);
   print_moves(list);
-  if (list.getPauseReason().size() > 0) fmt::print("paused: {}\n", list.getPauseReason().cStr());
+  if (list.getPauseReason().size() > 0) print_line("paused: {}", list.getPauseReason().cStr());
   print_rebuilds(list);
-  for (const auto each : list.getNotes()) fmt::print("note: {}\n", each.cStr());
+  for (const auto each : list.getNotes()) print_line("note: {}", each.cStr());
 }
 
 int list_nodes(const cluster_config& config, bool json) {
@@ -195,7 +194,7 @@ class departure_watcher {
       }
       if (is_removal_ && each.getState() != "up") warn_of_unreplicated_writes();
       const auto line = progress_line(list, each);
-      if (std::exchange(last_line_, line) != line) fmt::print("{}\n", line);
+      if (std::exchange(last_line_, line) != line) print_line("{}", line);
       return std::nullopt;
     }
     fmt::print(

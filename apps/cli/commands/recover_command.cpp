@@ -23,7 +23,7 @@ namespace {
 class stderr_events final : public log_sink {
  public:
   void write(severity level, std::string_view text, std::initializer_list<log_field>) override {
-    if (level == severity::event) fmt::print(stderr, "{}\n", text);
+    if (level == severity::event) fmt::print(stderr, "{}\n", printable(text));
   }
 };
 

@@ -2,6 +2,7 @@
 #include "actors/node/admin/admin_responses.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/loss_list.hpp"
+#include "apps/cli/commands/table.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 
@@ -162,7 +163,7 @@ replay_outcome submit(const listed_loss& entry, std::uint64_t if_match,
 }
 
 void print_result(const listed_loss& entry, const std::string& state, const std::string& reason) {
-  fmt::print("epoch {} entry {} of {}: {} ({})\n", entry.record.key.epoch.value,
+  print_line("epoch {} entry {} of {}: {} ({})", entry.record.key.epoch.value,
              entry.record.key.index.value, group_name(entry.record.service, entry.record.partition),
              state, reason);
 }

@@ -144,7 +144,7 @@ void print_unavailable_reasons(const cluster_config& config, cluster_status::Rea
         follower_reasons.insert(name + ": " + status.getReason().cStr());
     }
   for (const auto& each : leader_reasons.empty() ? follower_reasons : leader_reasons)
-    fmt::print("{}\n", each);
+    print_line("{}", each);
 }
 
 /// Prints the nodes whose disk is full. Such a node rejects writes even if the other nodes have
@@ -153,7 +153,7 @@ void print_full_disks(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getServices())
       if (status.getDiskFull())
-        fmt::print("{}: the disk of {} is full: free some space, or delete records\n",
+        print_line("{}: the disk of {} is full: free some space, or delete records",
                    status.getName().cStr(), node.getNode().cStr());
 }
 
@@ -167,7 +167,7 @@ void print_memory(cluster_status::Reader cluster) {
   if (!uses.empty()) fmt::print("memory: {}\n", fmt::join(uses, ", "));
   for (auto node : cluster.getNodes())
     if (node.getStatus().getMemory().getExhausted())
-      fmt::print("{} has reached its memory limit: delete records, or raise memory_max\n",
+      print_line("{} has reached its memory limit: delete records, or raise memory_max",
                  node.getNode().cStr());
 }
 
@@ -187,9 +187,9 @@ void print_losses(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getServices())
       if (status.getLostWrites() + status.getLostWritesUnacknowledged() > 0)
-        fmt::print(
+        print_line(
             "the loss journal of {} for {}: {} acknowledged, {} unacknowledged; list it with "
-            "losses --data\n",
+            "losses --data",
             node.getNode().cStr(), status.getName().cStr(), status.getLostWrites(),
             status.getLostWritesUnacknowledged());
 }
@@ -215,7 +215,7 @@ void print_outboxes(cluster_status::Reader cluster) {
     fmt::print("{}: {} messages in the outbox (oldest {} ms), {} timers, {} dead letters\n", name,
                outbox.getMessages(), outbox.getOldestMillis(), outbox.getTimers(),
                outbox.getDeadLetters());
-  for (const auto& each : obstacles) fmt::print("{}\n", each);
+  for (const auto& each : obstacles) print_line("{}", each);
 }
 
 /// Prints the foreign nodes: nodes of another cluster that use the name or address of a node of
@@ -224,7 +224,7 @@ void print_foreign_nodes(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto peer : node.getStatus().getNodes())
       if (peer.getForeign().size() > 0)
-        fmt::print("{} rejects a foreign node named {}: {}\n", node.getNode().cStr(),
+        print_line("{} rejects a foreign node named {}: {}", node.getNode().cStr(),
                    peer.getName().cStr(), peer.getForeign().cStr());
 }
 
@@ -238,7 +238,7 @@ void print_dial_errors(cluster_status::Reader cluster) {
           reporters[fmt::format("{} at {}", peer.getName().cStr(), peer.getDialError().cStr())];
       names += (names.empty() ? "" : ", ") + std::string{node.getNode()};
     }
-  for (const auto& [error, names] : reporters) fmt::print("{} cannot reach {}\n", names, error);
+  for (const auto& [error, names] : reporters) print_line("{} cannot reach {}", names, error);
 }
 
 /// Prints the nodes with excessive clock skew, using the offset that each node reports for its own
@@ -248,7 +248,7 @@ void print_clock_offsets(cluster_status::Reader cluster) {
     for (auto status : node.getStatus().getNodes()) {
       const auto offset_ms = status.getClockOffsetMillis();
       if (status.getName() != node.getNode() || std::abs(offset_ms) <= clock_skew_max_ms) continue;
-      fmt::print("the clock of {} is {:.1f} s {} the other nodes' clocks\n", node.getNode().cStr(),
+      print_line("the clock of {} is {:.1f} s {} the other nodes' clocks", node.getNode().cStr(),
                  static_cast<double>(std::abs(offset_ms)) / 1000,
                  offset_ms > 0 ? "ahead of" : "behind");
     }
@@ -269,7 +269,7 @@ void print_application_versions(cluster_status::Reader cluster) {
 void print_certificate_warnings(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     if (const auto warning = node.getStatus().getCertificate().getWarning(); warning.size() > 0)
-      fmt::print("the certificate of {}: {}\n", node.getNode().cStr(), warning.cStr());
+      print_line("the certificate of {}: {}", node.getNode().cStr(), warning.cStr());
 }
 
 /// Prints for each node whether the node holds the virtual IPs, and the reason.
@@ -281,7 +281,7 @@ void print_addresses(cluster_status::Reader cluster) {
       for (auto each : status.getAddresses())
         addresses += (addresses.empty() ? "" : ", ") + std::string{each};
       const bool holds = status.getRole() == message::Role::ACTIVE;
-      fmt::print("{}: {} {} {}: {}\n", status.getName().cStr(), node.getNode().cStr(),
+      print_line("{}: {} {} {}: {}", status.getName().cStr(), node.getNode().cStr(),
                  holds ? "holds" : "does not hold", addresses, status.getReason().cStr());
     }
 }
@@ -316,9 +316,9 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster,
   table rows{{"NODE", "STATE", "SERVICE", "ROLE", "EPOCH", leader_column_title(config), "COMMITTED",
               "APPLIED", "RECORDS", "LAG"}};
   for (auto node : cluster.getNodes()) add_rows(rows, config, cluster, node, partitions);
-  fmt::print("cluster {}\n", cluster.getCluster().cStr());
-  fmt::print("{}: {}\n", name_of(verdict.level), verdict.reason);
-  if (!verdict.next_step.empty()) fmt::print("next step: {}\n", verdict.next_step);
+  print_line("cluster {}", cluster.getCluster().cStr());
+  print_line("{}: {}", name_of(verdict.level), verdict.reason);
+  if (!verdict.next_step.empty()) print_line("next step: {}", verdict.next_step);
   print(rows);
   print_application_versions(cluster);
   print_leaderless_partitions(config, cluster);
@@ -351,7 +351,7 @@ int show_status(const cluster_config& config, const view_ptr& view, const status
   if (options.json)
     fmt::print("{}\n", to_json(cluster.asReader()));
   else if (!any_reached && !refusal.empty())
-    fmt::print(stderr, "{}\n", refusal);
+    fmt::print(stderr, "{}\n", printable(refusal));
   else
     print_table(config, cluster.asReader(), verdict, options.partitions);
   if (verdict.level == health_level::unavailable) return exit_failed;

@@ -1,7 +1,8 @@
 # The defaults run kv. docs/deploy.md shows the values for another program.
 
 image:
-  repository: understudy
+  # Name your registry. Without a registry, a node would pull whatever image has this name on Docker Hub.
+  repository: localhost/understudy
   tag: "0.1.0"
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -51,6 +52,10 @@ service:
   # Further names under which clients reach the Service, such as the name of a load balancer.
   hosts: []
 clusterDomain: cluster.local
+
+networkPolicy:
+  # With true, only the pods of this release reach the port `nodes`. The client ports stay open to everybody.
+  enabled: true
 
 storage:
   size: 10Gi

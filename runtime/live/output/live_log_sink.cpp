@@ -1,6 +1,7 @@
 #include "runtime/live/output/live_log_sink.hpp"
 
 #include "runtime/live/output/line_output.hpp"
+#include "runtime/printable.hpp"
 
 #include <fmt/chrono.h>
 
@@ -39,7 +40,7 @@ bool is_plain_text(std::string_view text) {
 }
 
 std::string text_line(std::string_view summary, std::initializer_list<log_field> fields) {
-  std::string line{summary};
+  auto line = printable(summary);
   for (const auto& field : fields) {
     line += ' ';
     line += field.name;
@@ -98,7 +99,7 @@ void live_log_sink::write(severity level, std::string_view summary,
                           std::initializer_list<log_field> fields) {
   if (level < style_.min_severity) return;
   if (level == severity::event) {
-    output_->write(line_output::stream::out, std::string{summary} + '\n');
+    output_->write(line_output::stream::out, printable(summary) + '\n');
     if (!style_.json) return;
   }
   output_->write(line_output::stream::err, timestamped_line(style_, level, summary, fields));

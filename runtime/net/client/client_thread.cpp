@@ -39,8 +39,8 @@ result<encoded_call> encode_call(const detail::call_request& request) try {
   // request keeps its defaults, because a node demands the fields that identify the record.
   const auto written =
       request.to.receiver_class != nullptr ? capnp::HasMode::NON_DEFAULT : capnp::HasMode::NON_NULL;
-  call.json = quote_large_integers(
-      to_json(request.body->getRoot<capnp::DynamicStruct>(request.type).asReader(), written));
+  call.json =
+      to_json(request.body->getRoot<capnp::DynamicStruct>(request.type).asReader(), written);
   call.random_key = random_idempotency_key();
   if (call.json.size() <= http_body_max) return call;
   return failure{errc::invalid_input, "the request has " + std::to_string(call.json.size()) +

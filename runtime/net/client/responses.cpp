@@ -5,6 +5,8 @@
 #include "runtime/json/json.hpp"
 #include "runtime/service/read_policy.hpp"
 
+#include <nlohmann/json.hpp>
+
 #include <charconv>
 
 namespace understudy::outside {
@@ -23,9 +25,7 @@ bool is_json(const http_response& response) {
 }
 
 bool reports_absent_entity(const http_response& response) {
-  capnp::MallocMessageBuilder arena;
-  return response.status == 404 &&
-         member_of(parse_json(response.body, arena), "exists").isBoolean();
+  return response.status == 404 && member_of(parse_json(response.body), "exists").is_boolean();
 }
 
 void read_reply_headers(const http_headers& headers, call_outcome& out) {
@@ -49,44 +49,18 @@ void read_reply_headers(const http_headers& headers, call_outcome& out) {
 
 }  // namespace
 
-capnp::JsonValue::Reader parse_json(std::string_view text, capnp::MessageBuilder& arena) try {
-  const auto root = arena.initRoot<capnp::JsonValue>();
-  capnp::JsonCodec{}.decodeRaw({text.data(), text.size()}, root);
-  return root;
-} catch (const kj::Exception&) {
-  return {};
+nlohmann::json parse_json(std::string_view text) {
+  return nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
 }
 
-capnp::JsonValue::Reader member_of(capnp::JsonValue::Reader object, const char* name) {
-  if (object.isObject())
-    for (const auto field : object.getObject())
-      if (field.getName() == name) return field.getValue();
-  return {};
+const nlohmann::json& member_of(const nlohmann::json& object, const char* name) {
+  static const nlohmann::json absent;
+  const auto found = object.find(name);
+  return found == object.end() ? absent : *found;
 }
 
-std::string string_of(capnp::JsonValue::Reader value) {
-  return value.isString() ? std::string{value.getString().cStr(), value.getString().size()} : "";
-}
-
-std::string quote_large_integers(std::string_view json) {
-  std::string out;
-  out.reserve(json.size());
-  while (!json.empty()) {
-    std::size_t size = 1;
-    bool is_large = false;
-    if (json[0] == '"') {
-      while (size < json.size() && json[size] != '"') size += json[size] == '\\' ? 2u : 1u;
-      ++size;
-    } else if (json[0] == '-' || (json[0] >= '0' && json[0] <= '9')) {
-      size = std::min(json.find_first_not_of("0123456789+-.eE"), json.size());
-      is_large = size >= 16 && json.substr(0, size).find_first_of(".eE") == json.npos;
-    }
-    if (is_large) out += '"';
-    out += json.substr(0, size);
-    if (is_large) out += '"';
-    json.remove_prefix(std::min(size, json.size()));
-  }
-  return out;
+std::string string_of(const nlohmann::json& value) {
+  return value.is_string() ? value.get<std::string>() : "";
 }
 
 result<std::string> decode_message(std::string_view json, capnp::StructSchema schema) {
@@ -94,8 +68,7 @@ result<std::string> decode_message(std::string_view json, capnp::StructSchema sc
   decoded.getRoot<capnp::AnyPointer>();
   if (json == "null") return to_bytes(decoded);
   const auto parsed =
-      from_json(quote_large_integers(json), decoded.initRoot<capnp::DynamicStruct>(schema),
-                unknown_fields::skip);
+      from_json(json, decoded.initRoot<capnp::DynamicStruct>(schema), unknown_fields::skip);
   if (parsed) return to_bytes(decoded);
   return failure{errc::invalid_input, std::string{"the node's JSON is not a valid "} +
                                           schema.getShortDisplayName().cStr() + ": " +
@@ -108,11 +81,10 @@ attempt_result final_rejection(message::Reason reason, std::string text) {
 
 attempt_result interpret_failure(const http_response& response) {
   using message::Reason;
-  capnp::MallocMessageBuilder arena;
-  const auto body = parse_json(response.body, arena);
+  const auto body = parse_json(response.body);
   const auto status = response.status;
   auto text = string_of(member_of(body, "text")) + string_of(member_of(body, "error"));
-  if (!member_of(body, "outcome").isString() && !member_of(body, "error").isString())
+  if (!member_of(body, "outcome").is_string() && !member_of(body, "error").is_string())
     return {{outcome_kind::unknown, Reason::UNREACHABLE,
              "the response with HTTP status " + std::to_string(status) +
                  " is not from a node; check the admin address"},

@@ -4,8 +4,9 @@
 #include "runtime/net/http/message.hpp"
 #include "runtime/service/outcome.hpp"
 
-#include <capnp/compat/json.h>
 #include <capnp/message.h>
+#include <capnp/schema.h>
+#include <nlohmann/json_fwd.hpp>
 
 #include <optional>
 #include <string>
@@ -16,16 +17,12 @@ namespace understudy::outside {
 /// The size of the largest response body or event that the client accepts.
 constexpr std::size_t response_bytes_max = 32u << 20;
 
-/// Parses `text` into `arena`. Returns a null value if `text` is not JSON.
-capnp::JsonValue::Reader parse_json(std::string_view text, capnp::MessageBuilder& arena);
+/// Returns a value without members if `text` is not JSON.
+nlohmann::json parse_json(std::string_view text);
 /// Returns the member `name`, or a null value if `object` is not an object with that member.
-capnp::JsonValue::Reader member_of(capnp::JsonValue::Reader object, const char* name);
+const nlohmann::json& member_of(const nlohmann::json& object, const char* name);
 /// Returns the string `value`, or an empty string if `value` has another type.
-std::string string_of(capnp::JsonValue::Reader value);
-
-/// Encloses each integer of 16 or more digits in quotes. to_json() writes such integers as numbers,
-/// but from_json() requires a string for an integer that a double cannot hold.
-std::string quote_large_integers(std::string_view json);
+std::string string_of(const nlohmann::json& value);
 
 /// Converts `json` to a stream message of the type `schema`, and skips unknown members. Converts
 /// "null" to a message with a null root.

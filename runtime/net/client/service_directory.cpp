@@ -4,20 +4,23 @@
 #include "runtime/net/client/responses.hpp"
 #include "runtime/net/http/entity_path.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace understudy::outside {
 
 namespace {
 
 constexpr std::size_t learned_nodes_max = 256;
 
-capnp::List<capnp::JsonValue>::Reader array_at(capnp::JsonValue::Reader object, const char* name) {
-  const auto value = member_of(object, name);
-  return value.isArray() ? value.getArray() : capnp::List<capnp::JsonValue>::Reader{};
+const nlohmann::json& array_at(const nlohmann::json& object, const char* name) {
+  static const auto empty = nlohmann::json::array();
+  const auto& value = member_of(object, name);
+  return value.is_array() ? value : empty;
 }
 
-std::set<std::string> strings_at(capnp::JsonValue::Reader object, const char* name) {
+std::set<std::string> strings_at(const nlohmann::json& object, const char* name) {
   std::set<std::string> strings;
-  for (const auto each : array_at(object, name)) strings.insert(string_of(each));
+  for (const auto& each : array_at(object, name)) strings.insert(string_of(each));
   return strings;
 }
 
@@ -54,23 +57,20 @@ routed_call apply_options(http_request request, const encoded_call& call,
 }  // namespace
 
 std::optional<service_directory> service_directory::parse(std::string_view json) {
-  capnp::MallocMessageBuilder arena;
-  const auto root = parse_json(json, arena);
-  if (!member_of(root, "services").isArray()) return std::nullopt;
+  const auto root = parse_json(json);
+  if (!member_of(root, "services").is_array()) return std::nullopt;
   service_directory directory;
-  for (const auto described : array_at(root, "services")) {
+  for (const auto& described : array_at(root, "services")) {
     const auto name = string_of(member_of(described, "name"));
     directory.services_[name] = {string_of(member_of(described, "replication")),
                                  strings_at(described, "requests")};
-    for (const auto entity : array_at(described, "entities")) {
-      const auto is_public = member_of(entity, "public_state");
+    for (const auto& entity : array_at(described, "entities")) {
       directory.entities_[string_of(member_of(entity, "class"))] = {
-          name, string_of(member_of(entity, "name")),
-          is_public.isBoolean() && is_public.getBoolean(), strings_at(entity, "requests"),
-          strings_at(entity, "read_only")};
+          name, string_of(member_of(entity, "name")), member_of(entity, "public_state") == true,
+          strings_at(entity, "requests"), strings_at(entity, "read_only")};
     }
   }
-  for (const auto node : array_at(root, "nodes"))
+  for (const auto& node : array_at(root, "nodes"))
     if (const auto admin = parse_endpoint(string_of(member_of(node, "admin")));
         admin && directory.nodes_.size() < learned_nodes_max)
       directory.nodes_.push_back({*admin, string_of(member_of(node, "certificate_name")),

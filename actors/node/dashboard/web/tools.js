@@ -107,7 +107,6 @@ byId("lookup").addEventListener("submit", async event => {
   const lookup = ++lookups;
   const key = byId("key").value;
   byId("state").textContent = "Waiting for the cluster…";
-  // The state is shown unparsed, because JavaScript would round 64-bit integers.
   const text = await request(`api/v1/services/${byId("entity").value}/-?key=${encodeURIComponent(key)}`).then(
     response => response.ok ? response.body : response.body.includes('"exists":false') ? "The entity does not exist." : explanation(response),
     () => "The node did not respond.");

@@ -1,0 +1,47 @@
+#pragma once
+/// The rules that the JSON encoder and the JSON decoder share. The annotations come from
+/// /capnp/compat/json.capnp.
+
+#include <capnp/schema.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+namespace understudy::json_format {
+
+/// 2^53 - 1. JavaScript and many JSON libraries round larger integers, which are therefore strings.
+constexpr std::int64_t number_max = (std::int64_t{1} << 53) - 1;
+/// The deepest nesting of arrays and objects. Bounds the recursion of the encoder and the decoder.
+constexpr std::size_t depth_max = 128;
+
+/// Returns the JSON name of a field or an enumerant, which $Json.name can change.
+template <class Member>
+std::string_view name_of(const Member& member) {
+  auto name = member.getProto().getName();
+  for (const auto annotation : member.getProto().getAnnotations())
+    if (annotation.getId() == 0xfa5b1fd61c2e7c3d) name = annotation.getValue().getText();
+  return {name.begin(), name.size()};
+}
+
+enum class data_encoding { plain, base64, hex };
+
+/// Returns the encoding that $Json.base64 or $Json.hex selects for a Data field.
+inline data_encoding encoding_of(const capnp::StructSchema::Field& field) {
+  for (const auto annotation : field.getProto().getAnnotations()) {
+    if (annotation.getId() == 0xd7d879450a253e4b) return data_encoding::base64;
+    if (annotation.getId() == 0xf061e22f0ae5c7b5) return data_encoding::hex;
+  }
+  return data_encoding::plain;
+}
+
+/// List elements have no annotations.
+inline data_encoding encoding_of(unsigned /*index*/) {
+  return data_encoding::plain;
+}
+
+inline bool is_union_member(const capnp::StructSchema::Field& field) {
+  return field.getProto().getDiscriminantValue() != capnp::schema::Field::NO_DISCRIMINANT;
+}
+
+}  // namespace understudy::json_format

@@ -33,6 +33,7 @@ struct StoredMessage {
   failure @13 :Text;         # For a dead letter: why the message failed.
   failedMillis @14 :Int64;
   effectId @15 :Text;        # For an effect: the id that every attempt receives.
+  hasInternalError @16 :Bool;  # For answer.rejection: true if the handler has a bug.
 }
 
 struct DeliveryPause {
@@ -86,7 +87,7 @@ struct OutboxRequest {
       replyType @17 :UInt64;
     }
     barrier @13 :Void;       # Writes a log entry, so that the batch waits for the write quorum.
-    listDeadLetters @14 :Void;
+    listDeadLetters @14 :Text;  # Lists the dead letters with a higher id than this text.
     replayDeadLetter @15 :Text;
     discardDeadLetter @16 :Text;
     pauseDelivery :group {   # Makes `deliver` handle no message, while a backup pins its snapshots.
@@ -111,6 +112,7 @@ struct OutboxReply {
   # deliver and fireTimers: true if no handler has run, because of pauseDelivery or because the
   # node's budget for background work is exhausted.
   pauseEndedEarly @8 :Bool;  # resumeDelivery: true if messages may have been handled meanwhile.
+  resumeAfter @9 :Text;      # listDeadLetters: if set, further dead letters follow this id.
 }
 
 # -- Frames between nodes
@@ -130,6 +132,7 @@ struct ActorReply {
     reply @2 :Data;
     rejection @3 :Text;      # The actor's handler rejected the request.
     undelivered @4 :Text;    # The request did not reach a handler.
+    internalError @5 :Text;  # The handler threw another exception, and may have had an effect.
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include "messages/memory.hpp"
 
+#include <capnp/any.h>
 #include <kj/debug.h>
 #include <kj/exception.h>
 #include <xxhash.h>
@@ -51,6 +52,29 @@ envelope read_envelope(message::Envelope::Reader reader) {
           {node_id{reader.getFromNode()}, actor_key{reader.getFromActor()}},
           actor_key{reader.getTo()},
           epoch{reader.getEpoch()}};
+}
+
+// Reads every object below `pointer` once. Unlike targetSize(), this traversal charges the elements
+// of a list even if they occupy no space.
+void traverse(capnp::AnyPointer::Reader pointer) {
+  const auto type = pointer.getPointerType();
+  if (type == capnp::PointerType::STRUCT) {
+    for (const auto each : pointer.getAs<capnp::AnyStruct>().getPointerSection()) traverse(each);
+  } else if (type == capnp::PointerType::LIST) {
+    const auto list = pointer.getAs<capnp::AnyList>();
+    if (list.getElementSize() < capnp::ElementSize::POINTER) return;
+    for (const auto element : list.as<capnp::List<capnp::AnyStruct>>())
+      for (const auto each : element.getPointerSection()) traverse(each);
+  }
+}
+
+bool is_traversable(capnp::AnyPointer::Reader pointer) {
+  try {
+    traverse(pointer);
+    return true;
+  } catch (const kj::Exception&) {
+    return false;
+  }
 }
 
 }  // namespace
@@ -148,12 +172,19 @@ frame_error frame::decode(std::span<const std::byte> payload, const frame_limits
 frame_error frame::validate(frame raw, const frame_limits& limits, frame& result) {
   auto& storage = *raw.block_;
   try {
-    capnp::FlatArrayMessageReader reader{raw.words(), reader_options(storage.word_count, limits)};
+    const auto options = reader_options(storage.word_count, limits);
+    capnp::FlatArrayMessageReader reader{raw.words(), options};
     if (reader.getEnd() != storage.words() + storage.word_count) return frame_error::malformed;
     auto root = reader.getRoot<message::Envelope>();
     storage.head = read_envelope(root);
     if (storage.head.type == 0 || !root.hasBody()) return frame_error::malformed;
-    (void)root.getBody().targetSize();
+    if (!is_traversable(root.getBody())) {
+      // A client can cause a long list of empty elements. Dropping that frame would lose the other
+      // requests of the batch, so only invalid pointers make the frame malformed.
+      capnp::FlatArrayMessageReader again{raw.words(), options};
+      (void)again.getRoot<message::Envelope>().getBody().targetSize();
+      storage.exceeds_traversal_limit = true;
+    }
   } catch (const kj::Exception&) {
     return frame_error::malformed;
   }
@@ -237,14 +268,11 @@ frame frame_builder::finish(std::vector<std::shared_ptr<const void>> owners) {
 opened_frame::opened_frame(frame f, const frame_limits& limits) : frame_(std::move(f)) {
   const auto* block = frame_.block_;
   if (block != nullptr && block->built_locally) return;
-  // Raise the traversal limit. A handler may fetch the same list in every iteration of a loop over
-  // that list, and must succeed on a received frame just as on a locally built frame. The limit
-  // stays finite, because a malicious list can declare any length.
-  constexpr std::uint64_t traversal_words_max = 1u << 26;
-  const std::uint64_t words = frame_.size() / sizeof(capnp::word);
-  auto options = reader_options(words, limits);
-  options.traversalLimitInWords =
-      std::max(options.traversalLimitInWords, std::min(words * words, traversal_words_max));
+  // Validation has bounded the cost of reading the frame once. A handler may then read the frame as
+  // often as it likes, and so behaves the same on a received frame as on a local frame.
+  auto options = reader_options(frame_.size() / sizeof(capnp::word), limits);
+  if (block != nullptr && !block->exceeds_traversal_limit)
+    options.traversalLimitInWords = kj::maxValue;
   if (frame_.is_contiguous()) {
     reader_.emplace<capnp::FlatArrayMessageReader>(frame_.words(), options);
   } else {

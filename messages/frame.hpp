@@ -86,7 +86,8 @@ class frame {
 
   /// Copies `payload`, a serialized Cap'n Proto message whose root is an Envelope, into a new
   /// frame. Traverses every pointer of the body once, so that a message with out-of-bounds pointers
-  /// or excessive nesting is rejected here and not in a handler.
+  /// or excessive nesting is rejected here and not in a handler. So is a message whose pointers
+  /// overlap to make it appear much larger than it is (an amplification attack).
   static frame_error decode(std::span<const std::byte> payload, const frame_limits& limits,
                             frame& result);
 
@@ -135,6 +136,9 @@ class frame {
     /// True if this process built the message in one segment, so that readers can skip pointer
     /// validation.
     bool built_locally = false;
+    /// True if validation has found that reading the message once exceeds the traversal limit,
+    /// although all pointers are valid. A list of empty elements can declare any length.
+    bool exceeds_traversal_limit = false;
     envelope head;
     std::size_t word_count = 0;  ///< Payload size in words.
     /// The message's segments if the frame references external memory. Null if the whole payload is
@@ -248,7 +252,7 @@ frame make_frame(envelope head, Fill&& fill, std::size_t words_hint = 64,
 }
 
 /// Provides read access to a frame and keeps the frame alive. Readers returned by body() are valid
-/// for the lifetime of this object.
+/// for the lifetime of this object, and can be used any number of times.
 class opened_frame {
  public:
   /// Opens the non-empty frame `f`. `limits` bounds the nesting depth that readers accept.
@@ -273,8 +277,8 @@ class opened_frame {
       reader_;
 };
 
-/// Returns Cap'n Proto reader limits for a message of `words` words. The traversal limit lets a
-/// handler read the whole message several times, but stops amplification attacks.
+/// Returns Cap'n Proto reader limits for a message of `words` words. The traversal limit allows
+/// reading the whole message several times, but stops amplification attacks.
 capnp::ReaderOptions reader_options(std::size_t words, const frame_limits& limits = {});
 
 }  // namespace understudy

@@ -117,12 +117,13 @@ enum Reason {
   malformed @6;
   stopping @7;
   timedOut @8;
-  failed @9;                 # The service's handler threw an exception. Reply.text has the message.
+  failed @9;                 # The handler has rejected the request. Reply.text has the message.
   unreachable @10;           # No node that could serve the request was reachable.
   notReadOnly @11;              # The request may write, so only the leader can execute the request.
   preconditionFailed @12;  # The records that the request changes do not match Request.ifMatch.
   outOfMemory @13;           # The request would add data, and a node has reached its memory limit.
   unknownField @14;          # The request sets a field that the executing node's schema lacks.
+  internalError @15;         # The handler has a bug: it threw an exception other than `rejected`.
 }
 
 struct ReplyBatch {

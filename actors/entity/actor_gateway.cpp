@@ -119,6 +119,8 @@ class actor_gateway final : public node_actor {
       result = {.kind = outcome_kind::done, .reply = std::string{text_of(reply.getReply())}};
     else if (reply.isRejection())
       result = {outcome_kind::rejected, message::Reason::FAILED, reply.getRejection()};
+    else if (reply.isInternalError())
+      result = {outcome_kind::unknown, message::Reason::INTERNAL_ERROR, reply.getInternalError()};
     else
       result = {outcome_kind::rejected, message::Reason::UNREACHABLE, reply.getUndelivered()};
     if (reply.getNonce() != nonce_) return;
@@ -197,6 +199,8 @@ void reply_to_actor_request(const node_context& node, const frame& request, acto
                                      return reply.setRejection(std::string{content});
                                    case actor_reply_kind::undelivered:
                                      return reply.setUndelivered(std::string{content});
+                                   case actor_reply_kind::internal_error:
+                                     return reply.setInternalError(std::string{content});
                                  }
                                }));
 }

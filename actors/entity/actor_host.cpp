@@ -71,8 +71,12 @@ class actor_host final : public node_actor {
       require_known_fields(handler->request, request.getBody());
       handler->run(run);
       if (run.complete) complete(true, to_bytes(reply));
-    } catch (const rejected& e) {
-      complete(false, e.what());
+    } catch (...) {
+      const auto cause = rejection_from_handler(node(), handler->name() + " to " + receiver_.name,
+                                                handler->request, request.getBody());
+      if (cause.reason != message::Reason::INTERNAL_ERROR) return complete(false, cause.text);
+      reply_to_actor_request(node(), f, actor_reply_kind::internal_error, cause.text);
+      throw;  // The object may be half changed, so the supervisor replaces it.
     }
   }
 

@@ -40,7 +40,8 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
                      is_scan = request.isRebuildIndex()](const call_outcome& result) {
     if (result.kind != outcome_kind::done) {
       // A scan is expected to fail while the local replica starts.
-      if (is_scan ? result.reason == message::Reason::FAILED
+      if (is_scan ? result.reason == message::Reason::FAILED ||
+                        result.reason == message::Reason::INTERNAL_ERROR
                   : result.reason != message::Reason::STOPPING)
         report_blocked(group + ": " + result.text, {});
       return on_reply(nullptr);

@@ -40,6 +40,7 @@ struct DeadLetterList {
   # The fields of GET /api/v1/dead-letters/SERVICE that the command line prints.
   total @0 :UInt64;
   deadLetters @1 :List(Letter) $Json.name("dead_letters");
+  cursor @2 :Text;           # Selects the next page. Not set on the last page.
 
   struct Letter {
     id @0 :Text;

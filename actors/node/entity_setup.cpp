@@ -107,7 +107,7 @@ app attach_entities(const app& application, const cluster_config& config,
       .frame_bytes = config.link.max_frame,
       .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk),
       .heartbeat = node.ports.busy_heartbeat,
-      .time = node.ports.clock};
+      .node = &node};
   for (const auto& each : application.services) {
     const auto configured = settings_of(config, each.name());
     settings.services.push_back({each, configured.partitions, has_several_writers(configured)});

@@ -19,7 +19,10 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
   self.after(scheduled->definition.next_delay(has_more), [&self, scheduled] {
     const auto outcome = scheduled->run(scheduled->definition);
     if (!outcome) return;
-    auto reason = outcome->error ? outcome->error->text : std::string{};
+    // execute() has already logged an internal error.
+    const bool is_rejected =
+        outcome->error && outcome->error->reason != message::Reason::INTERNAL_ERROR;
+    auto reason = is_rejected ? outcome->error->text : std::string{};
     if (!reason.empty() && reason != scheduled->last_error)
       self.node().ports.log->write(severity::error, self.node().name + ": a periodic task of " +
                                                         scheduled->group +

@@ -16,7 +16,8 @@ using namespace std::chrono_literals;
 /// Returns true if the service itself has rejected the request, so that every node would do so.
 bool is_final_rejection(message::Reason reason) {
   return reason == message::Reason::FAILED || reason == message::Reason::MALFORMED ||
-         reason == message::Reason::UNKNOWN_TYPE || reason == message::Reason::UNKNOWN_FIELD;
+         reason == message::Reason::UNKNOWN_TYPE || reason == message::Reason::UNKNOWN_FIELD ||
+         reason == message::Reason::INTERNAL_ERROR;
 }
 
 outcome routed_outcome(outcome_kind kind, message::Reply::Reader reply) {

@@ -4,8 +4,6 @@
 
 #include "runtime/service/execute.hpp"
 
-#include <kj/exception.h>
-
 #include <algorithm>
 #include <stdexcept>
 
@@ -64,15 +62,19 @@ void singleton_instance::handle_request(const pending_request& request) {
   if (handler == nullptr)
     return request.reject(message::Reason::UNKNOWN_TYPE,
                           "singleton " + context_.name + " has no such request");
+  capnp::AnyPointer::Reader body;
   try {
-    require_known_fields(handler->request, request.read<capnp::AnyPointer>());
+    body = request.read<capnp::AnyPointer>();
+    require_known_fields(handler->request, body);
     handler->run(request);
-  } catch (const unknown_field_error& e) {
-    request.reject(message::Reason::UNKNOWN_FIELD, e.what());
-  } catch (const rejected& e) {
-    request.reject(message::Reason::FAILED, e.what());
-  } catch (const kj::Exception& e) {
-    request.reject(message::Reason::MALFORMED, e.getDescription().cStr());
+  } catch (...) {
+    const std::string type = handler->request.getShortDisplayName().cStr();
+    auto cause =
+        rejection_from_handler(node(), type + " of " + context_.name, handler->request, body);
+    if (cause.reason != message::Reason::INTERNAL_ERROR)
+      return request.reject(cause.reason, std::move(cause.text));
+    request.finish({message::SingletonOutcome::UNKNOWN, cause.reason, std::move(cause.text), {}});
+    throw;  // The state may be half changed, so the manager replaces the instance.
   }
 }
 

@@ -8,7 +8,8 @@
 /// handles no more requests or tasks.
 ///
 /// If a handler throws `rejected`, or the request is malformed, the request is rejected. Any other
-/// exception terminates the instance, and the manager restarts the instance.
+/// exception is an internal error with an unknown outcome. It terminates the instance, and the
+/// manager restarts the instance.
 ///
 /// On `user_shutdown` an instance terminates immediately. An instance that sets a stop handler can
 /// first finish its work, for at most singleton_config::drain_timeout.

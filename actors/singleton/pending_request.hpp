@@ -70,6 +70,7 @@ class pending_request {
   std::shared_ptr<std::atomic<request_phase>> phase() const;
 
  private:
+  friend class singleton_instance;
   struct state;
 
   void mark_started() const;

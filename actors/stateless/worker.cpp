@@ -65,8 +65,7 @@ caf::behavior stateless_worker::make_behavior() {
   start_periodic_tasks(
       *this, service_, service_.name(), [this](const service::periodic_task& periodic) {
         no_records records{node().cluster_time_ms()};
-        return std::optional{
-            understudy::execute(service_, periodic, records, *node().ports.busy_heartbeat)};
+        return std::optional{understudy::execute(service_, periodic, records, node())};
       });
   return serve(
       dispatch_table{
@@ -129,8 +128,7 @@ std::optional<reply_cache::cached_reply> stateless_worker::execute_one(
 reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader request) {
   no_records records{node().cluster_time_ms()};
   auto executed = handler_times_.run([&] {
-    return understudy::execute(service_, request, records, *node().ports.busy_heartbeat,
-                               frame_bytes_ / 8 * 5);
+    return understudy::execute(service_, request, records, node(), frame_bytes_ / 8 * 5);
   });
   if (executed.error)
     return rejected_reply(executed.error->reason, std::move(executed.error->text));

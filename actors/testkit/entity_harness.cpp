@@ -16,6 +16,13 @@ capnp::AnyPointer::Reader body_of(const outgoing_message& message) {
   return message.body->getRoot<capnp::AnyPointer>().asReader();
 }
 
+/// Converts the current exception of a handler. Unlike a node, the harness shows the text of a bug.
+rejection rejection_for_test() {
+  auto cause = rejection_from_exception();
+  if (cause.reason == message::Reason::MALFORMED) cause.reason = message::Reason::INTERNAL_ERROR;
+  return cause;
+}
+
 /// Fails the test where a cluster would store a dead letter.
 [[noreturn]] void fail_as_dead_letter(const std::string& subject, capnp::StructSchema type,
                                       const std::string& reason) {
@@ -36,7 +43,7 @@ std::shared_ptr<call_state> entity_harness::call(std::uint64_t type,
   try {
     result->complete({.kind = outcome_kind::done, .reply = run(*entity_.find(type), body)});
   } catch (...) {
-    const auto cause = rejection_from_exception();
+    const auto cause = rejection_for_test();
     result->complete({outcome_kind::rejected, cause.reason, cause.text});
   }
   settle();
@@ -108,7 +115,9 @@ void entity_harness::dispatch(const message_ptr& message) {
       try {
         reply = run(*entity_.find(type), body_of(*message));
       } catch (...) {
-        return on_response(message, false, rejection_from_exception().text);
+        const auto cause = rejection_for_test();
+        return on_response(message, false, cause.text,
+                           cause.reason == message::Reason::INTERNAL_ERROR);
       }
       on_response(message, true, reply);
     });
@@ -117,24 +126,26 @@ void entity_harness::dispatch(const message_ptr& message) {
       probes_.at({message->receiver_class, message->key})
           ->receive(std::make_shared<probed_message>(
               message->type, body_of(*message), "alone-" + std::to_string(number),
-              std::bind_front(&entity_harness::on_response, this, message)));
+              [this, message](bool is_done, const std::string& content) {
+                on_response(message, is_done, content);
+              }));
     });
   }
 }
 
-void entity_harness::on_response(const message_ptr& sent, bool is_done,
-                                 const std::string& content) {
+void entity_harness::on_response(const message_ptr& sent, bool is_done, const std::string& content,
+                                 bool has_internal_error) {
   const auto* handler = entity_.find(sent->type.getProto().getId(), /*is_answer=*/true);
   if (handler == nullptr && !is_done)
     fail_as_dead_letter("without an answer handler, the rejected message", sent->type, content);
   if (handler == nullptr) return;
-  deliveries_.push_back([this, sent, handler, is_done, content] {
+  deliveries_.push_back([this, sent, handler, is_done, content, has_internal_error] {
     const bool has_reply = is_done && handler->reply != capnp::Schema::from<message::Empty>();
     const entities::stored_record<capnp::AnyPointer> reply{has_reply ? record_bytes{content}
                                                                      : std::nullopt};
     try {
       run(*handler, body_of(*sent),
-          {sent->key, is_done, *reply, is_done ? std::string_view{} : content});
+          {sent->key, is_done, *reply, is_done ? std::string_view{} : content, has_internal_error});
     } catch (...) {
       fail_as_dead_letter("the answer to", sent->type, rejection_from_exception().text);
     }

@@ -41,7 +41,8 @@ class entity_harness {
   void check(const outgoing_message& message) const;
   void dispatch(const message_ptr& message);
   /// Passes the response to `sent` to the answer handler.
-  void on_response(const message_ptr& sent, bool is_done, const std::string& content);
+  void on_response(const message_ptr& sent, bool is_done, const std::string& content,
+                   bool has_internal_error = false);
   /// Runs the queued deliveries, unless a caller is already running them.
   void settle();
 

@@ -260,6 +260,7 @@ void add_dead_letters_command(command_parser& parser, dead_letters_options& opti
       ->capture_default_str();
   command->add_option("ID", options.ids, "The dead letters to replay or discard");
   command->add_flag("--all", options.all, "Replay or discard all dead letters");
+  command->add_option("--cursor", options.cursor, "Continue a list after the previous page");
   command->add_option("-s,--service", options.service, "The service (default: all with entities)");
   command->add_flag("--json", options.json, "Print JSON, including the messages");
   command->footer(

@@ -13,10 +13,7 @@ struct customer : understudy::entity<Customer> {
   static constexpr bool public_state = true;
 
   void on(Receipt::Reader receipt) {
-    const auto owned = read().getTickets();
-    auto tickets = edit().initTickets(owned.size() + 1);
-    for (unsigned i = 0; i < owned.size(); ++i) tickets.set(i, owned[i]);
-    tickets.set(owned.size(), receipt.getTicket());
+    edit().setTickets(understudy::append(read().getTickets(), receipt.getTicket()));
   }
 };
 

@@ -63,7 +63,7 @@ groups:
 
       - alert: UnderstudyRequestsUnanswered
         expr: |
-          sum by (job, service) (rate(understudy_requests_total{outcome=~"unavailable|unknown"}[5m]))
+          sum by (job, service) (rate(understudy_requests_total{outcome=~"unavailable|unknown|error"}[5m]))
             / sum by (job, service) (rate(understudy_requests_total[5m])) > 0.01
         for: 2m
         labels: {severity: critical}

@@ -1,11 +1,12 @@
 #include "runtime/crdt/request_view.hpp"
 
+#include <understudy/service.hpp>
+
 #include "runtime/crdt/crdt_codec.hpp"
 #include "runtime/crdt/single_value_record.hpp"
 
 #include <algorithm>
 #include <limits>
-#include <stdexcept>
 
 namespace understudy::crdt {
 namespace {
@@ -58,7 +59,7 @@ request_view::resolved_record request_view::resolve(std::string_view key,
 request_view::resolved_record request_view::resolve_cells(std::string_view key) const {
   const auto* plan = plans_.find(key);
   if (plan == nullptr || (!plan->uses_cells && !is_single_value(plan)))
-    throw std::runtime_error{
+    throw rejected{
         "the record was written with merge annotations, but this program's schema has none; "
         "restore the annotations"};
   if (plan->uses_cells)

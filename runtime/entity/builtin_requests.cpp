@@ -13,7 +13,8 @@ namespace {
 using message::OutboxReply;
 using message::OutboxRequest;
 
-/// The maximum number of dead letters that one partition lists, and of events in one reply.
+/// The maximum number of dead letters that one partition lists, and of events of one kind in one
+/// reply.
 constexpr std::size_t dead_letters_listed_max = 100;
 constexpr std::size_t events_per_reply_max = 8;
 
@@ -54,7 +55,9 @@ class outbox_step {
       case OutboxRequest::FETCH_EFFECTS: fetch_effects(request.getFetchEffects()); break;
       case OutboxRequest::FINISH_EFFECT: finish_effect(request.getFinishEffect()); break;
       case OutboxRequest::BARRIER: write_barrier(); break;
-      case OutboxRequest::LIST_DEAD_LETTERS: list_dead_letters(); break;
+      case OutboxRequest::LIST_DEAD_LETTERS:
+        list_dead_letters(request.getListDeadLetters().cStr());
+        break;
       case OutboxRequest::REPLAY_DEAD_LETTER: replay(request.getReplayDeadLetter().cStr()); break;
       case OutboxRequest::DISCARD_DEAD_LETTER:
         take_dead_letter(request.getDiscardDeadLetter().cStr());
@@ -231,25 +234,32 @@ class outbox_step {
     outbox_.erase(section::effect, name);
   }
 
-  void list_dead_letters() {
+  void list_dead_letters(std::string_view after) {
     view_.read_only();
-    std::vector<std::string> ids;
+    std::vector<std::string> ids;  // One more than a page, to learn whether the page is the last.
     owner_.index.with(partition_, [&](const partition_work& work) {
       if (work.scan_cursor)
         throw overload_error{"the replica is still indexing its records; try again"};
       reply_.setTotal(work.dead_letters.size());
-      for (auto id = work.dead_letters.begin();
-           id != work.dead_letters.end() && ids.size() < dead_letters_listed_max; ++id)
+      for (auto id = work.dead_letters.upper_bound(after);
+           id != work.dead_letters.end() && ids.size() <= dead_letters_listed_max; ++id)
         ids.push_back(*id);
     });
-    std::erase_if(ids, [this](const auto& id) { return !outbox_.get(section::dead, id); });
     std::vector<record_bytes> letters;
-    for (std::size_t bytes = 0; letters.size() < ids.size() && bytes < host_.batch_bytes();
-         bytes += letters.back()->size())
-      letters.push_back(outbox_.get(section::dead, ids[letters.size()]));
+    std::vector<capnp::Text::Reader> letter_ids;
+    for (std::size_t i = 0, bytes = 0; i < ids.size(); ++i) {
+      if (i == dead_letters_listed_max || bytes >= host_.batch_bytes()) {
+        reply_.setResumeAfter(ids[i - 1]);
+        break;
+      }
+      auto letter = outbox_.get(section::dead, ids[i]);
+      if (!letter) continue;
+      bytes += letter->size();
+      letters.push_back(std::move(letter));
+      letter_ids.emplace_back(ids[i]);
+    }
     set_records(reply_, letters);
-    auto listed = reply_.initIds(static_cast<unsigned>(letters.size()));
-    for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, ids[i]);
+    reply_.setIds(kj::arrayPtr(letter_ids.data(), letter_ids.size()));
   }
 
   /// Erases a dead letter and returns its record.
@@ -269,9 +279,15 @@ class outbox_step {
   }
 
   void report_events() {
-    events_.insert(events_.end(), dispatcher_.events().begin(), dispatcher_.events().end());
-    auto listed =
-        reply_.initEvents(static_cast<unsigned>(std::min(events_.size(), events_per_reply_max)));
+    events_.resize(std::min(events_.size(), events_per_reply_max));
+    const auto& letters = dispatcher_.events();
+    const auto named = std::min(letters.size(), events_per_reply_max);
+    std::copy_n(letters.begin(), named, std::back_inserter(events_));
+    if (letters.size() > named)
+      events_.push_back(fmt::format("{} has {} more new dead letters; `dead-letters` lists them",
+                                    group_name(owner_.name(), view_.partition()),
+                                    letters.size() - named));
+    auto listed = reply_.initEvents(static_cast<unsigned>(events_.size()));
     for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, events_[i]);
   }
 

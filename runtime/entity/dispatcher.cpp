@@ -84,7 +84,12 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
   if (handler->is_read_only) records_.read_only();
   const work_scope scope{host_.crashes(), 0, handler->label};
   detail::invocation run{key, records_.now_ms(), request.getBody(), reply};
-  run_handler({entity, handler}, run, /*is_client_request=*/true);
+  try {
+    run_handler({entity, handler}, run, /*is_client_request=*/true);
+  } catch (...) {
+    throw inner_rejection{
+        rejection_from_handler(host_.node(), handler->label, handler->request, request.getBody())};
+  }
 }
 
 // -- Messages and timers
@@ -122,15 +127,32 @@ void dispatcher::handle(work_id work, message::StoredMessage::Reader pending) {
     const work_scope scope{host_.crashes(), work, find_target(pending).handler->label};
     run_message(pending);
   } catch (...) {
-    fail(work, pending, rejection_from_exception().text);
+    fail_with_exception(work, pending);
   }
+}
+
+void dispatcher::fail_with_exception(work_id work, message::StoredMessage::Reader pending) {
+  const auto cause = rejection_from_handler(host_.node(), find_target(pending).handler->label);
+  if (cause.reason != message::Reason::INTERNAL_ERROR) return fail(work, pending, cause.text);
+  // Only operators see a dead letter, whereas the sender may show its answer to a client.
+  if (!pending.getWantsAnswer())
+    return add_dead_letter(work, pending, "internal error: " + rejection_from_exception().text);
+  send_answer(pending, [&](auto sent) {
+    sent.getAnswer().setRejection(cause.text);
+    sent.setHasInternalError(true);
+  });
 }
 
 void dispatcher::replay(message::StoredMessage::Reader letter) {
   if (!letter.hasEffectId()) {
     if (auto reason = reason_to_wait(0, letter); !reason.empty()) throw rejected{reason};
-    const work_scope scope{host_.crashes(), 0, find_target(letter).handler->label};
-    return run_message(letter);
+    const auto* label = find_target(letter).handler->label;
+    const work_scope scope{host_.crashes(), 0, label};
+    try {
+      return run_message(letter);
+    } catch (...) {
+      throw inner_rejection{rejection_from_handler(host_.node(), label)};
+    }
   }
   const auto effect = letter.getReceiver();
   outbox_.start_effect(fmt::format("{}/{}", effect.getService().cStr(), effect.getName().cStr()),
@@ -164,7 +186,8 @@ void dispatcher::run_message(message::StoredMessage::Reader pending) {
                          *body,
                          reply,
                          {text_of(pending.getSender().getKey()), answered.isReply(), *answer_reply,
-                          answered.isRejection() ? answered.getRejection().cStr() : ""}};
+                          answered.isRejection() ? answered.getRejection().cStr() : "",
+                          pending.getHasInternalError()}};
   run_handler(to, run, /*is_client_request=*/false);
   if (pending.getWantsAnswer()) succeed(pending, reply_type, to_bytes(reply));
 }

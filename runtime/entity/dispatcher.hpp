@@ -24,8 +24,8 @@ class dispatcher {
       : host_(host), owner_(owner), records_(records), outbox_(host, owner, records) {}
 
   /// Executes a client's call or read, and writes the handler's reply or the state to `reply`.
-  /// Propagates the handler's exception. Throws overload_error if the handler sends to a
-  /// destination whose backlog has reached the service's limit.
+  /// Throws `rejected` if the handler throws, or if it sends to a destination whose backlog has
+  /// reached the service's limit.
   void invoke(message::Invoke::Reader request, capnp::MessageBuilder& reply);
 
   /// Returns why the message or timer `pending` cannot be handled yet, or an empty string. Unknown
@@ -35,7 +35,7 @@ class dispatcher {
   /// Stores a dead letter if the handler fails and there is no answer, or if the message has
   /// crashed two nodes.
   void handle(work_id work, message::StoredMessage::Reader pending);
-  /// Handles a dead letter again, or restarts its effect. Propagates the handler's exception.
+  /// Handles a dead letter again, or restarts its effect. Throws `rejected` if the handler throws.
   void replay(message::StoredMessage::Reader letter);
 
   /// Concludes `pending`, whose handler has returned the serialized `reply` of the type `type`.
@@ -63,6 +63,8 @@ class dispatcher {
   target find_target(message::StoredMessage::Reader pending) const;
   /// Runs the handler of `pending`, and sends the answer. Propagates the handler's exception.
   void run_message(message::StoredMessage::Reader pending);
+  /// Concludes `pending`, whose handler has thrown. Must be called from a catch block.
+  void fail_with_exception(work_id work, message::StoredMessage::Reader pending);
   /// Runs a handler, checks its result, and only then writes the changes.
   void run_handler(const target& to, detail::invocation& run, bool is_client_request);
   prepared_message prepare(const detail::receiver_info& sender,

@@ -1,5 +1,7 @@
 #include "runtime/entity/entity_host.hpp"
 
+#include "runtime/node/context.hpp"
+
 #include <algorithm>
 
 namespace understudy::entities {
@@ -32,7 +34,8 @@ entity_host::entity_host(settings from)
       frame_bytes_(from.frame_bytes),
       crashes_(std::move(from.crashes)),
       heartbeat_(std::move(from.heartbeat)),
-      background_(std::move(from.time)) {
+      node_(from.node),
+      background_(from.node->ports.clock) {
   for (auto& each : from.services) {
     const auto& added =
         services_.emplace_back(std::move(each.definition), each.partitions, each.is_multi_writer);

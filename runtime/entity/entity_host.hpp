@@ -17,6 +17,10 @@
 #include <string>
 #include <vector>
 
+namespace understudy {
+struct node_context;
+}
+
 namespace understudy::entities {
 
 /// A service of the program with the settings that entities need.
@@ -73,7 +77,7 @@ class entity_host {
     std::size_t frame_bytes = 64u << 20;  ///< The maximum size of a frame between nodes.
     std::shared_ptr<crash_ledger> crashes = {};
     std::shared_ptr<busy_heartbeat> heartbeat = {};
-    std::shared_ptr<const clock> time = {};
+    const node_context* node = nullptr;  ///< The node that owns this object.
   };
 
   explicit entity_host(settings from);
@@ -106,6 +110,9 @@ class entity_host {
 
   crash_ledger& crashes() const { return *crashes_; }
   busy_heartbeat& heartbeat() const { return *heartbeat_; }
+  /// Returns the node. Only the node's actors may call this function, because the thread of an
+  /// effect can outlive the node.
+  const node_context& node() const { return *node_; }
   /// Returns the work id of periodic task number `index` (from 0) in a partition of `owner`.
   static work_id task_work(const hosted_service& owner, std::size_t index, std::uint32_t partition);
   /// Returns every periodic task of every partition.
@@ -122,6 +129,7 @@ class entity_host {
   std::size_t frame_bytes_;
   std::shared_ptr<crash_ledger> crashes_;
   std::shared_ptr<busy_heartbeat> heartbeat_;
+  const node_context* node_;
   mutable background_budget background_;
   mutable std::atomic<time_point> effects_deadline_{};
 };

@@ -13,29 +13,41 @@
 
 namespace understudy::detail {
 
+/// True if `T` is a struct that Cap'n Proto has generated, and not its Reader or Builder.
+template <class T>
+constexpr bool is_schema_struct = requires {
+  typename T::Builder::Builds;
+};
+
+/// The struct that the reply parameter `Second` writes, or no_reply.
+template <class Second, class = void>
+struct reply_in : std::type_identity<no_reply> {};
+template <class Second>
+struct reply_in<Second, std::void_t<typename Second::Builds>>
+    : std::type_identity<typename Second::Builds> {};
+
 /// Describes one overload of `on()`. `Second` is the type of the reply parameter, or void.
-template <class Second, bool Const>
+template <class Result, class Second, bool Const>
 struct handler_shape {
   static constexpr bool is_found = true;
   static constexpr bool is_const = Const;
+  using result = Result;
   using second = Second;
-  using reply =
-      typename std::conditional_t<std::is_void_v<Second>, no_reply::Builder, Second>::Builds;
+  using reply = typename reply_in<Second>::type;
 };
-struct missing_handler {
+struct missing_handler : handler_shape<void, void, false> {
   static constexpr bool is_found = false;
-  using reply = no_reply;
 };
 
 // Each declaration selects the overload of `on()` whose first parameter is `First`.
-template <class First, class C>
-handler_shape<void, false> select_handler(void (C::*)(First));
-template <class First, class C>
-handler_shape<void, true> select_handler(void (C::*)(First) const);
-template <class First, class C, class Second>
-handler_shape<Second, false> select_handler(void (C::*)(First, Second));
-template <class First, class C, class Second>
-handler_shape<Second, true> select_handler(void (C::*)(First, Second) const);
+template <class First, class C, class Result>
+handler_shape<Result, void, false> select_handler(Result (C::*)(First));
+template <class First, class C, class Result>
+handler_shape<Result, void, true> select_handler(Result (C::*)(First) const);
+template <class First, class C, class Result, class Second>
+handler_shape<Result, Second, false> select_handler(Result (C::*)(First, Second));
+template <class First, class C, class Result, class Second>
+handler_shape<Result, Second, true> select_handler(Result (C::*)(First, Second) const);
 
 template <class T, class First, class = void>
 struct find_handler : missing_handler {};
@@ -60,6 +72,71 @@ template <class Message>
 constexpr bool is_answer = requires {
   typename Message::answered_message;
 };
+
+// An `answer<M, Reply>` does not name the receiver of `M`, and send() does not know the class of
+// the sender. The two meet at the sender's state type: send() instantiates a send_record, which
+// defines the function that a send_tag declares (friend injection). The check therefore covers the
+// calls of send() that precede it in the translation unit. The dispatcher checks the others.
+
+/// Stands for a `Message` from an entity with the state `State` to a handler that replies with
+/// `Reply`. void stands for any reply.
+template <class State, class Message, class Reply>
+struct send_tag {
+  template <class Unused>
+  friend auto find_send(send_tag, Unused);
+};
+template <class State, class Message, class Reply>
+struct send_record {
+  template <class Unused>
+  friend auto find_send(send_tag<State, Message, Reply>, Unused) {}
+};
+/// True if the entity class `T` is known to send `Message` to a handler that replies with `Reply`.
+template <class T, class Message, class Reply>
+constexpr bool is_sent = requires {
+  find_send(send_tag<typename T::state_type, Message, Reply>{}, 0);
+};
+
+/// Checks the parts of a handler's signature that follow from its handler_shape.
+template <class T, class Shape>
+constexpr bool check_handler_shape() {
+  using second = typename Shape::second;
+  constexpr bool returns_void = std::is_void_v<typename Shape::result>;
+  static_assert(returns_void,
+                "a handler returns void and is not a coroutine: write the reply into a second "
+                "parameter Reply::Builder, and receive later results as messages");
+  constexpr bool is_responder = std::is_constructible_v<second, invocation&>;
+  constexpr bool is_actor = T::kind_of_receiver == receiver_kind::actor;
+  static_assert(!is_responder || is_actor,
+                "only a plain actor can reply later with a responder: the handler of an entity or "
+                "an effect takes Reply::Builder");
+  constexpr bool is_plain =
+      std::is_void_v<second> || std::is_same_v<second, typename Shape::reply::Builder>;
+  static_assert(is_plain || is_responder,
+                "the second parameter of a handler is Reply::Builder, without const and &");
+  return Shape::is_found && returns_void && (is_plain || (is_responder && is_actor));
+}
+
+/// Checks that `T` can receive the answer type `Answer`.
+template <class T, class Answer>
+constexpr bool check_answer_handler() {
+  constexpr bool is_allowed =
+      T::kind_of_receiver == receiver_kind::entity && !is_listed<Answer>(typename T::requests{});
+  static_assert(is_allowed, "only an entity receives an answer<M>, and lists it in `messages`");
+  using shape = find_handler<T, Answer>;
+  constexpr bool is_found = shape::is_found && std::is_void_v<typename shape::second>;
+  static_assert(is_found,
+                "the class lists answer<M>, but has no public member function "
+                "void on(understudy::answer<M>)");
+  if constexpr (is_allowed && is_found) {
+    using sent = typename Answer::answered_message;
+    using reply = typename Answer::reply_type;
+    static_assert(
+        std::is_same_v<reply, no_reply> || !is_sent<T, sent, void> || is_sent<T, sent, reply>,
+        "in answer<M, Reply>, Reply must be the reply type of the receiver's handler for M");
+    return check_handler_shape<T, shape>();
+  }
+  return false;
+}
 
 /// Calls the handler of `receiver` for `Message`.
 template <class Message, class T>
@@ -90,21 +167,21 @@ void add_handler(receiver_info& to, bool is_public, const WithReceiver& with_rec
     };
   };
   if constexpr (is_answer<Message>) {
-    constexpr bool is_found = find_handler<T, Message>::is_found;
-    static_assert(is_found,
-                  "the class lists answer<M>, but has no public member function "
-                  "void on(understudy::answer<M>)");
-    if constexpr (is_found)
+    if constexpr (check_answer_handler<T, Message>())
       to.handlers.push_back({.request = capnp::Schema::from<typename Message::answered_message>(),
                              .reply = capnp::Schema::from<typename Message::reply_type>(),
                              .is_answer = true,
                              .run = make_run(0)});
+  } else if constexpr (!is_schema_struct<Message>) {
+    static_assert(
+        is_schema_struct<Message>,
+        "`requests` and `messages` list structs of a Cap'n Proto schema, without ::Reader");
   } else {
     using shape = find_handler<T, typename Message::Reader>;
     static_assert(shape::is_found,
                   "the class lists a message M, but has no public member function "
                   "void on(M::Reader) or void on(M::Reader, Reply::Builder)");
-    if constexpr (shape::is_found)
+    if constexpr (check_handler_shape<T, shape>())
       to.handlers.push_back({.request = capnp::Schema::from<Message>(),
                              .reply = capnp::Schema::from<typename shape::reply>(),
                              .is_public = is_public,

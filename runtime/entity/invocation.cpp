@@ -60,25 +60,33 @@ void check_timer(const receiver_info& entity, const outgoing_message& timer) {
 }
 
 capnp::AnyPointer::Reader staged_state::read() {
-  if (edited_) return edited_->getRoot<capnp::AnyPointer>().asReader();
-  return stored_ ? stored_->getRoot<capnp::AnyPointer>() : capnp::AnyPointer::Reader{};
+  if (is_edited_) return edited_->getRoot<capnp::AnyPointer>().asReader();
+  return exists() ? stored_->getRoot<capnp::AnyPointer>() : capnp::AnyPointer::Reader{};
 }
 
 capnp::AnyPointer::Builder staged_state::edit() {
-  if (edited_) return edited_->getRoot<capnp::AnyPointer>();
-  auto root = edited_.emplace().getRoot<capnp::AnyPointer>();
-  if (stored_) root.set(stored_->getRoot<capnp::AnyPointer>());
+  if (is_edited_) return edited_->getRoot<capnp::AnyPointer>();
+  const auto current = read();
+  auto root = replace();
+  root.set(current);
+  return root;
+}
+
+capnp::AnyPointer::Builder staged_state::replace() {
+  auto root = (edited_ ? *edited_ : edited_.emplace()).getRoot<capnp::AnyPointer>();
+  if (!root.isNull()) retired_.push_back(root.disown());
+  is_edited_ = true;
   return root;
 }
 
 void staged_state::erase() {
-  stored_.reset();
-  edited_.reset();
+  is_edited_ = false;
   was_erased_ = true;
 }
 
 std::optional<std::string> staged_state::edited_bytes() {
-  return edited_ ? std::optional{to_bytes(*edited_)} : std::nullopt;
+  retired_.clear();
+  return is_edited_ ? std::optional{to_bytes(*edited_)} : std::nullopt;
 }
 
 capnp::AnyPointer::Builder invocation::add_outgoing(outgoing_message message) {

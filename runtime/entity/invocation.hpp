@@ -47,6 +47,7 @@ struct answer_input {
   bool is_done = false;
   capnp::AnyPointer::Reader reply = {};
   std::string_view rejection = {};
+  bool has_internal_error = false;
 };
 
 /// Completes a request of a plain actor, with a serialized reply or with the text of a rejection.
@@ -58,21 +59,29 @@ class staged_state {
   /// Starts from the serialized state `stored`, which must outlive this object.
   void load(std::string_view stored) { stored_.emplace(as_words(stored), record_reader_options()); }
 
-  bool exists() const { return edited_ || stored_; }
+  bool exists() const { return is_edited_ || (stored_ && !was_erased_); }
   /// Returns the current state, which is a null pointer if the entity does not exist.
   capnp::AnyPointer::Reader read();
   /// Returns the root of the new state, which starts as a copy of the current state.
   capnp::AnyPointer::Builder edit();
+  /// Returns the root of the new state, which is a null pointer that the caller must set. Readers
+  /// of the previous state stay valid.
+  capnp::AnyPointer::Builder replace();
+  /// Deletes the state. Readers of the deleted state stay valid.
   void erase();
 
   /// Returns true if the new state, if there is one, does not derive from the stored state.
   bool was_erased() const { return was_erased_; }
   /// Returns the serialized new state, or nullopt if the handler has left no edited state.
+  /// Invalidates the Readers of replaced and deleted states.
   std::optional<std::string> edited_bytes();
 
  private:
   std::optional<capnp::FlatArrayMessageReader> stored_;
   std::optional<small_message_builder> edited_;
+  /// The replaced and deleted roots of `edited_`, which Cap'n Proto would otherwise zero.
+  std::vector<capnp::Orphan<capnp::AnyPointer>> retired_;
+  bool is_edited_ = false;
   bool was_erased_ = false;
 };
 

@@ -11,6 +11,7 @@
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/node/actor_registry.hpp"
+#include "runtime/node/handler_error_log.hpp"
 #include "runtime/node/inspection.hpp"
 #include "runtime/node/timing.hpp"
 #include "runtime/node/wall_clocks.hpp"
@@ -112,6 +113,8 @@ struct node_context {
   /// Limits the rate of the data that this node sends for moves. The program sets this member once,
   /// before any actor starts. May be null.
   mutable std::shared_ptr<transfer_budget> move_budget;
+  /// Counts and logs the bugs in the application's handlers.
+  std::shared_ptr<handler_error_log> handler_errors = std::make_shared<handler_error_log>();
 
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }

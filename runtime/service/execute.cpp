@@ -1,9 +1,11 @@
 #include "runtime/service/execute.hpp"
 
+#include "runtime/node/context.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/service/unknown_fields.hpp"
 #include "runtime/storage/state/state.hpp"
 
+#include <capnp/dynamic.h>
 #include <kj/exception.h>
 
 #include <exception>
@@ -83,6 +85,26 @@ const service::request_type* find_request_type(const service& target, std::uint6
   return id == capnp::typeId<message::ImportRecords>() ? &import_request_type() : target.find(id);
 }
 
+/// Reads every field below `value`. Throws kj::Exception if a pointer does not match the schema.
+void read_all_fields(const capnp::DynamicValue::Reader& value) {
+  if (value.getType() == capnp::DynamicValue::LIST) {
+    for (const auto element : value.as<capnp::DynamicList>()) read_all_fields(element);
+  } else if (value.getType() == capnp::DynamicValue::STRUCT) {
+    const auto fields = value.as<capnp::DynamicStruct>();
+    for (const auto field : fields.getSchema().getFields())
+      if (fields.has(field)) read_all_fields(fields.get(field));
+  }
+}
+
+bool is_well_formed(capnp::StructSchema schema, capnp::AnyPointer::Reader request) {
+  try {
+    if (!request.isNull()) read_all_fields(request.getAs<capnp::DynamicStruct>(schema));
+    return true;
+  } catch (const kj::Exception&) {
+    return false;
+  }
+}
+
 }  // namespace
 
 void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
@@ -101,10 +123,31 @@ rejection rejection_from_exception() {
     return {message::Reason::OVERLOADED, e.what()};
   } catch (const unknown_field_error& e) {
     return {message::Reason::UNKNOWN_FIELD, e.what()};
-  } catch (const std::exception& e) {
+  } catch (const rejected& e) {
     return {message::Reason::FAILED, e.what()};
+  } catch (const std::exception& e) {
+    return {message::Reason::INTERNAL_ERROR, e.what()};
   } catch (...) {
-    return {message::Reason::FAILED, "the handler threw an exception of an unknown type"};
+    return {message::Reason::INTERNAL_ERROR, "the handler threw an exception of an unknown type"};
+  }
+}
+
+rejection rejection_from_handler(const node_context& node, const std::string& handler,
+                                 capnp::StructSchema schema, capnp::AnyPointer::Reader request) {
+  try {
+    throw;
+  } catch (const inner_rejection& e) {
+    return {e.reason, e.what()};
+  } catch (...) {
+    auto cause = rejection_from_exception();
+    // The request is checked only now, so that a successful request pays nothing for the check.
+    const bool is_bug = cause.reason == message::Reason::MALFORMED
+                            ? is_well_formed(schema, request)
+                            : cause.reason == message::Reason::INTERNAL_ERROR;
+    if (!is_bug) return cause;
+    node.handler_errors->report(node, handler, cause.text);
+    return {message::Reason::INTERNAL_ERROR,
+            "internal error in " + handler + "; the log of node " + node.name + " has the cause"};
   }
 }
 
@@ -124,14 +167,14 @@ std::string foreign_key_message(const service& target, std::string_view stored_k
 }
 
 execution_result execute(const service& target, message::Request::Reader request,
-                         record_view& records, busy_heartbeat& heartbeat, std::size_t reply_max) {
+                         record_view& records, const node_context& node, std::size_t reply_max) {
   const auto* type = find_request_type(target, request.getType());
   if (type == nullptr)
     return {{},
             rejection{message::Reason::UNKNOWN_TYPE,
                       "service " + target.name() + " has no such request"}};
   try {
-    const handler_scope scope{heartbeat, type->label};
+    const handler_scope scope{*node.ports.busy_heartbeat, type->label};
     require_known_fields(type->request, request.getBody());
     small_message_builder reply;
     partition_guard guard{target, records};
@@ -144,21 +187,21 @@ execution_result execute(const service& target, message::Request::Reader request
     if (bytes.size() <= reply_max) return {std::move(bytes)};
     return {{}, rejection{message::Reason::FAILED, too_large_message(bytes.size(), reply_max)}};
   } catch (...) {
-    return {{}, rejection_from_exception()};
+    return {{}, rejection_from_handler(node, type->label, type->request, request.getBody())};
   }
 }
 
 periodic_task_result execute(const service& target, const service::periodic_task& periodic,
-                             record_view& records, busy_heartbeat& heartbeat) {
+                             record_view& records, const node_context& node) {
   try {
     if (is_restore_marker(records.get(restore_marker_key))) return {};
-    const handler_scope scope{heartbeat, periodic.label};
+    const handler_scope scope{*node.ports.busy_heartbeat, periodic.label};
     partition_guard guard{target, records};
     const bool has_more = periodic.run(guard.view());
     if (!guard.foreign_key()) return {has_more};
     return {false, foreign_write_rejection(target, guard, periodic.label, {})};
   } catch (...) {
-    return {false, rejection_from_exception()};
+    return {false, rejection_from_handler(node, periodic.label)};
   }
 }
 

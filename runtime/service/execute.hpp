@@ -8,13 +8,12 @@
 /// A write to a record of another partition is a rejection too, because no read would ever find
 /// that record.
 ///
-/// If a handler throws, the request is rejected. One exception type, `state_failure`, propagates to
-/// the caller instead. That type means that the record store is unreadable and the replica must be
-/// reopened.
+/// If a handler throws, the request is rejected. An exception other than `rejected` is an internal
+/// error, whose text goes to the log and not to the client. One exception type, `state_failure`,
+/// propagates to the caller instead. That type means that the record store is unreadable and the
+/// replica must be reopened.
 
 #include <understudy/service.hpp>
-
-#include "runtime/ports/busy_heartbeat.hpp"
 
 #include <cstddef>
 #include <optional>
@@ -23,6 +22,8 @@
 #include "messages/request.capnp.h"
 
 namespace understudy {
+
+struct node_context;
 
 /// The reason why a request was not executed, as a code and as text for the client.
 struct rejection {
@@ -40,6 +41,13 @@ struct unknown_field_error : rejected {
   using rejected::rejected;
 };
 
+/// Makes execute() reject a request with a result of rejection_from_handler(). Thrown by a handler
+/// that runs other handlers, so that an internal error names the inner handler.
+struct inner_rejection : rejected {
+  explicit inner_rejection(const rejection& cause) : rejected(cause.text), reason(cause.reason) {}
+  message::Reason reason;
+};
+
 /// Throws unknown_field_error if the request `body` sets a field that `schema` lacks
 /// (unknown_fields.hpp).
 void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body);
@@ -51,9 +59,9 @@ struct execution_result {
 
 /// Runs the handler of `request`. Rejects the request if its type or a field is unknown, the
 /// handler throws or writes outside the partition of `records`, or the reply exceeds `reply_max`
-/// bytes. `heartbeat` keeps the node's heartbeats going while the handler blocks the event loop.
+/// bytes. The heartbeats of `node` continue while the handler blocks the event loop.
 execution_result execute(const service& target, message::Request::Reader request,
-                         record_view& records, busy_heartbeat& heartbeat, std::size_t reply_max);
+                         record_view& records, const node_context& node, std::size_t reply_max);
 
 struct periodic_task_result {
   bool has_more = false;  ///< True if the task has more work and should run again soon.
@@ -62,16 +70,24 @@ struct periodic_task_result {
 /// Runs a periodic task of `target` once. An exception from the task, or a write outside the
 /// partition of `records`, is returned as a rejection. Skips the task during a restore.
 periodic_task_result execute(const service& target, const service::periodic_task& periodic,
-                             record_view& records, busy_heartbeat& heartbeat);
+                             record_view& records, const node_context& node);
 
 /// Returns a text such as `the key "bob" belongs to partition 3, not to partition 1`, for a record
 /// that `partition` does not own.
 std::string foreign_key_message(const service& target, std::string_view stored_key,
                                 const partition_id& partition);
 
-/// Converts the current exception into a rejection. Must be called from a catch block. Rethrows
-/// state_failure.
+/// Converts the current exception into a rejection with the exception's text. Must be called from a
+/// catch block. Rethrows state_failure.
 rejection rejection_from_exception();
+
+/// Converts the current exception, which `handler` has thrown, into a rejection for the client.
+/// Reports an internal error to `node`, and replaces its text. A kj::Exception is an internal error
+/// too, unless `request` cannot be read as `schema`. Must be called from a catch block. Rethrows
+/// state_failure.
+rejection rejection_from_handler(const node_context& node, const std::string& handler,
+                                 capnp::StructSchema schema = {},
+                                 capnp::AnyPointer::Reader request = {});
 
 /// Returns the rejection text for a request whose changes and reply exceed the message size limit.
 std::string too_large_message(std::size_t bytes, std::size_t bytes_max);

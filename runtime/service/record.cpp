@@ -2,6 +2,8 @@
 
 #include "messages/memory.hpp"
 
+#include <capnp/any.h>
+
 #include <algorithm>
 #include <cstring>
 
@@ -14,15 +16,31 @@ void reserve(std::string& empty, std::size_t bytes) {
   advise_bulk_write(empty.data(), bytes);
 }
 
+std::size_t allocated_bytes(capnp::MessageBuilder& message) {
+  return capnp::computeSerializedSizeInWords(message.getSegmentsForOutput()) * sizeof(capnp::word);
+}
+
+/// Returns the serialized size of the objects that the root of `message` refers to, or nullopt if
+/// copying these objects would save too little.
+std::optional<std::size_t> compacted_bytes(capnp::MessageBuilder& message) {
+  constexpr std::size_t waste_bytes_max = 64;
+  constexpr std::size_t header_bytes = 16;  // The segment table and the root pointer.
+  const auto allocated = allocated_bytes(message);
+  if (allocated <= header_bytes + waste_bytes_max) return std::nullopt;
+  const auto live_words = message.getRoot<capnp::AnyPointer>().targetSize().wordCount;
+  const auto live = header_bytes + live_words * sizeof(capnp::word);
+  return allocated > live + waste_bytes_max ? std::optional{live} : std::nullopt;
+}
+
 }  // namespace
 
 std::size_t size_in_bytes(capnp::MessageBuilder& message) {
-  return capnp::computeSerializedSizeInWords(message.getSegmentsForOutput()) * sizeof(capnp::word);
+  return compacted_bytes(message).value_or(allocated_bytes(message));
 }
 
 void append_bytes(std::string& to, capnp::MessageBuilder& message) {
   const auto segments = message.getSegmentsForOutput();
-  if (to.empty()) reserve(to, size_in_bytes(message));
+  if (to.empty()) reserve(to, allocated_bytes(message));
   const auto put = [&to](std::size_t number) {
     const auto as_stored = static_cast<std::uint32_t>(number);
     to.append(reinterpret_cast<const char*>(&as_stored), sizeof as_stored);
@@ -38,7 +56,13 @@ void append_bytes(std::string& to, capnp::MessageBuilder& message) {
 
 std::string to_bytes(capnp::MessageBuilder& message) {
   std::string bytes;
-  append_bytes(bytes, message);
+  if (const auto size = compacted_bytes(message)) {
+    in_place_builder copy{bytes, *size / sizeof(capnp::word)};
+    copy.getRoot<capnp::AnyPointer>().set(message.getRoot<capnp::AnyPointer>().asReader());
+    copy.finish();
+  } else {
+    append_bytes(bytes, message);
+  }
   return bytes;
 }
 

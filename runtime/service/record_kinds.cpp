@@ -1,9 +1,10 @@
 #include "runtime/service/record_kinds.hpp"
 
+#include <understudy/service.hpp>
+
 #include "runtime/service/key_set.hpp"
 
 #include <algorithm>
-#include <stdexcept>
 
 namespace understudy {
 
@@ -89,8 +90,7 @@ std::string record_kinds::display_key(std::string_view stored_key) const {
 
 std::string kind_view::full_key(std::string_view key) const {
   if (prefix_.empty() && key.starts_with(name_delimiter))
-    throw std::invalid_argument{
-        "keys that begin with a zero byte are reserved for named record kinds"};
+    throw rejected{"keys that begin with a zero byte are reserved for named record kinds"};
   return prefix_ + std::string{key};
 }
 

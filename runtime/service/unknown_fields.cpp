@@ -243,7 +243,7 @@ class layout_checker {
     return true;
   }
 
-  /// Skips a pointer of the wrong kind, which the handler reports as malformed.
+  /// Skips a pointer of the wrong kind, which makes the request malformed if the handler reads it.
   bool check_pointer(const field_scope::pointer_field& field, capnp::AnyPointer::Reader pointer) {
     if (!field.is_list)
       return !pointer.isStruct() || check_struct(*field.target, pointer.getAs<capnp::AnyStruct>());

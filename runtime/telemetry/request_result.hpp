@@ -15,11 +15,12 @@ enum class request_result : unsigned char {
   rejected,     ///< The application refused the request, or the request was invalid or forbidden.
   unavailable,  ///< The cluster did not execute the request: no leader, overload, a full disk.
   unknown,      ///< The request may or may not have been executed, usually after a timeout.
+  error,        ///< The handler has a bug: it threw an exception other than `rejected`.
 };
 
 /// The values of the metric label `outcome`, indexed by request_result.
-inline constexpr std::array<const char*, 4> request_result_names{"done", "rejected", "unavailable",
-                                                                 "unknown"};
+inline constexpr std::array<const char*, 5> request_result_names{"done", "rejected", "unavailable",
+                                                                 "unknown", "error"};
 
 /// Returns true if the client received the service's reply before the timeout. A rejection that a
 /// healthy cluster would also send is such a reply.
@@ -30,6 +31,7 @@ constexpr bool is_answered(request_result result) {
 /// Returns the result of a request whose outcome has the given kind and reason.
 constexpr request_result result_of(outcome_kind kind, message::Reason reason) {
   if (kind == outcome_kind::done) return request_result::done;
+  if (reason == message::Reason::INTERNAL_ERROR) return request_result::error;
   if (kind == outcome_kind::unknown) return request_result::unknown;
   switch (reason) {
     case message::Reason::FAILED:

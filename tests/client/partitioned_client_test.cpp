@@ -271,9 +271,9 @@ TEST_F(PartitionedClient, CountsEachRequestOnceWithItsLatency) {
 
   const auto totals = recorder.totals();
   const auto& first = totals.at({"things", "First"});
-  EXPECT_EQ(first.results, (std::array<std::uint64_t, 4>{1, 0, 0, 1}));
+  EXPECT_EQ(first.results, (std::array<std::uint64_t, 5>{1, 0, 0, 1, 0}));
   EXPECT_EQ(first.latency.quantile(1), std::chrono::milliseconds{25});
-  EXPECT_EQ(totals.at({"things", "other"}).results, (std::array<std::uint64_t, 4>{1, 1, 10, 0}));
+  EXPECT_EQ(totals.at({"things", "other"}).results, (std::array<std::uint64_t, 5>{1, 1, 10, 0, 0}));
 }
 
 TEST_F(PartitionedClient, CountsPendingRequestsAsUnknownWhenTheHostDies) {

@@ -42,7 +42,7 @@ class Packages:
         root = self._new_system("development")
         shutil.copytree(SOURCE / "apps/starter", root / "starter", ignore=shutil.ignore_patterns("build", "data"))
         self._run_in(root, f"{APT_INSTALL} /packages/libunderstudy-dev_*.deb cmake g++ libgtest-dev make ninja-build")
-        self._run_in(root, "lab --help; make -C /starter BUILD_TYPE=None shop test")
+        self._run_in(root, "lab --help; UNDERSTUDY_SEEDS=3 make -C /starter BUILD_TYPE=None shop test")
         program = self.work / "shop/shop"
         program.parent.mkdir()
         shutil.copy(root / "starter/build/shop", program)

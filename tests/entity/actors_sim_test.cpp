@@ -175,7 +175,11 @@ TEST_F(PlainActor, HandlesADuplicatedRequestOnce) {
 TEST_F(PlainActor, ReportsEachKindOfFailure) {
   EXPECT_EQ(ping("c", 13).error_message(), "unlucky");
   EXPECT_THAT(ping("z").error_message(), HasSubstr("no node named \"z\""));
-  EXPECT_EQ(ping("c", 666).outcome(), us::outcome_kind::unknown);
+  const auto broken = ping("c", 666);
+  EXPECT_EQ(broken.outcome(), us::outcome_kind::unknown);
+  EXPECT_TRUE(broken.has_internal_error());
+  EXPECT_THAT(broken.error_message(), testing::Not(HasSubstr("broken")));
+  EXPECT_TRUE(cluster_.has_logged("Ping to greeter"));
   EXPECT_EQ(ping("c").reply().getNumber(), 1u);  // The supervisor has started a new object.
   cluster_.node("c").crash();
   cluster_.advance(1s);

@@ -8,8 +8,9 @@ enum Behavior {
   accept @0;
   reject @1;
   crash @2;
-  compute @3;              # Takes 40 ms, or 2 s in an effect.
-  hang @4;                 # Never returns.
+  bug @3;
+  compute @4;              # Takes 40 ms, or 2 s in an effect.
+  hang @5;                 # Never returns.
 }
 
 struct Source {
@@ -23,6 +24,7 @@ struct Source {
   earlyRings @7 :UInt64;
   armed @8 :UInt64;
   lateMs @9 :Int64;        # The longest delay of a timer.
+  bugs @10 :UInt64;        # The answers that reported an internal error.
 }
 
 struct Sink {
@@ -36,7 +38,7 @@ struct Emit {              # Sends an Item, which has an answer, or a Note, whic
   to @0 :Text;
   behavior @1 :Behavior;
   asNote @2 :Bool;
-  count @3 :UInt32 = 1;
+  count @3 :UInt32 = 1;    # With 0, the source itself follows `behavior`.
   failAfterSending @4 :Bool;
   toArchive @5 :Bool;      # Selects the sink type of the second service.
   asPostcard @6 :Bool;     # Sends a Note to the effect, which rejects it.
@@ -55,3 +57,5 @@ struct Erase {}
 struct Ping { number @0 :UInt32; }
 struct Pong { number @0 :UInt32; node @1 :Text; }
 struct Lookup { key @0 :Text; }
+
+struct Club { members @0 :List(Text); pongs @1 :List(Pong); flags @2 :List(Bool); }

@@ -29,6 +29,7 @@ inline void behave(Behavior behavior,
   if (behavior == Behavior::COMPUTE) compute_for(length);
   if (behavior == Behavior::HANG) compute_for(std::chrono::hours{24});
   if (behavior == Behavior::REJECT) throw us::rejected{"told to reject"};
+  if (behavior == Behavior::BUG) throw std::out_of_range{"secret index"};
   if (behavior == Behavior::CRASH) crash_process();
 }
 
@@ -89,6 +90,7 @@ struct source : us::entity<Source> {
       else
         fill(send<Item>(us::ref<sink>{emit.getTo()}), emit);
     }
+    if (emit.getCount() == 0) behave(emit.getBehavior());
     if (emit.getFailAfterSending()) throw us::rejected{"failed after sending"};
   }
   void on(us::answer<Item, Receipt> item) {
@@ -130,6 +132,7 @@ struct source : us::entity<Source> {
     edit().setRejected(read().getRejected() + (result.done() ? 0 : 1));
     edit().setLastReply(result.reply().getCount());
     edit().setLastError(result.error_message());
+    if (result.has_internal_error()) edit().setBugs(read().getBugs() + 1);
   }
 };
 

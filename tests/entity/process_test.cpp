@@ -168,6 +168,35 @@ TEST_F(EntityProcesses, ListReplayAndDiscardDeadLetters) {
   EXPECT_THAT(command("dead-letters"), HasSubstr("kv has 0 dead letters"));
 }
 
+// More dead letters fail again than one page holds.
+TEST_F(EntityProcesses, TryEveryDeadLetterOnce) {
+  post("source/from/Emit", R"({"to":"broken","count":120,"asNote":true,"behavior":"reject"})");
+  post("source/from/Emit", R"({"to":"to","count":130,"asNote":true,"behavior":"reject"})");
+  ASSERT_TRUE(eventually(
+      [&] { return command("dead-letters").find("has 250 dead letters") != std::string::npos; }));
+  std::smatch cursor;
+  const auto first_page = command("dead-letters");
+  ASSERT_TRUE(std::regex_search(first_page, cursor, std::regex{"--cursor ([0-9a-f]+)"}));
+  EXPECT_THAT(command("dead-letters " + cursor[0].str()), testing::Not(HasSubstr(cursor[1].str())));
+  post("sink/to/Repair", "");
+  EXPECT_THAT(command("dead-letters replay --all"), HasSubstr("kv: 130 replayed, 120 failed"));
+  EXPECT_THAT(command("dead-letters discard --all"), HasSubstr("kv: 120 discarded, 0 failed"));
+}
+
+TEST_F(EntityProcesses, ReportABugInAHandlerWithStatus500) {
+  post("sink/to/Add", "");  // Waits for a leader.
+  const auto response = cluster_.http_post("a", "/api/v1/services/kv/source/from/Emit",
+                                           R"({"count":0,"behavior":"bug"})");
+  EXPECT_THAT(response, testing::AllOf(HasSubstr(" 500 "), HasSubstr(R"("reason":"internalError")"),
+                                       testing::Not(HasSubstr("secret"))));
+  EXPECT_TRUE(eventually([&] {
+    return cluster_.http_get("a", "/metrics")
+                   .find(R"(outcome="error",service="kv",type="source.Emit"} 1)") !=
+               std::string::npos &&
+           all_output().find("secret index") != std::string::npos;
+  }));
+}
+
 TEST_F(EntityProcesses, ReplayAnEffectThatFailsAgainOnlyOnce) {
   post("source/from/Arm", R"({"behavior":"reject"})");
   post("source/from/Emit", R"({"asPostcard":true})");

@@ -293,7 +293,7 @@ TEST_F(Execution, DiscardsPeriodicTaskThatThrowsOrWritesTooMuch) {
                                       }};
   const service::periodic_task throws{std::chrono::seconds{1}, [&](record_view& view) -> bool {
                                         writes.run(view);
-                                        throw std::runtime_error{"not today"};
+                                        throw rejected{"not today"};
                                       }};
   EXPECT_EQ(batch->run_periodic_task(throws, next(), {}).error->text, "not today");
   EXPECT_TRUE(batch->run_periodic_task(writes, next(), {.request_bytes = 11}).error);

@@ -333,7 +333,7 @@ service failing_periodic_task() {
   service s{"lists"};
   s.every(std::chrono::milliseconds{10}, [](records<Register>& all) {
     all["x"].edit().setValue(1);
-    throw std::runtime_error{"not today"};
+    throw rejected{"not today"};
   });
   return s;
 }

@@ -10,8 +10,8 @@ using namespace std::chrono_literals;
 
 /// Submits a kv command with `options` at `node`, and waits for the outcome.
 call_result<kv::Reply> run_with(simulated_cluster& cluster, const std::string& node,
-                                   const std::vector<std::string>& words,
-                                   const submit_options& options) {
+                                const std::vector<std::string>& words,
+                                const submit_options& options) {
   return finish(cluster, cluster.client_at(node).call_any<kv::Reply>(command_of(words), options));
 }
 
@@ -116,7 +116,7 @@ service stock_service() {
       [](record<counter::Total>& total, counter::Add::Reader request,
          counter::Total::Builder reply) {
         reply.setValue(total.read().getValue() + request.getAmount());
-        if (reply.getValue() < 0) throw std::runtime_error{"out of stock"};
+        if (reply.getValue() < 0) throw rejected{"out of stock"};
         total.edit().setValue(reply.getValue());
       });
   return stock;

@@ -124,6 +124,27 @@ TEST(HostileFrame, WithAHugeVoidListThrowsWhenRead) {
   EXPECT_THROW((void)opened.body<message::SubmitBatch>().getRequests(), kj::Exception);
 }
 
+TEST(HostileFrame, WithAHugeListOfEmptyStructsThrowsWhenRead) {
+  const std::uint64_t struct_list = 1 | (7ull << 32);
+  const auto tag = struct_pointer(1u << 28, 0, 0);  // The offset of a tag is the element count.
+  frame f;
+  ASSERT_EQ(frame::decode(payload_with_body(struct_pointer(0, 0, 1), {struct_list, tag}), {}, f),
+            frame_error::none);
+  opened_frame opened{f};
+  EXPECT_THROW((void)opened.body<message::SubmitBatch>().getRequests(), kj::Exception);
+}
+
+TEST(ValidFrame, CanBeReadAnyNumberOfTimes) {
+  const auto segmented = append_frame(2, 40, /*words_hint=*/1);
+  frame received;
+  ASSERT_EQ(frame::decode(segmented.payload(), {}, received), frame_error::none);
+  for (const auto& each : {segmented, received}) {
+    opened_frame opened{each};
+    const auto append = opened.body<message::AppendRequest>();
+    for (int i = 0; i < 10'000; ++i) ASSERT_EQ(append.getEntries()[1].size(), 40u);
+  }
+}
+
 TEST(HostileFrame, MustNotHaveTooManySegments) {
   for (std::uint32_t count_less_one :
        {511u, 512u, 100'000u, 0x7fffffffu, 0xfffffffeu, 0xffffffffu}) {

@@ -1,6 +1,10 @@
 // Typical beginner's mistakes. This file must fail to compile, with exactly one helpful error for
 // each mistake (see package_test.cmake).
+#include <understudy/plain_actor.hpp>
+
 #include "shop.hpp"
+
+#include <coroutine>
 
 struct with_data_member : understudy::entity<Ticket> {
   using requests = understudy::list<Hold>;
@@ -28,12 +32,65 @@ struct with_unlisted_answer : understudy::entity<Ticket> {
   void on(understudy::answer<Buy>) {}
 };
 
+struct with_responder : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold>;
+  void on(Hold::Reader, understudy::responder<Ticket>) {}
+};
+
+struct coroutine {
+  struct promise_type {
+    coroutine get_return_object() { return {}; }
+    std::suspend_never initial_suspend() { return {}; }
+    std::suspend_never final_suspend() noexcept { return {}; }
+    void return_void() {}
+    void unhandled_exception() {}
+  };
+};
+
+struct with_coroutine : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold>;
+  coroutine on(Hold::Reader) { co_return; }
+};
+
+struct with_reply_by_reference : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold>;
+  void on(Hold::Reader, Ticket::Builder&) {}
+};
+
+struct with_wrong_reply_type : understudy::entity<Customer> {
+  using messages = understudy::list<Buy, understudy::answer<Hold, Receipt>>;
+  void on(Buy::Reader) { send<Hold>(understudy::ref<ticket>{"a1"}); }
+  void on(understudy::answer<Hold, Receipt>) {}
+};
+
+struct with_public_answer : understudy::entity<Ticket> {
+  using requests = understudy::list<understudy::answer<Buy>>;
+  void on(understudy::answer<Buy>) {}
+};
+
+struct with_listed_reader : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold::Reader>;
+  void on(Hold::Reader) {}
+};
+
+struct with_wrong_edits : understudy::entity<Customer> {
+  using requests = understudy::list<Hold, Buy>;
+  void on(Hold::Reader) const { edit().initTickets(1); }
+  void on(Buy::Reader) { (void)understudy::append(edit().getTickets(), "a1"); }
+};
+
 void add_wrong_entities(understudy::service& s) {
   s.add<with_data_member>("a");
   s.add<without_handler>("b");
   s.add<with_unlisted_send>("c");
   s.add<without_lists>("d");
   s.add<with_unlisted_answer>("e");
+  s.add<with_responder>("f");
+  s.add<with_coroutine>("g");
+  s.add<with_reply_by_reference>("h");
+  s.add<with_wrong_reply_type>("i");
+  s.add<with_public_answer>("j");
+  s.add<with_listed_reader>("k");
 }
 
 void add_wrong_record_handlers(understudy::service& s) {

@@ -22,7 +22,8 @@ set(flags)
 if(SANITIZE)
   set(flags "-fsanitize=${SANITIZE}")
 endif()
-set(make ${CMAKE_COMMAND} -E env CXX=${COMPILER} CXXFLAGS=${flags} make PREFIX=${prefix} BUILD_TYPE=${BUILD_TYPE})
+set(make ${CMAKE_COMMAND} -E env CXX=${COMPILER} CXXFLAGS=${flags} UNDERSTUDY_SEEDS=3
+         make PREFIX=${prefix} BUILD_TYPE=${BUILD_TYPE})
 run(${make} shop test lab)
 if(NOT output MATCHES "leader-follower quorum, active-active +[0-9]")
   message(FATAL_ERROR "no table:\n${output}")
@@ -37,6 +38,14 @@ set(expected_errors
     "the receiver does not list this message"
     "the class receives nothing"
     "does not list that answer"
+    "only a plain actor can reply later with a responder"
+    "a handler returns void and is not a coroutine"
+    "the second parameter of a handler is Reply::Builder"
+    "Reply must be the reply type of the receiver's handler"
+    "only an entity receives an answer"
+    "list structs of a Cap'n Proto schema"
+    "a const handler is a read and cannot call edit"
+    "take a Reader and return a new list"
     "a handler names the types of its parameters"
     "a handler is not 'mutable'"
     "a handler of one record needs a function before it")

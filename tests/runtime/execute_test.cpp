@@ -1,11 +1,14 @@
-// Tests that execute() rejects every kind of write to a record of another partition.
+// Tests that execute() rejects every kind of write to a record of another partition, and tells
+// bugs in handlers from rejections and from malformed requests.
 #include "messages/text.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/runtime/map_view.hpp"
+#include "tests/support/manual_node.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <kj/debug.h>
 
 #include "messages/snapshot.capnp.h"
 #include "tests/runtime/ledger.capnp.h"
@@ -44,13 +47,13 @@ class PartitionGuard : public testing::Test {
     auto request = memory.initRoot<message::Request>();
     request.setType(capnp::typeId<Request>());
     fill(request.getBody().initAs<Request>());
-    const auto outcome = execute(target, request.asReader(), view, heartbeat, 1000);
+    const auto outcome = execute(target, request.asReader(), view, *host.node(), 1000);
     return outcome.error ? outcome.error->text : "";
   }
 
   service base{"bank"};
   map_view view;
-  busy_heartbeat heartbeat;
+  manual_node host;
 };
 
 TEST_F(PartitionGuard, NamesTheDeclaredAndTheForeignKey) {
@@ -106,6 +109,62 @@ TEST_F(PartitionGuard, ChecksTheStoredKeysOfAnImport) {
 TEST_F(PartitionGuard, RoutingNamesTwoKeysOfDifferentPartitions) {
   EXPECT_EQ(route_of({.keys = {"a", "a", "visitors"}}, 8).error,
             R"(the request's keys are in different partitions: "a" and "visitors")");
+}
+
+class HandlerException : public testing::Test {
+ protected:
+  /// Executes a Deposit whose handler reads the account's name and then calls `fail`. If
+  /// `is_malformed` is true, the request has a struct in the place of that name.
+  rejection rejection_of(std::function<void()> fail, bool is_malformed = false) {
+    service bank{"bank"};
+    bank.on<ledger::Deposit, ledger::Balance>(
+        [fail](ledger::Deposit::Reader deposit, ledger::Balance::Builder) {
+          (void)deposit.getAccount();
+          fail();
+        });
+    capnp::MallocMessageBuilder memory;
+    auto request = memory.initRoot<message::Request>();
+    request.setType(capnp::typeId<ledger::Deposit>());
+    auto body = request.getBody().initAsAnyStruct(1, 1);
+    if (is_malformed) body.getPointerSection()[0].initAs<ledger::Balance>();
+    return execute(bank, request.asReader(), view, *host.node(), 1000).error.value();
+  }
+  static void fail_with_bug() { throw std::out_of_range{"secret"}; }
+
+  map_view view;
+  manual_node host;
+};
+
+TEST_F(HandlerException, IsLoggedAndHiddenFromTheClient) {
+  const auto cause = rejection_of(fail_with_bug);
+  EXPECT_EQ(cause.reason, message::Reason::INTERNAL_ERROR);
+  EXPECT_EQ(cause.text, "internal error in Deposit of bank; the log of node a has the cause");
+  const auto lines = host.log().matching("handler_error");
+  ASSERT_EQ(lines.size(), 1u);
+  EXPECT_EQ(lines[0].fields.at("handler"), "Deposit of bank");
+  EXPECT_EQ(lines[0].fields.at("reason"), "secret");
+}
+
+TEST_F(HandlerException, IsLoggedOnceInTenSecondsAndAlwaysCounted) {
+  for (int i = 0; i < 50; ++i) rejection_of(fail_with_bug);
+  host.advance(std::chrono::seconds{10});
+  rejection_of(fail_with_bug);
+  const auto lines = host.log().matching("handler_error");
+  ASSERT_EQ(lines.size(), 2u);
+  EXPECT_EQ(lines[1].fields.at("count"), "51");
+}
+
+TEST_F(HandlerException, OfCapnProtoIsABugUnlessTheRequestIsMalformed) {
+  EXPECT_EQ(rejection_of([] {}, /*is_malformed=*/true).reason, message::Reason::MALFORMED);
+  EXPECT_TRUE(host.log().lines.empty());
+  EXPECT_EQ(rejection_of([] { KJ_FAIL_REQUIRE("bug"); }).reason, message::Reason::INTERNAL_ERROR);
+}
+
+TEST_F(HandlerException, IsNoBugIfItIsARejection) {
+  const auto cause = rejection_of([] { throw rejected{"sold out"}; });
+  EXPECT_EQ(cause.reason, message::Reason::FAILED);
+  EXPECT_EQ(cause.text, "sold out");
+  EXPECT_TRUE(host.log().lines.empty());
 }
 
 }  // namespace

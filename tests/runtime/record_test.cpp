@@ -220,5 +220,12 @@ TEST_F(Records, ClearRemovesAllAndKeepsReferencesValid) {
   EXPECT_EQ(stored("b"), -1);
 }
 
+TEST_F(Record, StoresOnlyTheDataThatItStillRefersTo) {
+  store("a", 1, std::string(100'000, 'x'));
+  store("a", 2, "ann");
+  store("b", 2, "ann");
+  EXPECT_EQ(view.records.at("a"), view.records.at("b"));
+}
+
 }  // namespace
 }  // namespace understudy::test

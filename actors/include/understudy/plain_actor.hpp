@@ -74,8 +74,9 @@ class actor_host;
 /// A subclass lists its request types in `requests`, and has one public handler for each type:
 /// `void on(M::Reader)`, `void on(M::Reader, Reply::Builder)` or `void on(M::Reader,
 /// responder<Reply>)`. Requests arrive at most once and in any order, and only from inside the
-/// cluster. If a handler throws `rejected`, the request is rejected. Any other exception terminates
-/// the actor, and the supervisor then starts a new object.
+/// cluster. If a handler throws `rejected`, the request is rejected. Any other exception is an
+/// internal error with an unknown outcome. It terminates the actor, and the supervisor then starts
+/// a new object.
 ///
 /// Handlers and callbacks run one at a time on the node's event loop, and must not block. The
 /// member functions of this class are available from start() on, but not in the constructor.

@@ -64,7 +64,7 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
   const auto& group = self->group();
   read_view<Base> view{base, now_ms, group.partition};
   auto outcome = group.handler_times.run([&] {
-    return understudy::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
+    return understudy::execute(group.service, request, view, self->node(),
                                group.limits.request_changes_bytes());
   });
   if (outcome.error)

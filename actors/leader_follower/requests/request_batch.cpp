@@ -29,6 +29,12 @@ request_sequence fingerprint_sequence(message::Request::Reader request) try {
   return {2};  // The body is malformed in a part that the handler did not read.
 }
 
+/// Returns true if `reply` is the result of a handler, and so may depend on the records.
+bool has_run_handler(const request_reply& reply) {
+  return reply.outcome == message::Outcome::DONE || reply.reason == message::Reason::FAILED ||
+         reply.reason == message::Reason::INTERNAL_ERROR;
+}
+
 /// Returns a predicate that is true for the members that store records.
 auto stores_records(const batch_limits& limits) {
   return [members = limits.members](node_id node) {
@@ -73,9 +79,7 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
     uncommitted_.add(session_update{session, first_open}, next_index);
   // The state that the requests observed must be committed before the leader replies. A rejection
   // observes no state, unless the request handler produced the rejection.
-  const bool observed_state = std::any_of(replies.begin(), replies.end(), [](const reply_type& a) {
-    return a.outcome == message::Outcome::DONE || a.reason == message::Reason::FAILED;
-  });
+  const bool observed_state = std::any_of(replies.begin(), replies.end(), has_run_handler);
   const auto required_commit =
       observed_state ? required_commit_of(replies, next_index) : log_index{};
   const bool writes =
@@ -94,8 +98,7 @@ log_index request_batch::required_commit_of(const std::vector<reply_type>& repli
   // At least 1, because index 0 would mean "do not wait".
   auto required = std::max(uncommitted_.commit(), log_index{1});
   for (const auto& a : replies) {
-    const bool executed =
-        a.outcome == message::Outcome::DONE || a.reason == message::Reason::FAILED;
+    const bool executed = has_run_handler(a);
     if (executed && !a.required_commit) return empty() ? next_index.previous() : next_index;
     if (executed) required = std::max(required, *a.required_commit);
   }
@@ -172,8 +175,7 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   const request_sequence sequence{request.getSequence()};
   request_view view{uncommitted_, now_ms(), group_.partition};
   auto outcome = group_.handler_times.run([&] {
-    return understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat,
-                               limits.request_bytes);
+    return understudy::execute(group_.service, request, view, node_, limits.request_bytes);
   });
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && (view.has_changes() || !view.is_read_only()))
@@ -268,7 +270,7 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
                                                       log_index next_index,
                                                       const batch_limits& limits) {
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = understudy::execute(group_.service, periodic, view, *node_.ports.busy_heartbeat);
+  auto outcome = understudy::execute(group_.service, periodic, view, node_);
   if (outcome.error) return outcome;
   if (view.bytes() > limits.request_bytes)
     return {false, rejection{message::Reason::FAILED,

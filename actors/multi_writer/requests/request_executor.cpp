@@ -256,10 +256,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   if (auto refusal = batch.is_restoring ? reject_during_restore(request) : std::nullopt)
     return reject(reply, std::move(*refusal));
   const auto bytes_max = group_.limits.request_bytes();
-  auto ran = handler_times_.run([&] {
-    return understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat,
-                               bytes_max);
-  });
+  auto ran = handler_times_.run(
+      [&] { return understudy::execute(group_.service, request, view, node_, bytes_max); });
   batch.result.read_index = std::max(batch.result.read_index, view.read_index());
   if (ran.error) return reject(reply, *ran.error);
   const auto bytes = view.bytes() + ran.reply.size();
@@ -324,13 +322,14 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
   if (!agreed_ms) return false;
   tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
   view.await_renewals(std::move(peers));
-  auto ran = understudy::execute(group_.service, task, view, *node_.ports.busy_heartbeat);
+  auto ran = understudy::execute(group_.service, task, view, node_);
   const auto bytes_max = group_.limits.request_bytes();
   if (!ran.error && view.bytes() > bytes_max)
     ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};
   if (ran.error) {
-    node_.ports.log->write(severity::warning, "periodic_task_failed",
-                           {{"service", group_.name()}, {"reason", ran.error->text}});
+    if (ran.error->reason != message::Reason::INTERNAL_ERROR)  // execute() has logged that error.
+      node_.ports.log->write(severity::warning, "periodic_task_failed",
+                             {{"service", group_.name()}, {"reason", ran.error->text}});
     return false;
   }
   if (check_memory(node_, view, 0, stores_partition(group_))) return false;  // Skip this run.

@@ -18,6 +18,7 @@ std::string name_of(message::Reason reason) {
 int http_status_of(message::Reason reason) {
   switch (reason) {
     case message::Reason::FAILED: return 422;
+    case message::Reason::INTERNAL_ERROR: return 500;
     case message::Reason::MALFORMED:
     case message::Reason::NOT_READ_ONLY: return 400;
     case message::Reason::PRECONDITION_FAILED: return 412;
@@ -54,7 +55,9 @@ http_response rejected_response(message::Reason reason, std::string_view text) {
   return failure_response(http_status_of(reason), "rejected", name_of(reason), text);
 }
 
-http_response unknown_response(std::string_view text) {
+http_response unknown_response(std::string_view text, message::Reason reason) {
+  if (reason == message::Reason::INTERNAL_ERROR)
+    return failure_response(http_status_of(reason), "unknown", name_of(reason), text);
   return failure_response(504, "unknown", "timedOut", text);
 }
 

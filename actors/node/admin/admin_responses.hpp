@@ -33,9 +33,11 @@ http_response failure_response(int status, const char* outcome, const std::strin
                                std::string_view text);
 /// Builds the response to a rejected request. Status 503 is reserved for temporary unavailability,
 /// because 503 makes load balancers remove the node and clients retry. A rejection by the service's
-/// own handler gives status 422.
+/// own handler gives status 422, and a bug in the handler gives status 500.
 http_response rejected_response(message::Reason reason, std::string_view text);
-/// Builds the 504 response for a request that may or may not have been executed.
-http_response unknown_response(std::string_view text);
+/// Builds the response for a request that may or may not have been executed. The status is 500
+/// after a bug in the handler, and otherwise 504.
+http_response unknown_response(std::string_view text,
+                               message::Reason reason = message::Reason::TIMED_OUT);
 
 }  // namespace understudy

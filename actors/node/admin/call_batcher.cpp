@@ -34,7 +34,7 @@ http_headers headers_of(const call_outcome& outcome) {
 http_response response_of(const call_outcome& outcome, capnp::StructSchema reply) {
   switch (outcome.kind) {
     case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
-    case outcome_kind::unknown: return unknown_response(outcome.text);
+    case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason);
     case outcome_kind::done: break;
   }
   capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};

@@ -123,20 +123,37 @@ std::optional<http_response> failure_of(const call_outcome& result) {
                                                : unknown_response(result.text);
 }
 
+/// Returns the part of a dead letter's id after the partition. All partitions list their dead
+/// letters in this order, so one such value is the cursor of the whole service.
+std::string_view position_of(capnp::Text::Reader id) {
+  const std::string_view text = id.cStr();
+  return text.substr(text.find('-') + 1);
+}
+
 http_response dead_letter_list(const entities::entity_host& host,
                                const std::vector<call_outcome>& partitions) {
-  std::uint64_t total = 0;
-  std::vector<std::string> letters;
+  // The page ends at the lowest position at which a partition has stopped.
+  std::optional<std::string> cursor;
   for (const auto& each : partitions) {
     if (auto failed = failure_of(each)) return *failed;
     const entities::outbox_reply listed{each.reply};
+    if (!listed->hasResumeAfter()) continue;
+    if (const auto end = position_of(listed->getResumeAfter()); !cursor || end < *cursor)
+      cursor = end;
+  }
+  std::uint64_t total = 0;
+  std::vector<std::string> letters;
+  for (const auto& each : partitions) {
+    const entities::outbox_reply listed{each.reply};
     total += listed->getTotal();
-    for (unsigned i = 0; i < listed->getIds().size(); ++i)
-      letters.push_back(dead_letter_json(host, listed->getIds()[i],
-                                         *entities::stored_message{listed->getRecords()[i]}));
+    const auto ids = listed->getIds();
+    for (unsigned i = 0; i < ids.size() && (!cursor || position_of(ids[i]) <= *cursor); ++i)
+      letters.push_back(
+          dead_letter_json(host, ids[i], *entities::stored_message{listed->getRecords()[i]}));
   }
   return {200,
-          fmt::format(R"({{"total":{},"dead_letters":[{}]}})", total, fmt::join(letters, ","))};
+          fmt::format(R"({{"total":{},"dead_letters":[{}]{}}})", total, fmt::join(letters, ","),
+                      cursor ? ",\"cursor\":" + to_json(*cursor) : "")};
 }
 
 template <class Fill>
@@ -153,12 +170,14 @@ execute_request outbox_request(std::uint32_t partition, Fill fill,
 }
 
 execute_batch list_requests(const node_ptr& node, const entities::hosted_service& owner,
-                            const http_reply& reply) {
+                            const http_request& listing, const http_reply& reply) {
+  const auto given = listing.query.find("cursor");
+  const auto cursor = given == listing.query.end() ? std::string{} : given->second;
   execute_batch batch;
   const auto outcomes = std::make_shared<std::vector<call_outcome>>();
   for (std::uint32_t i = 0; i < owner.partitions; ++i)
     batch.requests.push_back(outbox_request(
-        i, [](auto request) { request.setListDeadLetters(); },
+        i, [&](auto request) { request.setListDeadLetters(fmt::format("{}-{}", i, cursor)); },
         [node, reply, outcomes, count = owner.partitions](call_outcome result) {
           outcomes->push_back(std::move(result));
           if (outcomes->size() == count)
@@ -278,7 +297,7 @@ void handle_dead_letters(const node_ptr& node, std::string_view rest, const http
   reply.set_fallback(node->timing.request_timeout + event_loop_grace,
                      unknown_response("the node stopped or did not respond in time"));
   if (request.method == "GET" && rest.empty())
-    return post(gateway, list_requests(node, *owner, reply));
+    return post(gateway, list_requests(node, *owner, request, reply));
 
   const auto id = take_segment(rest);
   if (request.method != "POST" || (rest != "replay" && rest != "discard"))

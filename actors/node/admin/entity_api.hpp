@@ -36,8 +36,8 @@ void stream_entity(const node_context& node, const std::string& service,
 std::string describe_services(const node_context& node, const std::vector<service>& services,
                               const std::vector<service_config>& configs);
 
-/// Handles a request whose path continues with `rest` after /api/v1/dead-letters/: GET SERVICE, or
-/// POST SERVICE/ID/replay or SERVICE/ID/discard.
+/// Handles a request whose path continues with `rest` after /api/v1/dead-letters/: GET SERVICE with
+/// the optional query parameter `cursor`, or POST SERVICE/ID/replay or SERVICE/ID/discard.
 void handle_dead_letters(const node_ptr& node, std::string_view rest, const http_request& request,
                          const http_reply& reply);
 

@@ -43,6 +43,7 @@ struct dead_letters_options {
   std::string action = "list";  ///< One of list, replay, discard and resume.
   std::string service;          ///< Empty selects all services with entities.
   std::vector<std::string> ids;
+  std::string cursor;  ///< Selects a page of the list. Empty selects the first page.
   bool all = false;
   bool json = false;
 };

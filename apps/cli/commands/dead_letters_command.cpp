@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <set>
 
 #include "actors/node/cluster_status.capnp.h"
 
@@ -21,8 +20,8 @@ class dead_letter_client {
   dead_letter_client(const cluster_config& config, std::string service)
       : config_(config), service_(std::move(service)) {}
 
-  int list(bool as_json) const {
-    const auto response = send("GET", "");
+  int list(const std::string& cursor, bool as_json) const {
+    const auto response = send("GET", "", cursor);
     if (!response) return report_failure(response.error().text);
     if (as_json || (*response).status != 200) return print_response(*response);
     capnp::MallocMessageBuilder arena;
@@ -35,6 +34,7 @@ class dead_letter_client {
     fmt::print("{} has {} dead letter{}", service_, listed.getTotal(),
                listed.getTotal() == 1 ? "" : "s");
     if (listed.getTotal() >= rows.size()) fmt::print("; {} are listed", rows.size() - 1);
+    if (listed.hasCursor()) fmt::print("; continue with --cursor {}", listed.getCursor().cStr());
     fmt::print("\n");
     return exit_ok;
   }
@@ -48,35 +48,54 @@ class dead_letter_client {
     return exit_ok;
   }
 
-  /// Applies `action` once to each dead letter. A node lists only a part of many dead letters, so
-  /// the list is fetched again until it has no new element.
+  /// Applies `action` once to each dead letter, and prints the counts.
   int apply_to_all(const std::string& action) const {
-    int code = exit_ok;
-    std::set<std::string> tried;
-    for (std::size_t before = 1; before != tried.size();) {
-      before = tried.size();
-      const auto response = send("GET", "");
-      if (!response) return report_failure(response.error().text);
-      if ((*response).status != 200) return print_response(*response);
-      capnp::MallocMessageBuilder arena;
-      for (const auto each : parse(*response, arena).getDeadLetters()) {
-        const std::string id = each.getId();
-        if (!tried.insert(id).second) continue;
-        const bool is_dangerous = each.getCrashed() && action == "replay";
-        code = std::max(
-            code, is_dangerous ? report_failure(id + ": skipped, because it has crashed two nodes; "
-                                                     "deploy the fix, then replay it by its ID")
-                               : apply(action, id));
-      }
-    }
-    return code;
+    tally counts;
+    const int code = apply_to_pages(action, counts);
+    fmt::print("{}: {} {}ed, {} failed, {} skipped{}\n", service_, counts.succeeded, action,
+               counts.failed, counts.skipped,
+               code == exit_ok ? "" : "; the remaining dead letters were not tried");
+    return counts.failed + counts.skipped > 0 ? exit_failed : code;
   }
 
  private:
-  result<http_response> send(const char* method, const std::string& suffix) const {
-    return call_first_reachable(config_, admin_nodes(config_),
-                                {method, "/api/v1/dead-letters/" + service_ + suffix, ""},
-                                call_timeout(config_));
+  struct tally {
+    std::uint64_t succeeded = 0;
+    std::uint64_t failed = 0;
+    std::uint64_t skipped = 0;
+  };
+
+  /// Returns exit_ok if all pages could be listed. The cursor only advances, so a dead letter that
+  /// fails again is not tried twice.
+  int apply_to_pages(const std::string& action, tally& counts) const {
+    std::string cursor;
+    do {
+      const auto response = send("GET", "", cursor);
+      if (!response) return report_failure(response.error().text);
+      if ((*response).status != 200) return print_response(*response);
+      capnp::MallocMessageBuilder arena;
+      const auto page = parse(*response, arena);
+      for (const auto each : page.getDeadLetters()) {
+        const std::string id = each.getId();
+        if (each.getCrashed() && action == "replay") {
+          (void)report_failure(id +
+                               ": skipped, because it has crashed two nodes; deploy the fix, "
+                               "then replay it by its ID");
+          ++counts.skipped;
+        } else {
+          ++(apply(action, id) == exit_ok ? counts.succeeded : counts.failed);
+        }
+      }
+      cursor = page.getCursor();
+    } while (!cursor.empty());
+    return exit_ok;
+  }
+
+  result<http_response> send(const char* method, const std::string& suffix,
+                             const std::string& cursor = {}) const {
+    http_request request{method, "/api/v1/dead-letters/" + service_ + suffix, ""};
+    if (!cursor.empty()) request.query.emplace("cursor", cursor);
+    return call_first_reachable(config_, admin_nodes(config_), request, call_timeout(config_));
   }
 
   static message::DeadLetterList::Reader parse(const http_response& response,
@@ -122,14 +141,15 @@ int run_dead_letters_command(const app& application, const cluster_config& confi
   if (!is_list && options.ids.empty() == !options.all)
     return usage_error("name the dead letters: " + options.action + " ID..., or " + options.action +
                        " --all");
-  if (!options.ids.empty() && names.size() > 1)
+  if (!is_list && !options.cursor.empty()) return usage_error("--cursor applies only to list");
+  if ((!options.ids.empty() || !options.cursor.empty()) && names.size() > 1)
     return usage_error("name the service with --service");
   int code = exit_ok;
   for (const auto& name : names) {
     const dead_letter_client client{config, name};
     if (is_list || options.all)
-      code =
-          std::max(code, is_list ? client.list(options.json) : client.apply_to_all(options.action));
+      code = std::max(code, is_list ? client.list(options.cursor, options.json)
+                                    : client.apply_to_all(options.action));
     if (!is_list)
       for (const auto& id : options.ids) code = std::max(code, client.apply(options.action, id));
   }

@@ -40,8 +40,11 @@ class call_result {
   bool done() const { return outcome() == outcome_kind::done; }
   /// Returns true if the request was certainly not executed.
   bool rejected() const { return outcome() == outcome_kind::rejected; }
-  /// Returns true if the receiver's handler rejected the request by throwing an exception.
+  /// Returns true if the receiver's handler rejected the request by throwing `rejected`.
   bool handler_failed() const { return result().reason == message::Reason::FAILED; }
+  /// Returns true if the receiver's handler has a bug, and threw another exception than `rejected`.
+  /// The outcome is rejected for an entity or a service, and unknown for an actor or a singleton.
+  bool has_internal_error() const { return result().reason == message::Reason::INTERNAL_ERROR; }
   /// Returns the explanation of a rejected or unknown outcome.
   const std::string& error_message() const { return result().text; }
   /// Returns the log index that covers everything the request read or wrote. See outcome::index.

@@ -17,6 +17,7 @@
 ///
 /// docs/entities.md describes the model and its guarantees under each replication pattern.
 
+#include <understudy/lists.hpp>  // IWYU pragma: export
 #include <understudy/ref.hpp>
 #include <understudy/service.hpp>
 
@@ -62,6 +63,9 @@ class answer {
   /// Returns true if the receiver has handled the message, and false if the receiver's handler has
   /// rejected the message and changed nothing.
   bool done() const { return run_->answer.is_done; }
+  /// Returns true if the message was rejected because of a bug: the receiver's handler has thrown
+  /// an exception other than `rejected`.
+  bool has_internal_error() const { return run_->answer.has_internal_error; }
   /// Returns the message that was sent.
   typename Message::Reader request() const { return run_->body.template getAs<Message>(); }
   /// Returns the receiver's reply, or the default values of `Reply` if the message was rejected.
@@ -83,10 +87,13 @@ class answer {
 /// the state is replicated.
 ///
 /// A handler runs to completion on the node's event loop, and must neither block nor contact other
-/// systems (see `effect`). If the handler throws, for example `rejected`, nothing changes and
-/// nothing is sent.
+/// systems (see `effect`). If the handler throws, nothing changes and nothing is sent. Throw
+/// `rejected` to refuse a request. Any other exception counts as a bug.
 template <class State>
 class entity {
+  static_assert(detail::is_schema_struct<State>,
+                "entity<State> takes a struct of a Cap'n Proto schema, without ::Reader");
+
  public:
   /// The Cap'n Proto struct type of the state.
   using state_type = State;
@@ -112,11 +119,27 @@ class entity {
   /// Returns true if the entity has a state, which edit() creates and erase() deletes.
   bool exists() const { return run_->state.exists(); }
   /// Returns the state with the changes of this handler, or the default values of `State` if the
-  /// entity does not exist. A Reader from before the first edit() keeps showing the old state.
+  /// entity does not exist. A Reader from before the first edit() keeps showing the old state. A
+  /// later Reader points into the Builder, so a text, list or struct that it has returned becomes
+  /// empty when the handler sets or initializes that field. Change lists with append() and
+  /// erase_if().
   typename State::Reader read() const { return run_->state.read().template getAs<State>(); }
   /// Returns a Builder for changing the state. Creates the state if the entity does not exist.
   typename State::Builder edit() { return run_->state.edit().template getAs<State>(); }
-  /// Deletes the state, and invalidates all its Readers and Builders. Does not cancel timers.
+  /// Replaces the state by a copy of `value`, and returns the Builder of the copy. Earlier Readers
+  /// and Builders keep referring to the replaced state.
+  typename State::Builder edit(typename State::Reader value) {
+    run_->state.replace().template setAs<State>(value);
+    return edit();
+  }
+  /// @internal Explains why a `const` handler cannot call edit().
+  template <class Unused = void>
+  typename State::Builder edit(typename State::Reader = {}) const {
+    static_assert(!std::is_void_v<Unused>,
+                  "a const handler is a read and cannot call edit(): remove `const`");
+    return nullptr;
+  }
+  /// Deletes the state. Earlier Readers keep showing the deleted state. Does not cancel timers.
   void erase() { run_->state.erase(); }
 
   /// Sends a message to an entity or an effect, once this handler's changes are committed. The
@@ -125,19 +148,17 @@ class entity {
   ///   message may have at most 1 MiB.
   template <class Message, class To>
   typename Message::Builder send(const ref<To>& to) {
-    static_assert(To::kind_of_receiver != detail::receiver_kind::actor,
-                  "an entity sends to entities and effects only; an actor can watch() the entity");
-    static_assert(detail::receives<To, Message>,
-                  "the receiver does not list this message in `requests` or `messages`");
-    (void)&detail::message_use_registration<State>;
-    if constexpr (To::kind_of_receiver == detail::receiver_kind::entity)
-      (void)&detail::message_use_registration<typename To::state_type>;
-    return run_
-        ->add_outgoing({.receiver_class = typeid(To).name(),
-                        .key = to.key(),
-                        .type = capnp::Schema::from<Message>(),
-                        .is_for_effect = To::kind_of_receiver == detail::receiver_kind::effect})
-        .template initAs<Message>();
+    return add_message<Message>(to).template initAs<Message>();
+  }
+  /// Sends a copy of `message`, which is the Reader of a Cap'n Proto struct. See the other
+  /// overload.
+  /// @returns the Builder of the copy.
+  template <class Message = void, class To, class Reader>
+  auto send(const ref<To>& to, const Reader& message) {
+    using type = std::conditional_t<std::is_void_v<Message>, capnp::FromAny<Reader>, Message>;
+    auto body = add_message<type>(to);
+    body.template setAs<type>(message);
+    return body.template getAs<type>();
   }
 
   /// Sets a durable timer, which sends a `Message` to this entity once now_ms() has reached
@@ -165,6 +186,26 @@ class entity {
 
  private:
   friend struct detail::receiver_access;
+
+  /// Checks that `to` receives a `Message`, adds an empty message, and returns the root of its
+  /// body.
+  template <class Message, class To>
+  capnp::AnyPointer::Builder add_message(const ref<To>& to) {
+    static_assert(To::kind_of_receiver != detail::receiver_kind::actor,
+                  "an entity sends to entities and effects only; an actor can watch() the entity");
+    static_assert(detail::receives<To, Message>,
+                  "the receiver does not list this message in `requests` or `messages`");
+    (void)&detail::message_use_registration<State>;
+    (void)sizeof(detail::send_record<State, Message, void>);
+    (void)sizeof(detail::send_record<State, Message, detail::reply_of<To, Message>>);
+    if constexpr (To::kind_of_receiver == detail::receiver_kind::entity)
+      (void)&detail::message_use_registration<typename To::state_type>;
+    return run_->add_outgoing(
+        {.receiver_class = typeid(To).name(),
+         .key = to.key(),
+         .type = capnp::Schema::from<Message>(),
+         .is_for_effect = To::kind_of_receiver == detail::receiver_kind::effect});
+  }
 
   detail::invocation* run_ = nullptr;
 };

@@ -109,8 +109,10 @@ class request_view_base : public record_view {
 };
 
 /// Serializes `message` in the Cap'n Proto stream format: a segment table, then the segments.
+/// Omits the space of replaced texts, lists and structs, which a builder never reuses, unless that
+/// space is at most 64 bytes.
 std::string to_bytes(capnp::MessageBuilder& message);
-/// Appends `message` to `to` in the Cap'n Proto stream format.
+/// Appends all segments of `message` to `to` in the Cap'n Proto stream format.
 void append_bytes(std::string& to, capnp::MessageBuilder& message);
 /// Returns the number of bytes that to_bytes() would return for `message`.
 std::size_t size_in_bytes(capnp::MessageBuilder& message);

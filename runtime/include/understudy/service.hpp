@@ -15,8 +15,9 @@
 /// @endcode
 ///
 /// Handlers need not be deterministic, because the framework replicates the changed records and not
-/// the requests. If a handler throws, its changes are discarded and the request is rejected with
-/// the exception's message.
+/// the requests. If a handler throws, its changes are discarded and the request is rejected. An
+/// exception other than `rejected` is a bug: the node logs its text, and the client receives the
+/// reason `internalError`.
 ///
 /// A handler runs to completion on the node's event loop and blocks all other partitions and
 /// clients of the node. A handler that takes 100 ms or longer is logged and counted. A slow handler
@@ -385,10 +386,11 @@ class service {
   service& on_view(Run run) {
     using type = typename Records::type;
     kinds_->mark_used(capnp::Schema::from<type>());
-    return add_request<Request, Reply>([run, kinds = kinds_](record_view& view, auto request, auto reply) {
-      kinds->with_view(view, capnp::typeId<type>(),
-                       [&](record_view& kind_records) { run(kind_records, request, reply); });
-    });
+    return add_request<Request, Reply>(
+        [run, kinds = kinds_](record_view& view, auto request, auto reply) {
+          kinds->with_view(view, capnp::typeId<type>(),
+                           [&](record_view& kind_records) { run(kind_records, request, reply); });
+        });
   }
 
   template <class Request, class Reply, class Run>

@@ -3,7 +3,7 @@
 import {byId, clock, count, duration, h, number, offer, percent, show, table} from "./dom.js";
 
 const LANES_MAX = 12;
-const OUTCOMES = {unknown: "timed out", unavailable: "not executed", rejected: "rejected", done: "done"};
+const OUTCOMES = {error: "internal error", unknown: "timed out", unavailable: "not executed", rejected: "rejected", done: "done"};
 const AXIS_WIDTH = 64;  // Equals the width of the timeline's labels.
 const PERIOD_SECONDS_MIN = 20;
 const charts = {};

@@ -79,7 +79,7 @@ void execute_tracked(const understudy::service& inner, record_view& records,
   if (type == nullptr) throw rejected{"the service has no such request"};
   change_detecting_view view{records};
   capnp::MallocMessageBuilder inner_reply;
-  capnp::FlatArrayMessageReader body{as_words(text_of(request.getBody()))};
+  capnp::FlatArrayMessageReader body{as_words(text_of(request.getBody())), record_reader_options()};
   type->run(view, body.getRoot<capnp::AnyPointer>(), inner_reply);
   const auto bytes = capnp::messageToFlatArray(inner_reply);
   reply.setBody(bytes.asBytes());

@@ -135,7 +135,8 @@ node_reply understudy_system::decode_reply(const tcp_client::tcp_response& raw) 
   if (!response) return {kind::unknown};
   switch (response->status) {
     case 200: break;
-    case 422: return {kind::handler_failed};
+    case 422:
+    case 500: return {kind::handler_failed};
     case 503: return {kind::rejected};
     case 400:
     case 404:

@@ -93,6 +93,10 @@ class frame {
 
   /// Returns true if this frame holds no message.
   bool empty() const { return block_ == nullptr; }
+  /// Returns true if another frame shares this frame's message.
+  bool is_shared() const {
+    return block_ && block_->references.load(std::memory_order_relaxed) > 1;
+  }
   /// Returns the routing information. The frame must not be empty.
   const envelope& head() const { return block_->head; }
   /// Returns the Cap'n Proto type id of the body. The frame must not be empty.

@@ -87,7 +87,7 @@ struct Request {
   body @2 :AnyPointer;
   idempotencyKey @3 :UInt64;
   # A key that the client chooses. Requests with the same key are executed only once, even across
-  # sessions. 0 means no key.
+  # sessions, if they have the same scope (idempotency_rules.hpp). 0 means no key.
   ifMatch @4 :UInt64;
   # Leader-follower only. The request is rejected with preconditionFailed unless the records that
   # the request changes have this digest (etag). 0 means no precondition.
@@ -98,6 +98,9 @@ struct Request {
   # If true, the reply is cached for retries even if the request is read-only. Needed when a later
   # request of the batch changes the records that this request reads: re-executing the read after a
   # failover would expose that later change.
+  idempotencyUser @7 :UInt32;
+  # A hash of the name of the user whose share of the cache holds the idempotency key. 0 for the
+  # program's own actors.
 }
 
 enum Outcome {

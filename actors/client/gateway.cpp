@@ -2,6 +2,8 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/node/memory_limit.hpp"
+#include "runtime/service/request_budget.hpp"
 #include "runtime/telemetry/telemetry.hpp"
 
 #include <caf/actor_system.hpp>
@@ -59,7 +61,8 @@ class gateway final : public node_actor {
     execute_request request;
     std::unique_ptr<paginator> series;
     time_point started_at;
-    std::size_t in_flight = 0;  ///< The number of page requests that await a reply.
+    std::size_t in_flight = 0;    ///< The number of page requests that await a reply.
+    std::size_t reply_bytes = 0;  ///< The total size of the replies to the pages.
   };
 
   static capnp::AnyPointer::Reader body_of(const execute_request& request) {
@@ -159,6 +162,11 @@ class gateway final : public node_actor {
   void on_page_outcome(const std::shared_ptr<paginated_call>& call, call_outcome o) {
     --call->in_flight;
     if (!call->request.callback) return;  // An earlier page has already failed.
+    call->reply_bytes += o.reply.size();
+    if (const auto bytes_max = node().memory ? node().memory->request_bytes(SIZE_MAX) : SIZE_MAX;
+        call->reply_bytes > bytes_max)
+      o = {outcome_kind::rejected, message::Reason::FAILED,
+           too_large_message(call->reply_bytes, bytes_max, "replies")};
     try {
       if (o.kind == outcome_kind::done) {
         capnp::FlatArrayMessageReader reply{as_words(o.reply), record_reader_options()};

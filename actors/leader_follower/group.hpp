@@ -46,10 +46,8 @@ struct group_limits {
   std::size_t frame_bytes = 64u << 20;  ///< Maximum size of a frame on a link between nodes.
   /// Size at which the leader closes a log entry or a reply message and starts the next.
   std::size_t entry_bytes = 16u << 20;
-
-  /// Returns the maximum bytes of one request's record changes plus its reply. A nearly full log
-  /// entry that grows by this many bytes still fits in one network message (`frame_bytes`).
-  std::size_t request_changes_bytes() const { return frame_bytes / 8 * 5; }
+  /// Maximum bytes of one request's record changes plus its reply. See request_bytes_max().
+  std::size_t request_bytes = 40u << 20;
 };
 
 /// Divides the limits of a whole service among `partitions` partitions. Each per-partition limit

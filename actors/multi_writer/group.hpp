@@ -37,10 +37,8 @@ struct limits {
   /// The waiting requests, and separately the waiting replies. Further requests are rejected as
   /// overloaded.
   std::size_t pending_request_bytes = 64u << 20;
-
-  /// Returns the maximum total size of one request's changes and reply. An entry of this size still
-  /// fits into a frame together with its metadata.
-  std::size_t request_bytes() const { return frame_bytes / 8 * 5; }
+  /// The changes and the reply of one request. See request_bytes_max().
+  std::size_t request_bytes = 40u << 20;
 };
 
 /// Returns the number of replicas, out of `replicas`, that must store a write at `level`.

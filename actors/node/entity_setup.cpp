@@ -4,6 +4,7 @@
 #include "actors/entity/relay.hpp"
 #include "actors/entity/watch_hub.hpp"
 #include "actors/node/partitions/replica_factory.hpp"
+#include "actors/replica/memory_admission.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -105,6 +106,7 @@ app attach_entities(const app& application, const cluster_config& config,
       .node_name = node.name,
       .incarnation = node.incarnation,
       .frame_bytes = config.link.max_frame,
+      .request_bytes = request_bytes_max(node, config.link.max_frame),
       .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk),
       .heartbeat = node.ports.busy_heartbeat,
       .node = &node};

@@ -3,7 +3,8 @@
 /// changes are rejected if they make the records larger. Deletes and overwrites go on.
 ///
 /// The check runs after the handler and before the changes are kept, so a rejected request
-/// certainly has no effect.
+/// certainly has no effect. The size of one request and its reply follows the limit too, and is
+/// enforced while the handler runs (request_budget.hpp).
 
 #include "runtime/mutants.hpp"
 #include "runtime/node/context.hpp"
@@ -15,6 +16,25 @@
 #include "messages/entity.capnp.h"
 
 namespace understudy {
+
+/// Returns request_limits::bytes_max on `node`. A nearly full log entry that grows by this many
+/// bytes still fits into a frame of `frame_bytes`.
+inline std::size_t request_bytes_max(const node_context& node, std::size_t frame_bytes) {
+  const auto fitting = frame_bytes / 8 * 5;
+  return node.memory ? node.memory->request_bytes(fitting) : fitting;
+}
+
+/// Returns request_limits::reply_room for a request whose batch has `batch_bytes` of replies so
+/// far.
+inline std::size_t reply_room(const node_context& node, std::size_t batch_bytes) {
+  return node.memory ? node.memory->reply_room(batch_bytes) : SIZE_MAX;
+}
+
+/// Returns `replies`, which reduce the reply_room() of `node` until they are delivered.
+inline std::vector<frame> track_replies(const node_context& node, std::vector<frame> replies) {
+  if (node.memory) node.memory->track_replies(replies);
+  return replies;
+}
 
 /// Returns the rejection for the changes in `view` if a replica lacks the memory, or nullopt.
 /// `request_type` is the type id of the request, or 0 for a periodic task. `is_replica(node_id)`

@@ -27,8 +27,9 @@ struct request_reply {
   /// The log index that must be committed before the reply is sent. If nullopt, all writes executed
   /// so far must be committed.
   std::optional<log_index> required_commit = {};
-  std::uint64_t etag = 0;  ///< See message::Reply::etag.
-  bool is_final = false;   ///< See message::Reply::isFinal.
+  std::uint64_t etag = 0;          ///< See message::Reply::etag.
+  bool is_final = false;           ///< See message::Reply::isFinal.
+  bool is_repeated_write = false;  ///< True for the answer to a retry under an idempotency key.
 
   const std::string& bytes() const { return body_ref != nullptr ? *body_ref : body; }
 };
@@ -37,14 +38,6 @@ struct request_reply {
 /// limit.
 inline constexpr const char* replies_too_large_text =
     "the replies to this batch are too large: send fewer requests at a time";
-
-/// The rejection text for a request that was sent as a read but may change records.
-inline constexpr const char* not_a_read_text =
-    "this request may change something: leave out `reads`";
-
-/// The rejection text for a request whose idempotency key was already used for a different request.
-inline constexpr const char* idempotency_conflict_text =
-    "a different request was executed under the same Idempotency-Key";
 
 /// The text for the unknown outcome of a leaderless write whose replica has failed or restarted.
 inline constexpr const char* replica_lost_text =

@@ -1,6 +1,7 @@
 #include "actors/stateless/worker.hpp"
 
 #include "actors/replica/client_messages.hpp"
+#include "actors/replica/memory_admission.hpp"
 #include "actors/replica/periodic_tasks.hpp"
 #include "actors/replica/replica_interface.hpp"
 #include "runtime/service/execute.hpp"
@@ -51,6 +52,7 @@ stateless_worker::stateless_worker(caf::actor_config& config, node_ptr node, ser
     : node_actor(config, std::move(node)),
       service_(std::move(definition)),
       frame_bytes_(frame_bytes),
+      request_bytes_(request_bytes_max(this->node(), frame_bytes)),
       replies_(this->node().ports.random->next()) {
   set_stop_handler([this] { start_drain(); });
 }
@@ -65,7 +67,8 @@ caf::behavior stateless_worker::make_behavior() {
   start_periodic_tasks(
       *this, service_, service_.name(), [this](const service::periodic_task& periodic) {
         no_records records{node().cluster_time_ms()};
-        return std::optional{understudy::execute(service_, periodic, records, node())};
+        return std::optional{understudy::execute(service_, periodic, records,
+                                                 node(), request_bytes_)};
       });
   return serve(
       dispatch_table{
@@ -98,37 +101,44 @@ void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch,
   replies_.advance(session, {batch.getFirstPending()});
   std::vector<request_reply> replies;
   replies.reserve(batch.getRequests().size());
+  std::size_t bytes = 0;
   for (auto request : batch.getRequests())
-    if (auto result = execute_one(session, request))
+    if (auto result = execute_one(session, request, bytes)) {
+      bytes += result->body.size();
       replies.push_back({{request.getSequence()},
                          result->outcome,
                          result->reason,
                          std::move(result->text),
                          std::move(result->body)});
+    }
   if (replies.empty()) return;
   for (const auto& chunk :
-       encode_replies({node().id, key()}, from, {}, {session, {}, {}}, replies, frame_bytes_ / 4))
+       track_replies(node(), encode_replies({node().id, key()}, from, {}, {session, {}, {}},
+                                            replies, frame_bytes_ / 4)))
     (void)node().send(from.node, chunk);
 }
 
 std::optional<reply_cache::cached_reply> stateless_worker::execute_one(
-    session_id session, message::Request::Reader request) {
+    session_id session, message::Request::Reader request, std::size_t batch_reply_bytes) {
   const request_sequence sequence{request.getSequence()};
   const auto [is_new, cached] = replies_.check(session, sequence);
   if (cached != nullptr) return *cached;
   if (!is_new) return std::nullopt;
   auto result = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node is shutting down")
-                         : run_handler(request);
+                         : run_handler(request, batch_reply_bytes);
   // Cache rejections too, so that a delayed duplicate of a rejected request is never executed.
   const auto* type = service_.find(request.getType());
   if (type != nullptr && !type->idempotent) replies_.complete(session, sequence, result);
   return result;
 }
 
-reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader request) {
+reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader request,
+                                                        std::size_t batch_reply_bytes) {
   no_records records{node().cluster_time_ms()};
   auto executed = handler_times_.run([&] {
-    return understudy::execute(service_, request, records, node(), frame_bytes_ / 8 * 5);
+    return understudy::execute(
+        service_, request, records, node(),
+        {.bytes_max = request_bytes_, .reply_room = reply_room(node(), batch_reply_bytes)});
   });
   if (executed.error)
     return rejected_reply(executed.error->reason, std::move(executed.error->text));

@@ -55,8 +55,10 @@ class stateless_worker final : public node_actor {
   /// Executes a request, or returns the cached reply if the request is a duplicate. Returns nullopt
   /// for an old duplicate whose reply the client no longer needs.
   std::optional<reply_cache::cached_reply> execute_one(session_id session,
-                                                       message::Request::Reader request);
-  reply_cache::cached_reply run_handler(message::Request::Reader request);
+                                                       message::Request::Reader request,
+                                                       std::size_t batch_reply_bytes);
+  reply_cache::cached_reply run_handler(message::Request::Reader request,
+                                        std::size_t batch_reply_bytes);
   void handle_health_check(message::HealthCheck::Reader check, const understudy::sender& from);
   void send_status(const understudy::sender& to);
 
@@ -66,6 +68,7 @@ class stateless_worker final : public node_actor {
   service service_;
   handler_timer handler_times_{node(), service_.name()};
   std::size_t frame_bytes_;
+  std::size_t request_bytes_;  ///< See request_limits::bytes_max.
   reply_cache replies_;
   /// The time of each router's last HealthCheck.
   std::map<understudy::address, time_point> routers_;

@@ -12,7 +12,7 @@ std::uint64_t hash_combine(std::uint64_t hash, const dot& id) {
 
 std::uint64_t absent_revisions::revision(std::string_view key, const version_vector& applied) {
   constexpr std::size_t keys_max = 100'000;
-  const auto hashed_key = key_hash(key);
+  const auto hashed_key = hash_(key);
   if (const auto known = by_key_hash_.find(hashed_key); known != by_key_hash_.end())
     return known->second;
   if (by_key_hash_.size() >= keys_max) by_key_hash_.clear();

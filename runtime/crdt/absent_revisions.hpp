@@ -11,7 +11,7 @@
 /// have been modified.
 
 #include "runtime/crdt/version_vector.hpp"
-#include "runtime/storage/state/key_hash.hpp"
+#include "runtime/keyed_hash.hpp"
 
 #include <cstdint>
 #include <string_view>
@@ -28,13 +28,14 @@ class absent_revisions {
   /// version vector.
   std::uint64_t revision(std::string_view key, const version_vector& applied);
   void on_erased(std::string_view key) {
-    if (!by_key_hash_.empty()) by_key_hash_.erase(key_hash(key));
+    if (!by_key_hash_.empty()) by_key_hash_.erase(hash_(key));
   }
   void on_cleared() {
     if (!by_key_hash_.empty()) by_key_hash_.clear();
   }
 
  private:
+  keyed_hash hash_;
   std::unordered_map<std::uint64_t, std::uint64_t> by_key_hash_;
 };
 

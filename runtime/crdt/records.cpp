@@ -2,6 +2,7 @@
 
 #include "runtime/crdt/varint.hpp"
 #include "runtime/ensure.hpp"
+#include "runtime/keyed_hash.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
@@ -304,7 +305,7 @@ struct record_store::decoded_chunk {
   version_vector context = {};
   hlc_timestamp latest_timestamp = {};
   std::vector<chunk_origin> writers = {};
-  std::unordered_map<std::string_view, cell_map> cells_by_key = {};
+  std::unordered_map<std::string_view, cell_map, keyed_hash> cells_by_key = {};
   std::vector<std::pair<reset_log::location, reset_log::counter_reset>> resets = {};
   crdt::base_vector_set bases = {};
 

@@ -75,6 +75,10 @@ class record_store {
   };
   winner get(std::string_view key) const;
   bool contains(std::string_view key) const { return siblings_.find(key).has_value(); }
+  /// See understudy::large_slot_bytes().
+  std::size_t large_slot_bytes(std::string_view key) const {
+    return siblings_.large_slot_bytes(key);
+  }
   /// Prefetches the records with these key_hash() values. See prefetch_keys().
   void prefetch(std::span<const std::uint64_t> hashes) const { siblings_.prefetch(hashes); }
   /// Returns all concurrent versions of a record, starting with the version that reads return.

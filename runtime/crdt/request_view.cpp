@@ -187,6 +187,12 @@ bool request_view::adds_data() const {
   });
 }
 
+bool request_view::writes_to_slot_above(std::size_t bytes) const {
+  return std::ranges::any_of(write_set_.all(), [&](const request_changes::value_type& each) {
+    return each.kind == understudy::change_kind::put && records_.large_slot_bytes(each.key) > bytes;
+  });
+}
+
 std::vector<change> request_view::changes(const dot& entry_id, std::vector<change> reusable) const {
   auto result = std::move(reusable);
   result.clear();

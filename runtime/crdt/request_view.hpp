@@ -65,6 +65,9 @@ class request_view : public request_view_base {
   bool only_erases() const { return write_set_.has_only_deletes(); }
   std::size_t bytes() const;  ///< Returns the size of the buffered changes in bytes.
   bool adds_data() const;     ///< See request_changes::adds_data().
+  /// Returns true if a buffered write stores a record in a slot that has more than `bytes`. See
+  /// large_slot_bytes().
+  bool writes_to_slot_above(std::size_t bytes) const;
 
  private:
   static const merge_plans& no_plans();

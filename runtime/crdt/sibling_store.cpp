@@ -122,6 +122,10 @@ void sibling_store::decode_siblings(std::string_view bytes, std::vector<sibling>
     out.push_back(pop_sibling(remaining));
 }
 
+std::size_t sibling_store::large_slot_bytes(std::string_view key) const {
+  return understudy::large_slot_bytes(*state_, key);
+}
+
 void sibling_store::prefetch(std::span<const std::uint64_t> hashes) const {
   prefetch_keys(*state_, hashes);
 }

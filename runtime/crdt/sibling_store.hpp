@@ -78,6 +78,8 @@ class sibling_store {
   absent_revisions& absent_keys() const { return absent_keys_; }
 
   std::uint64_t size() const { return state_->size(); }
+  /// See understudy::large_slot_bytes().
+  std::size_t large_slot_bytes(std::string_view key) const;
   /// Prefetches the records with these key_hash() values. See prefetch_keys().
   void prefetch(std::span<const std::uint64_t> hashes) const;
   /// Scans like state::scan(), and calls visit(key, record_summary) for each record.

@@ -199,7 +199,7 @@ void dispatcher::run_handler(const target& to, detail::invocation& run, bool is_
   const auto stored = records_.get(stored_key);
   if (stored) run.state.load(*stored);
   host_.heartbeat().set_current_handler(to.handler->label);
-  to.handler->run(run);
+  request_budget{host_.handler_bytes_max()}.run([&] { to.handler->run(run); });
 
   auto state = run.state.edited_bytes();
   detail::check_result_size(*to.handler, run, state ? state->size() : 0,

@@ -32,6 +32,7 @@ entity_host::entity_host(settings from)
       node_name_(std::move(from.node_name)),
       incarnation_(from.incarnation),
       frame_bytes_(from.frame_bytes),
+      request_bytes_(from.request_bytes),
       crashes_(std::move(from.crashes)),
       heartbeat_(std::move(from.heartbeat)),
       node_(from.node),

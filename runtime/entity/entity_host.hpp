@@ -73,8 +73,9 @@ class entity_host {
     std::vector<service_settings> services;
     std::vector<detail::receiver_info> actors = {};
     std::string node_name = {};
-    std::uint64_t incarnation = 0;        ///< See node_context::incarnation.
-    std::size_t frame_bytes = 64u << 20;  ///< The maximum size of a frame between nodes.
+    std::uint64_t incarnation = 0;          ///< See node_context::incarnation.
+    std::size_t frame_bytes = 64u << 20;    ///< The maximum size of a frame between nodes.
+    std::size_t request_bytes = 40u << 20;  ///< See request_limits::bytes_max.
     std::shared_ptr<crash_ledger> crashes = {};
     std::shared_ptr<busy_heartbeat> heartbeat = {};
     const node_context* node = nullptr;  ///< The node that owns this object.
@@ -98,8 +99,9 @@ class entity_host {
 
   /// Returns the maximum size of a message, and of the reply in an answer.
   std::size_t message_bytes_max() const;
-  /// Returns the maximum size of all changes that the handler of one message may make.
-  std::size_t handler_bytes_max() const { return frame_bytes_ / 4; }
+  /// Returns the maximum size of all changes that the handler of one message may make. The rest of
+  /// the request's limit is for the earlier messages of the batch, and for the answer.
+  std::size_t handler_bytes_max() const { return request_bytes_ / 5 * 2; }
   /// Returns the size at which a batch of messages, or of their changes, is full.
   std::size_t batch_bytes() const { return message_bytes_max(); }
 
@@ -127,6 +129,7 @@ class entity_host {
   std::string node_name_;
   std::uint64_t incarnation_;
   std::size_t frame_bytes_;
+  std::size_t request_bytes_;
   std::shared_ptr<crash_ledger> crashes_;
   std::shared_ptr<busy_heartbeat> heartbeat_;
   const node_context* node_;

@@ -2,6 +2,8 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/service/request_budget.hpp"
+
 #include <kj/encoding.h>
 
 #include <algorithm>
@@ -91,7 +93,9 @@ std::optional<std::string> staged_state::edited_bytes() {
 
 capnp::AnyPointer::Builder invocation::add_outgoing(outgoing_message message) {
   constexpr unsigned first_segment_words = 32;
-  message.body = std::make_unique<capnp::MallocMessageBuilder>(first_segment_words);
+  if (auto* budget = request_budget::current())
+    budget->charge_change(message.key.size() + sizeof(counted_message_builder));
+  message.body = std::make_unique<counted_message_builder>(first_segment_words);
   return outgoing.emplace_back(std::move(message)).body->getRoot<capnp::AnyPointer>();
 }
 

@@ -1,6 +1,7 @@
 #include "runtime/entity/outbox.hpp"
 
 #include "runtime/mutants.hpp"
+#include "runtime/storage/state/records_digest.hpp"
 
 #include <fmt/format.h>
 
@@ -52,9 +53,7 @@ std::string outbox::next_message(section part, const std::string& name,
 void outbox::send(const std::string& to_service, std::uint32_t to, const message_filler& fill) {
   const auto channel = channel_name{to_service, to, host_.writer_of(owner_, partition_)}.text();
   auto bytes = next_message(section::tail, channel, fill);
-  const auto number = stored_message {
-    bytes
-    } -> getNumber();
+  const auto number = stored_message(bytes)->getNumber();
   put(section::message, message_name(channel, number), std::move(bytes));
 }
 
@@ -79,6 +78,17 @@ std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader
   letter.setFailure(std::string{failure});
   letter.setFailedMillis(records_.now_ms());
   auto id = fmt::format("{}-{:016x}", partition_, work);
+  // A client can choose entity keys whose work ids are equal. Keep the letters of both.
+  const auto key = text_of(failed.getReceiver().getKey());
+  const auto body = text_of(failed.getBody());
+  if (const stored_message other{get(section::dead, id)};
+      other.exists() &&
+      (text_of(other->getReceiver().getKey()) != key || text_of(other->getBody()) != body)) {
+    records_digest digest;
+    digest.add(id, key);
+    digest.add(id, body);
+    id = fmt::format("{}-{:016x}", partition_, digest.value());
+  }
   put(section::dead, id, to_bytes(copy));
   return id;
 }
@@ -88,12 +98,10 @@ std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader
 
 std::vector<record_bytes> outbox::oldest_messages(std::string_view channel,
                                                   std::size_t count_max) const {
-  const auto last = stored_position {
-    get(section::tail, channel)
-    } -> getNumber();
+  const auto last = stored_position(get(section::tail, channel))->getNumber();
   std::vector<record_bytes> messages;
   std::size_t bytes = 0;
-  for (auto number = stored_position { get(section::head, channel) } -> getNumber() + 1;
+  for (auto number = stored_position(get(section::head, channel))->getNumber() + 1;
        number <= last && messages.size() < count_max && bytes < host_.batch_bytes(); ++number)
     if (auto stored = get(section::message, message_name(channel, number))) {
       bytes += stored->size();
@@ -103,12 +111,8 @@ std::vector<record_bytes> outbox::oldest_messages(std::string_view channel,
 }
 
 void outbox::acknowledge(std::string_view channel, message::ChannelPosition::Reader through) {
-  const auto last = stored_position {
-    get(section::tail, channel)
-    } -> getNumber();
-  const auto old_head = stored_position {
-    get(section::head, channel)
-    } -> getNumber();
+  const auto last = stored_position(get(section::tail, channel))->getNumber();
+  const auto old_head = stored_position(get(section::head, channel))->getNumber();
   auto head = old_head;
   for (; head < last; ++head) {
     const auto name = message_name(channel, head + 1);

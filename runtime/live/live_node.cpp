@@ -2,6 +2,7 @@
 
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/keyed_hash.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
@@ -144,6 +145,10 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   if (auto claimed = claim_directory(**disk, cluster.name, self_config.name); !claimed)
     return claimed.error();
   if (options.style.node.empty()) options.style.node = self_config.name;
+
+  // A generator of its own, because clients see numbers from the node's generator.
+  live_random secrets;
+  seed_keyed_hash(secrets);
 
   std::unique_ptr<live_node> live{new live_node{system}};
   auto context = std::make_shared<node_context>();

@@ -13,6 +13,9 @@ constexpr std::uint64_t measure_interval_bytes = 256u << 10;
 constexpr std::uint64_t write_overhead_bytes = 128;
 /// The number of copies of a write that exist while the write is replicated.
 constexpr std::uint64_t copies_per_write = 4;
+/// The largest replies that fit once the waiting replies have reached their bound, and twice that.
+constexpr std::size_t small_reply_bytes = 16u << 10;
+constexpr std::size_t tiny_reply_bytes = 512;
 /// Bounds the sizes that a peer reports, so that sums of sizes cannot overflow.
 constexpr std::int64_t reported_bytes_max = std::int64_t{1} << 60;
 
@@ -91,6 +94,7 @@ std::optional<std::string> memory_limit::find_shortage(const memory_request& wri
 }
 
 std::string memory_limit::poll() {
+  release_delivered_replies();
   measure();
   const auto room = rules::memory_room(sample_);
   memory_status next{sample_, room <= 0};
@@ -152,6 +156,42 @@ memory_status memory_limit::status() const {
 
 std::size_t memory_limit::buffer_bytes(std::size_t usual) const {
   return std::min<std::uint64_t>(usual, status().sample.limit / 16);
+}
+
+std::size_t memory_limit::request_bytes(std::size_t usual) const {
+  return std::min<std::uint64_t>(usual,
+                                 std::max<std::uint64_t>(status().sample.limit / 25, 8u << 20));
+}
+
+void memory_limit::track_replies(const std::vector<frame>& replies) {
+  const auto is_large = [](const frame& each) { return each.size() >= small_reply_bytes; };
+  if (std::ranges::any_of(replies, is_large)) release_delivered_replies();
+  for (const auto& each : replies) {
+    if (!is_large(each)) continue;
+    replies_.push_back(each);
+    reply_bytes_ += each.size();
+  }
+}
+
+std::size_t memory_limit::reply_room(std::size_t batch_bytes) {
+  const auto bytes_max = sample_.limit / 16;
+  if (reply_bytes_ + batch_bytes >= bytes_max) release_delivered_replies();
+  const auto held = reply_bytes_ + batch_bytes;
+  return held < bytes_max ? SIZE_MAX : held < 2 * bytes_max ? small_reply_bytes : tiny_reply_bytes;
+}
+
+std::shared_ptr<void> memory_limit::reserve_for_conversion(std::size_t bytes) {
+  if (*conversion_bytes_ + bytes > sample_.limit / 8) return nullptr;
+  *conversion_bytes_ += bytes;
+  return {conversion_bytes_.get(), [total = conversion_bytes_, bytes](void*) { *total -= bytes; }};
+}
+
+void memory_limit::release_delivered_replies() {
+  std::erase_if(replies_, [this](const frame& each) {
+    if (each.is_shared()) return false;
+    reply_bytes_ -= each.size();
+    return true;
+  });
 }
 
 }  // namespace understudy

@@ -8,11 +8,14 @@
 /// later deletes. Only the executing node can therefore protect a peer. Each heartbeat carries a
 /// memory_report, and the executing node rejects a write for which any replica lacks memory.
 ///
-/// status() and buffer_bytes() are thread-safe. Call all other functions on the event loop.
+/// status(), buffer_bytes() and request_bytes() are thread-safe. Call all other functions on the
+/// event loop.
 
+#include "messages/frame.hpp"
 #include "messages/ids.hpp"
 #include "runtime/ports/memory_probe.hpp"
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -97,6 +100,19 @@ class memory_limit {
   memory_status status() const;
   /// Returns the bound for a buffer: `usual` bytes, but at most a sixteenth of the limit.
   std::size_t buffer_bytes(std::size_t usual) const;
+  /// Returns the bound for one request: `usual` bytes, but at most a 25th of the limit, or 8 MiB if
+  /// that is more. A node holds up to ten copies of a write while it replicates the write.
+  std::size_t request_bytes(std::size_t usual) const;
+
+  /// Counts the large frames among `replies` until their receiver or the link has released them.
+  void track_replies(const std::vector<frame>& replies);
+  /// Returns the size of the largest reply that a handler may build now. `batch_bytes` is the size
+  /// of the replies that are not tracked yet. Once all replies together take a sixteenth of the
+  /// limit, only small replies fit, so that other clients are still served.
+  std::size_t reply_room(std::size_t batch_bytes);
+  /// Reserves `bytes` for converting a reply on another thread, until the result is destroyed.
+  /// Returns null if all reservations together would exceed an eighth of the limit.
+  std::shared_ptr<void> reserve_for_conversion(std::size_t bytes);
 
  private:
   struct peer_memory {
@@ -107,6 +123,7 @@ class memory_limit {
   };
 
   void measure();
+  void release_delivered_replies();
   std::int64_t room_of(const peer_memory& other) const;
 
   const std::string node_;
@@ -114,6 +131,10 @@ class memory_limit {
   memory_sample sample_;
   std::uint64_t unmeasured_bytes_ = 0;  ///< The bytes of the writes since the latest measurement.
   std::vector<peer_memory> peers_;
+  std::vector<frame> replies_;
+  std::size_t reply_bytes_ = 0;  ///< The total size of `replies_`.
+  std::shared_ptr<std::atomic<std::size_t>> conversion_bytes_ =
+      std::make_shared<std::atomic<std::size_t>>(0);
   bool reported_exhausted_ = false;  ///< True if the operator's last message announced the limit.
   mutable std::mutex status_mutex_;
   memory_status status_;

@@ -1,5 +1,6 @@
 #include "runtime/service/execute.hpp"
 
+#include "runtime/entity/hidden_keys.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/service/unknown_fields.hpp"
@@ -17,36 +18,52 @@ namespace understudy {
 
 namespace {
 
-/// A record_view decorator that detects writes to the records of other partitions. The guard does
-/// not throw, because a handler could catch the exception and keep its other changes.
-class partition_guard final : public record_view {
+/// The view that a handler gets. Charges the request's budget before each change reaches `base`,
+/// and detects writes to the records of other partitions.
+class guarded_view final : public record_view {
  public:
-  partition_guard(const service& target, record_view& base)
-      : target_(target), base_(base), partition_(base.partition()) {}
+  /// Only a step of a restore, for which `is_restore` is true, may store reserved keys.
+  guarded_view(const service& target, record_view& base, request_budget& budget,
+               bool is_restore = false)
+      : target_(target),
+        base_(base),
+        budget_(budget),
+        partition_(base.partition()),
+        is_restore_(is_restore) {}
 
-  /// Returns the view for the handler. A sole partition owns every key and needs no checks.
-  record_view& view() { return partition_.is_sole() ? base_ : *this; }
   /// Returns the first stored key that was written and belongs to another partition.
   const std::optional<std::string>& foreign_key() const { return foreign_key_; }
 
   void put(std::string_view key, std::string value) override {
-    if (is_first_foreign(key)) foreign_key_ = key;
+    check_put(key, value);
     base_.put(key, std::move(value));
   }
   void overwrite(std::string_view key, std::string value) override {
-    if (is_first_foreign(key)) foreign_key_ = key;
+    check_put(key, value);
     base_.overwrite(key, std::move(value));
   }
   /// Permits erasing a misplaced record that this partition does store, for example after a change
   /// of service::partition_by(). Otherwise a task that scans and erases would fail forever.
   void erase(std::string_view key) override {
+    budget_.charge_change(key.size());
     if (is_first_foreign(key) && !base_.get(key)) foreign_key_ = key;
     base_.erase(key);
   }
+  void clear() override {
+    budget_.charge_change(0);
+    base_.clear();
+  }
 
-  record_bytes get(std::string_view key) override { return base_.get(key); }
-  std::vector<record_bytes> siblings(std::string_view key) override { return base_.siblings(key); }
-  void clear() override { base_.clear(); }
+  record_bytes get(std::string_view key) override {
+    auto found = base_.get(key);
+    budget_.charge_read(found.is_copy() ? found->size() : 0);
+    return found;
+  }
+  std::vector<record_bytes> siblings(std::string_view key) override {
+    auto found = base_.siblings(key);
+    for (const auto& each : found) budget_.charge_read(each.is_copy() ? each->size() : 0);
+    return found;
+  }
   std::uint64_t size() override { return base_.size(); }
   bool empty() override { return base_.empty(); }
   std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) override {
@@ -58,20 +75,36 @@ class partition_guard final : public record_view {
   partition_id partition() const override { return partition_; }
 
  private:
+  void check_put(std::string_view key, std::string_view value) {
+    budget_.charge_change(key.size() + value.size());
+    if (!is_restore_ && is_reserved(key))
+      budget_.stop(std::make_exception_ptr(rejected{
+          "the key " + quote_key(key) + " is reserved for the framework; use another key"}));
+    if (is_first_foreign(key)) foreign_key_ = key;
+  }
+  /// In a service with entities, kind_view keeps handlers away from the hidden records. A service
+  /// without entities must not use their keys either, because a backup omits some of these keys.
+  bool is_reserved(std::string_view key) const {
+    if (!key.starts_with('\0')) return false;
+    return key == restore_marker_key ||
+           (entities::hidden_key::parse(key) && target_.kinds().parse_key(key).kind_name.empty());
+  }
   bool is_first_foreign(std::string_view key) const {
-    return !foreign_key_ && key != restore_marker_key &&
+    return !partition_.is_sole() && !foreign_key_ && key != restore_marker_key &&
            target_.owning_partition(key, partition_.count) != partition_.index;
   }
 
   const service& target_;
   record_view& base_;
+  request_budget& budget_;
   partition_id partition_;
+  bool is_restore_;
   std::optional<std::string> foreign_key_;
 };
 
 /// Returns the rejection of the handler `label`, which wrote outside its partition. The first of
 /// `declared.keys`, if any, is the key that selected the partition.
-rejection foreign_write_rejection(const service& target, const partition_guard& guard,
+rejection foreign_write_rejection(const service& target, const guarded_view& guard,
                                   std::string label, const key_set& declared) {
   if (!declared.keys.empty()) label += " for the key " + quote_key(declared.keys.front());
   return {message::Reason::FAILED,
@@ -121,6 +154,8 @@ rejection rejection_from_exception() {
     return {message::Reason::MALFORMED, e.getDescription().cStr()};
   } catch (const overload_error& e) {
     return {message::Reason::OVERLOADED, e.what()};
+  } catch (const not_read_only_error& e) {
+    return {message::Reason::NOT_READ_ONLY, e.what()};
   } catch (const unknown_field_error& e) {
     return {message::Reason::UNKNOWN_FIELD, e.what()};
   } catch (const rejected& e) {
@@ -151,11 +186,6 @@ rejection rejection_from_handler(const node_context& node, const std::string& ha
   }
 }
 
-std::string too_large_message(std::size_t bytes, std::size_t bytes_max) {
-  return "request too large: its changes and reply take " + std::to_string(bytes) +
-         " bytes; at most " + std::to_string(bytes_max) + " fit into a message";
-}
-
 std::string foreign_key_message(const service& target, std::string_view stored_key,
                                 const partition_id& partition) {
   const auto [kind_name, key] = target.kinds().parse_key(stored_key);
@@ -167,7 +197,8 @@ std::string foreign_key_message(const service& target, std::string_view stored_k
 }
 
 execution_result execute(const service& target, message::Request::Reader request,
-                         record_view& records, const node_context& node, std::size_t reply_max) {
+                         record_view& records, const node_context& node,
+                         const request_limits& limits) {
   const auto* type = find_request_type(target, request.getType());
   if (type == nullptr)
     return {{},
@@ -177,27 +208,30 @@ execution_result execute(const service& target, message::Request::Reader request
     const handler_scope scope{*node.ports.busy_heartbeat, type->label};
     require_known_fields(type->request, request.getBody());
     small_message_builder reply;
-    partition_guard guard{target, records};
-    type->run(guard.view(), request.getBody(), reply);
+    request_budget budget{limits, &reply};
+    guarded_view guard{target, records, budget, type == &import_request_type()};
+    budget.run([&] { type->run(guard, request.getBody(), reply); });
     if (guard.foreign_key()) {
       const auto declared = type->keys_of ? type->keys_of(request.getBody()) : key_set{};
       return {{}, foreign_write_rejection(target, guard, type->label, declared)};
     }
-    auto bytes = to_bytes(reply);
-    if (bytes.size() <= reply_max) return {std::move(bytes)};
-    return {{}, rejection{message::Reason::FAILED, too_large_message(bytes.size(), reply_max)}};
+    budget.check_message(reply, size_in_bytes(reply));
+    return {to_bytes(reply)};
   } catch (...) {
     return {{}, rejection_from_handler(node, type->label, type->request, request.getBody())};
   }
 }
 
 periodic_task_result execute(const service& target, const service::periodic_task& periodic,
-                             record_view& records, const node_context& node) {
+                             record_view& records, const node_context& node,
+                             std::size_t bytes_max) {
   try {
     if (is_restore_marker(records.get(restore_marker_key))) return {};
     const handler_scope scope{*node.ports.busy_heartbeat, periodic.label};
-    partition_guard guard{target, records};
-    const bool has_more = periodic.run(guard.view());
+    request_budget budget{request_limits{bytes_max}};
+    guarded_view guard{target, records, budget};
+    bool has_more = false;
+    budget.run([&] { has_more = periodic.run(guard); });
     if (!guard.foreign_key()) return {has_more};
     return {false, foreign_write_rejection(target, guard, periodic.label, {})};
   } catch (...) {

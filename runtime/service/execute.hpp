@@ -6,7 +6,8 @@
 /// discard the changes after a rejection.
 ///
 /// A write to a record of another partition is a rejection too, because no read would ever find
-/// that record.
+/// that record. So is a write to a reserved key, and a handler that exceeds its limits
+/// (request_budget.hpp).
 ///
 /// If a handler throws, the request is rejected. An exception other than `rejected` is an internal
 /// error, whose text goes to the log and not to the client. One exception type, `state_failure`,
@@ -14,6 +15,8 @@
 /// replica must be reopened.
 
 #include <understudy/service.hpp>
+
+#include "runtime/service/request_budget.hpp"
 
 #include <cstddef>
 #include <optional>
@@ -48,6 +51,15 @@ struct inner_rejection : rejected {
   message::Reason reason;
 };
 
+/// Makes execute() reject a request with the reason notReadOnly.
+struct not_read_only_error : rejected {
+  using rejected::rejected;
+};
+
+/// The rejection text for a request that was sent as a read but may change records.
+inline constexpr const char* not_a_read_text =
+    "this request may change something: leave out `reads`";
+
 /// Throws unknown_field_error if the request `body` sets a field that `schema` lacks
 /// (unknown_fields.hpp).
 void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body);
@@ -58,19 +70,22 @@ struct execution_result {
 };
 
 /// Runs the handler of `request`. Rejects the request if its type or a field is unknown, the
-/// handler throws or writes outside the partition of `records`, or the reply exceeds `reply_max`
-/// bytes. The heartbeats of `node` continue while the handler blocks the event loop.
+/// handler throws or writes outside the partition of `records`, or the handler exceeds `limits`.
+/// The heartbeats of `node` continue while the handler blocks the event loop.
 execution_result execute(const service& target, message::Request::Reader request,
-                         record_view& records, const node_context& node, std::size_t reply_max);
+                         record_view& records, const node_context& node,
+                         const request_limits& limits);
 
 struct periodic_task_result {
   bool has_more = false;  ///< True if the task has more work and should run again soon.
   std::optional<rejection> error = {};
 };
-/// Runs a periodic task of `target` once. An exception from the task, or a write outside the
-/// partition of `records`, is returned as a rejection. Skips the task during a restore.
+/// Runs a periodic task of `target` once. An exception from the task, a write outside the
+/// partition of `records`, or changes of more than `bytes_max` bytes are returned as a rejection.
+/// Skips the task during a restore.
 periodic_task_result execute(const service& target, const service::periodic_task& periodic,
-                             record_view& records, const node_context& node);
+                             record_view& records, const node_context& node,
+                             std::size_t bytes_max);
 
 /// Returns a text such as `the key "bob" belongs to partition 3, not to partition 1`, for a record
 /// that `partition` does not own.
@@ -88,8 +103,5 @@ rejection rejection_from_exception();
 rejection rejection_from_handler(const node_context& node, const std::string& handler,
                                  capnp::StructSchema schema = {},
                                  capnp::AnyPointer::Reader request = {});
-
-/// Returns the rejection text for a request whose changes and reply exceed the message size limit.
-std::string too_large_message(std::size_t bytes, std::size_t bytes_max);
 
 }  // namespace understudy

@@ -27,8 +27,8 @@ inline constexpr std::string_view restore_marker_key{"\0.restore\0", 10};
 inline constexpr const char* unfinished_restore_reason =
     "a restore has not finished: wait for `restore`, or run it again if it was interrupted";
 
-/// Returns true if `value`, the record at restore_marker_key, exists and is a marker. A handler
-/// cannot forge a marker, because a marker is not a Cap'n Proto message.
+/// Returns true if `value`, the record at restore_marker_key, exists and is a marker. execute()
+/// rejects every other request that writes this key.
 bool is_restore_marker(const record_bytes& value);
 
 /// Returns the rejection of `request` by a partition that has a marker, or nullopt if the request

@@ -1,11 +1,13 @@
 #include <understudy/record.hpp>
 
 #include "messages/memory.hpp"
+#include "runtime/service/request_budget.hpp"
 
 #include <capnp/any.h>
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 namespace understudy {
 
@@ -30,6 +32,19 @@ std::optional<std::size_t> compacted_bytes(capnp::MessageBuilder& message) {
   const auto live_words = message.getRoot<capnp::AnyPointer>().targetSize().wordCount;
   const auto live = header_bytes + live_words * sizeof(capnp::word);
   return allocated > live + waste_bytes_max ? std::optional{live} : std::nullopt;
+}
+
+/// Checks that `message`, which has `used_words`, may add an object of `added_words`.
+void check_growth(const capnp::MessageBuilder& message, std::size_t used_words,
+                  std::size_t added_words) {
+  if (auto* budget = request_budget::current())
+    budget->check_message(message, (used_words + added_words) * sizeof(capnp::word));
+}
+
+std::size_t used_words_of(capnp::MessageBuilder& message) {
+  std::size_t words = 0;
+  for (const auto segment : message.getSegmentsForOutput()) words += segment.size();
+  return words;
 }
 
 }  // namespace
@@ -68,6 +83,44 @@ std::string to_bytes(capnp::MessageBuilder& message) {
 
 kj::ArrayPtr<const capnp::word> as_words(std::string_view bytes) {
   return {reinterpret_cast<const capnp::word*>(bytes.data()), bytes.size() / sizeof(capnp::word)};
+}
+
+memory_charge::~memory_charge() {
+  if (auto* budget = request_budget::current(); budget != nullptr && budget->id() == budget_id_)
+    budget->resize_buffer(bytes_, 0);
+}
+
+// Holds the budget's id instead of a pointer, because a buffer may outlive the budget.
+void memory_charge::add(std::size_t bytes) {
+  auto* budget = request_budget::current();
+  if (budget == nullptr) return;
+  if (std::exchange(budget_id_, budget->id()) != budget->id()) bytes_ = 0;
+  budget->resize_buffer(bytes_, bytes_ + bytes);
+  bytes_ += bytes;
+}
+
+// The constructors charge the first segment, because a message would be unusable after an exception
+// from its first allocation.
+counted_message_builder::counted_message_builder(unsigned words)
+    : MallocMessageBuilder(words, capnp::AllocationStrategy::FIXED_SIZE) {
+  charge_.add(words * sizeof(capnp::word));
+}
+
+counted_message_builder::counted_message_builder(kj::ArrayPtr<capnp::word> first_segment)
+    : MallocMessageBuilder(first_segment, capnp::AllocationStrategy::FIXED_SIZE) {
+  charge_.add(first_segment.size() * sizeof(capnp::word));
+}
+
+/// The segments double up to 1 MiB. Only a new segment is checked, so larger segments would let a
+/// message grow far beyond its limit.
+kj::ArrayPtr<capnp::word> counted_message_builder::allocateSegment(unsigned words_min) {
+  constexpr std::size_t step_words_max = (1u << 20) / sizeof(capnp::word);
+  const auto used = used_words_of(*this);
+  if (used == 0) return MallocMessageBuilder::allocateSegment(words_min);
+  check_growth(*this, used, words_min);
+  const auto words = std::max<std::size_t>(words_min, std::min(used, step_words_max));
+  charge_.add(words * sizeof(capnp::word));
+  return MallocMessageBuilder::allocateSegment(static_cast<unsigned>(words));
 }
 
 struct scratch_segment::memory {
@@ -113,11 +166,15 @@ kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) 
     const auto count = std::max<std::size_t>(words_hint_, words_min);
     // The first word holds the segment table.
     const auto bytes = (count + 1) * sizeof(capnp::word);
+    check_growth(*this, 0, count);
+    charge_.add(bytes);
     reserve(out_, bytes);
     out_.assign(bytes, '\0');
     return {reinterpret_cast<capnp::word*>(out_.data()) + 1, count};
   }
   const auto count = std::max<std::size_t>(out_.size() / sizeof(capnp::word), words_min);
+  check_growth(*this, used_words_of(*this), words_min);
+  charge_.add(count * sizeof(capnp::word));
   extra_segments_.push_back(std::make_unique<capnp::word[]>(count));
   return {extra_segments_.back().get(), count};
 }
@@ -147,6 +204,14 @@ std::vector<record_bytes> record_view::siblings(std::string_view key) {
   return result;
 }
 
+void require_write_access() {
+  if (auto* budget = request_budget::current()) budget->require_writable();
+}
+
+raw_record::raw_record(record_view& view, std::string key) : view_(view), key_(std::move(key)) {
+  charge_.add(sizeof(raw_record) + 2 * key_.size());  // `records<T>` has a second copy of the key.
+}
+
 bool raw_record::exists() {
   return builder_.has_value() || reader() != nullptr;
 }
@@ -172,8 +237,9 @@ void raw_record::flush() {
 
 capnp::MessageReader* raw_record::reader() {
   if (!loaded_) {
-    loaded_ = true;
     stored_ = view_.get(key_);
+    if (stored_.is_copy()) charge_.add(stored_->size());
+    loaded_ = true;
     if (stored_) reader_.emplace(as_words(*stored_), record_reader_options());
   }
   return reader_ ? &*reader_ : nullptr;
@@ -194,6 +260,7 @@ std::vector<capnp::MessageReader*> raw_record::sibling_readers() {
 }
 
 capnp::MessageBuilder& raw_record::new_builder(bool overwrites) {
+  require_write_access();
   overwrites_ = overwrites;
   return builder_.emplace();
 }

@@ -5,6 +5,7 @@
 /// A handler reads through a record_view, which consults the write set before the stored records,
 /// so a request reads its own writes. The write set owns its keys and values.
 
+#include "runtime/keyed_hash.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
@@ -111,13 +112,7 @@ class request_changes {
   }
 
  private:
-  struct text_hash {
-    using is_transparent = void;
-    std::size_t operator()(std::string_view text) const {
-      return std::hash<std::string_view>{}(text);
-    }
-  };
-  using index_map = std::unordered_map<std::string, std::size_t, text_hash, std::equal_to<>>;
+  using index_map = std::unordered_map<std::string, std::size_t, keyed_hash, std::equal_to<>>;
 
   static bool implies_overwrite(const value_type* previous) {
     return previous != nullptr && (previous->kind != change_kind::put || previous->overwrites);

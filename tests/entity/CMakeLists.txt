@@ -1,6 +1,6 @@
 understudy_schemas(TARGET courier_schemas FILES courier.capnp shop.capnp)
 understudy_test(entity_test LABEL sim SOURCES messages_sim_test.cpp actors_sim_test.cpp outbox_test.cpp guide_test.cpp
-                backup_sim_test.cpp memory_limit_test.cpp handler_api_test.cpp slow_work_sim_test.cpp
+                backup_sim_test.cpp memory_limit_test.cpp handler_api_test.cpp request_limits_test.cpp slow_work_sim_test.cpp
                 LINK understudy::testkit understudy::record_counter courier_schemas)
 
 understudy_executable(courier SOURCES courier_main.cpp LINK understudy::app courier_schemas)

@@ -4,8 +4,10 @@
 #include "actors/node/backup/take_backup.hpp"
 #include "actors/replica/snapshots/snapshot_export.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
+#include "runtime/storage/state/memory_state.hpp"
 #include "runtime/storage/state/state.hpp"
 #include "tests/entity/courier_cluster.hpp"
+#include "tests/support/colliding_keys.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <random>
@@ -336,6 +338,22 @@ TEST(BackupFile, EveryTruncationAndEveryChangedByteIsDetected) {
   EXPECT_THAT(target.restore(file.substr(0, file.size() - 1)), HasSubstr("is truncated"));
 }
 
+TEST(BackupFile, IsRefusedIfARecordIsMalformedDespiteValidChecksums) {
+  std::string file;
+  us::backup::file_writer writer{[&](std::string_view bytes) -> us::status {
+    file += bytes;
+    return us::done{};
+  }};
+  capnp::MallocMessageBuilder total;
+  total.initRoot<counter::Total>().setValue(1);
+  std::string encoded;
+  us::encode_record("bad", us::to_bytes(total).replace(0, 4, "\xff\xff\xff\xff"), encoded);
+  ASSERT_TRUE(writer.write_manifest({.partitions = {{"counter", 1}}}));
+  ASSERT_TRUE(writer.write_records("counter", 0, encoded) && writer.write_summary());
+  EXPECT_THAT(error_text(us::backup::verify_backup(source_of(file), {1, {counter_service()}})),
+              HasSubstr("the record \"bad\" is malformed"));
+}
+
 TEST(BackupFile, IsRefusedByAProgramThatPartitionsDifferently) {
   ASSERT_NE(us::partition_of("a", 2), us::partition_of("user:1000", 2));
   backup_cluster source{{.partitions = 2}, [] {
@@ -558,6 +576,43 @@ TEST(SnapshotExport, ReturnsEachRecordOnceWithItsValueAtTheStart) {
     EXPECT_EQ(exported, expected) << "seed " << seed;
     EXPECT_EQ(budget->bytes, 0u);
   }
+}
+
+/// The records of an in-memory state.
+class state_records final : public us::committed_records {
+ public:
+  us::record_bytes get(std::string_view key) const override { return state_->get(key); }
+  std::uint32_t scan(std::uint32_t cursor, us::scan_budget& budget,
+                     const us::record_callback& visit) const override {
+    return state_->scan(cursor, budget, visit);
+  }
+  void put(std::string_view key, std::string_view value) {
+    const us::state_change change{us::change_kind::put, key, value};
+    state_->apply({&change, 1}, {});
+  }
+
+ private:
+  std::unique_ptr<us::state> state_ = us::make_memory_state();
+};
+
+TEST(SnapshotExport, SplitsOneLargeSlotWhileItsRecordsChange) {
+  state_records records;
+  const std::string old_value(10'000, 'o');
+  for (int i = 0; i < 300; ++i) records.put(us::test::colliding_key(i), old_value);
+  us::snapshot_export snapshot{std::make_shared<us::export_budget>(), 0};
+  std::set<std::string> exported;
+  for (int step = 0; !snapshot.is_complete(); ++step) {
+    for (const int i : {step, 150 + step, 299 - step, 300 + step}) {
+      snapshot.before_change(records, us::test::colliding_key(i));
+      records.put(us::test::colliding_key(i), "new");
+    }
+    const auto chunk = *snapshot.read_chunk(records);
+    EXPECT_LT(chunk.size(), 2 * us::snapshot_export::chunk_bytes);
+    ASSERT_TRUE(us::decode_records(chunk, [&](auto key, auto value) {
+      EXPECT_TRUE(exported.emplace(key).second && value == old_value);
+    }));
+  }
+  EXPECT_EQ(exported.size(), 300u);
 }
 
 TEST(SnapshotExport, FailsAndFreesItsMemoryIfWritesOutpaceTheReader) {

@@ -1,5 +1,6 @@
 // Tests kv commands in process with a manual clock: expiry, scans and size limits.
 // redis_differential_test compares the replies that do not depend on time with a real Redis server.
+#include "runtime/service/request_budget.hpp"
 #include "tests/kv/in_process_kv.hpp"
 
 #include <gtest/gtest.h>
@@ -204,6 +205,50 @@ TEST(Limits, AReplyThatWouldNotFitAFrameIsAnError) {
   server.command({"SET", "k", std::string(limits::value_bytes, 'v')});
   EXPECT_TRUE(server.command({"MGET", "k", "k", "k"}).starts_with("-ERR the reply would exceed"));
   EXPECT_EQ(server.command({"MGET", "k", "k"}).size(), 2 * (limits::value_bytes + 13) + 4);
+}
+
+TEST(Limits, APatternHasALimitedLength) {
+  in_process_kv server;
+  server.command({"SET", "k", "v"});
+  const auto pattern = "*[" + std::string(400'000, 'x') + "]";
+  const std::string error = "-ERR a pattern is limited to 1024 bytes\r\n";
+  EXPECT_EQ(server.command({"KEYS", pattern}), error);
+  EXPECT_EQ(server.command({"SCAN", "0", "MATCH", pattern}), error);
+  EXPECT_EQ(server.command({"CONFIG", "GET", pattern}), error);
+}
+
+TEST(Limits, ScanEndsItsChunkEarlyIfMatchingIsExpensive) {
+  in_process_kv server;
+  for (int i = 0; i < 300; ++i)
+    server.command({"SET", std::string(20, 'a') + std::to_string(i), ""});
+  const auto reply =
+      server.command({"SCAN", "0", "COUNT", "4096", "MATCH", "*[" + std::string(1000, 'x') + "]"});
+  EXPECT_TRUE(reply.starts_with("*2\r\n$") && !reply.starts_with("*2\r\n$1\r\n0")) << reply;
+}
+
+TEST(Limits, ATransactionHasFewCommandsOnAllKeys) {
+  in_process_kv server;
+  server.command({"MULTI"});
+  for (unsigned i = 0; i <= limits::scans_per_transaction; ++i) server.command({"DBSIZE"});
+  EXPECT_TRUE(server.command({"EXEC"}).starts_with("-ERR a transaction is limited to 16"));
+}
+
+TEST(Limits, ATransactionFailsOnceItsRepliesExceedTheLimit) {
+  in_process_kv server;
+  server.command({"SET", "k", std::string(1u << 20, 'v')});
+  server.command({"MULTI"});
+  for (int i = 0; i < 600; ++i) server.command({"GET", "k"});
+  EXPECT_THROW(server.command({"EXEC"}), understudy::rejected);
+}
+
+TEST(Limits, AReadOnlyTransactionWithAWriteExecutesNoCommand) {
+  in_process_kv server;
+  server.command({"SET", "k", "v"});
+  server.command({"MULTI"});
+  server.command({"GET", "k"});
+  server.command({"SETNX", "k", "changes nothing"});
+  const understudy::request_budget budget{understudy::request_limits{.read_only = true}};
+  EXPECT_THROW(server.command({"EXEC"}), understudy::rejected);
 }
 
 TEST(Service, ReadsChangeNothing) {

@@ -53,14 +53,24 @@ constexpr golden table[] = {
 
 TEST(Glob, MatchesAsRedisDoes) {
   for (const auto& each : table)
-    EXPECT_EQ(glob_match(each.pattern, each.text), each.matches)
+    EXPECT_EQ(glob_matcher{}.matches(each.pattern, each.text), each.matches)
         << each.pattern << " on " << each.text;
 }
 
 TEST(Glob, ManyStarsDoNotCauseExponentialBacktracking) {
   std::string pattern;
-  for (int i = 0; i < 2000; ++i) pattern += "a*";
-  EXPECT_FALSE(glob_match(pattern + "b", std::string(20'000, 'a')));
+  for (int i = 0; i < 500; ++i) pattern += "a*";
+  glob_matcher glob;
+  EXPECT_FALSE(glob.matches(pattern + "b", std::string(20'000, 'a')));
+  EXPECT_LT(glob.steps(), 50'000u);
+}
+
+TEST(Glob, StopsAtItsBudgetOfSteps) {
+  glob_matcher glob;
+  EXPECT_FALSE(glob.matches("*[" + std::string(1000, 'x') + "]", std::string(60'000, 'a')));
+  EXPECT_NE(glob.error(), nullptr);
+  EXPECT_LT(glob.steps(), glob_matcher::steps_max + 250'000);
+  EXPECT_FALSE(glob.matches("a", "a"));
 }
 
 }  // namespace

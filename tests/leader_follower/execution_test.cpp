@@ -296,9 +296,9 @@ TEST_F(Execution, DiscardsPeriodicTaskThatThrowsOrWritesTooMuch) {
                                         throw rejected{"not today"};
                                       }};
   EXPECT_EQ(batch->run_periodic_task(throws, next(), {}).error->text, "not today");
-  EXPECT_TRUE(batch->run_periodic_task(writes, next(), {.request_bytes = 11}).error);
+  EXPECT_TRUE(batch->run_periodic_task(writes, next(), {.request_bytes = 139}).error);
   EXPECT_TRUE(batch->empty());
-  const auto kept = batch->run_periodic_task(writes, next(), {.request_bytes = 12});
+  const auto kept = batch->run_periodic_task(writes, next(), {.request_bytes = 140});
   EXPECT_FALSE(kept.error);
   EXPECT_TRUE(kept.has_more);
   EXPECT_EQ(uncommitted->size(), 2u);

@@ -53,32 +53,45 @@ TEST_F(Execution, OnlyExecutedWritesConsumeIdempotencyKey) {
   EXPECT_EQ(text(write(session, 3, 5)), "done 5");
 }
 
+/// Stores the reply for the idempotency key `key` of `user`, at the log index `key`.
+void record_key(client_sessions& table, std::uint64_t key, std::uint32_t user, std::size_t bytes) {
+  table.record(idempotency_session(key), idempotent_outcome::sequence,
+               idempotent_outcome{user, 0, std::string(bytes, 'x')}.encode(), {key});
+}
+
+bool has_key(const client_sessions& table, std::uint64_t key) {
+  return table.find(idempotency_session(key), idempotent_outcome::sequence) != nullptr;
+}
+
 TEST(ClientSessions, IdempotencyKeysDoNotEvictClientSessions) {
   client_sessions table{1};
   const session_id client{5};
   table.open_or_advance(client, {1}, {1});
-  const auto name = [](std::uint64_t i) { return idempotency_session(i); };
-  for (std::uint64_t i = 1; i <= client_sessions::idempotency_keys_max + 1; ++i) {
-    table.open_or_advance(name(i), {1}, {i + 1});
-    table.record(name(i), {1}, "reply", {i + 1});
-  }
+  for (std::uint64_t key = 1; key <= 65'537; ++key) record_key(table, key, 1, 5);
   EXPECT_TRUE(table.contains(client));
-  EXPECT_FALSE(table.contains(name(1))) << "the oldest key is evicted";
-  EXPECT_TRUE(table.contains(name(2)));
-  const std::string large(client_sessions::idempotency_bytes_max, 'x');
-  table.open_or_advance(name(1), {1}, {100'000});
-  table.record(name(1), {1}, large, {100'000});
-  EXPECT_NE(table.find(name(1), {1}), nullptr) << "the newest key is kept regardless of size";
-  EXPECT_EQ(table.size(), 2u);
+  EXPECT_FALSE(has_key(table, 1)) << "the oldest key is evicted";
+  EXPECT_TRUE(has_key(table, 2));
+}
+
+TEST(ClientSessions, EvictTheKeysOfTheLargestUserAlsoAfterASnapshot) {
+  constexpr std::uint32_t bank = 1, shop = 2, third = 3;
+  client_sessions table;
+  record_key(table, 1, bank, 24);
+  for (std::uint64_t key = 2; key < 200; ++key) record_key(table, key, shop, 100'000);
   std::string saved;
   table.save(saved);
-  client_sessions loaded{1};
+  client_sessions loaded;
   ASSERT_TRUE(loaded.load(saved));
-  loaded.open_or_advance(name(2), {1}, {100'001});
-  EXPECT_EQ(loaded.size(), 3u) << "the new key has no reply yet";
-  loaded.record(name(2), {1}, "reply", {100'001});
-  EXPECT_EQ(loaded.size(), 2u);
-  EXPECT_NE(loaded.find(name(2), {1}), nullptr);
+  std::string results[2];
+  for (auto* replica : {&table, &loaded}) {
+    for (std::uint64_t key = 200; key < 400; ++key) record_key(*replica, key, third, 100'000);
+    EXPECT_TRUE(has_key(*replica, 1));
+    EXPECT_TRUE(has_key(*replica, 165)) << "each large user keeps half of the cache";
+    EXPECT_FALSE(has_key(*replica, 150));
+    EXPECT_FALSE(has_key(*replica, 350));
+    replica->save(results[replica == &loaded]);
+  }
+  EXPECT_TRUE(results[0] == results[1]);
 }
 
 TEST_F(Execution, RevisionIsStableUntilRecordChanges) {

@@ -29,12 +29,13 @@ TEST(RequestMetadata, RoundTripsARequest) {
 }
 
 TEST(RequestMetadata, StoresTheReplyOnlyWithAnIdempotencyKey) {
-  const auto with_key = encode({client, {3}, 7, "", 5, 6, "reply"});
+  const auto with_key = encode({client, {3}, 7, "", 5, 6, "reply", 9});
   const auto read = decode_metadata(with_key);
   ASSERT_TRUE(read);
   EXPECT_EQ(read->idempotency_key, 5u);
   EXPECT_EQ(read->fingerprint, 6u);
   EXPECT_EQ(read->reply, "reply");
+  EXPECT_EQ(read->user, 9u);
   EXPECT_EQ(encode({client, {3}, 7, "", 0, 0, "reply"}), encode({client, {3}, 7, ""}));
 }
 
@@ -91,7 +92,7 @@ TEST(ExecutedRequests, BoundsTheSizeOfTheReplies) {
 }
 
 TEST(ExecutedRequests, KeepsTheFirstReplyOfTheNewestIdempotencyKeys) {
-  executed_requests table{{.idempotency_keys_max = 3}};
+  executed_requests table{{.idempotency_bytes_max = 3 * 128}};
   for (std::uint64_t key = 1; key <= 100; ++key) {
     table.record_entry({{1}, key}, {client, {key}, 7, "", key, 5, "first"});
     table.record_entry({{2}, key}, {other_client, {key}, 7, "", key, 5, "second"});

@@ -1,7 +1,9 @@
-// Tests that execute() rejects every kind of write to a record of another partition, and tells
-// bugs in handlers from rejections and from malformed requests.
+// Tests that execute() rejects every kind of write to a record of another partition, stops a
+// handler at its limits, and tells bugs in handlers from rejections and from malformed requests.
 #include "messages/text.hpp"
+#include "runtime/entity/hidden_keys.hpp"
 #include "runtime/service/execute.hpp"
+#include "runtime/service/import_records.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/runtime/map_view.hpp"
 #include "tests/support/manual_node.hpp"
@@ -47,13 +49,16 @@ class PartitionGuard : public testing::Test {
     auto request = memory.initRoot<message::Request>();
     request.setType(capnp::typeId<Request>());
     fill(request.getBody().initAs<Request>());
-    const auto outcome = execute(target, request.asReader(), view, *host.node(), 1000);
+    const auto outcome = execute(target, request.asReader(), view, *host.node(), limits);
+    reason = outcome.error ? outcome.error->reason : message::Reason::NONE;
     return outcome.error ? outcome.error->text : "";
   }
 
   service base{"bank"};
   map_view view;
   manual_node host;
+  request_limits limits{100'000};
+  message::Reason reason{};  ///< The reason of the latest rejection.
 };
 
 TEST_F(PartitionGuard, NamesTheDeclaredAndTheForeignKey) {
@@ -127,7 +132,7 @@ class HandlerException : public testing::Test {
     request.setType(capnp::typeId<ledger::Deposit>());
     auto body = request.getBody().initAsAnyStruct(1, 1);
     if (is_malformed) body.getPointerSection()[0].initAs<ledger::Balance>();
-    return execute(bank, request.asReader(), view, *host.node(), 1000).error.value();
+    return execute(bank, request.asReader(), view, *host.node(), {1000}).error.value();
   }
   static void fail_with_bug() { throw std::out_of_range{"secret"}; }
 
@@ -165,6 +170,79 @@ TEST_F(HandlerException, IsNoBugIfItIsARejection) {
   EXPECT_EQ(cause.reason, message::Reason::FAILED);
   EXPECT_EQ(cause.text, "sold out");
   EXPECT_TRUE(host.log().lines.empty());
+}
+
+class HandlerLimits : public PartitionGuard {
+ protected:
+  HandlerLimits() { view.shown_partition = {}; }
+
+  /// Executes a request whose reply has `bytes`. Returns the rejection text, or an empty string.
+  std::string reply_error(unsigned bytes) {
+    auto target = base;
+    target.on<ledger::Deposit, ledger::Holder>(
+        [bytes](ledger::Deposit::Reader, ledger::Holder::Builder reply) { reply.initName(bytes); });
+    return send<ledger::Deposit>(target, [](auto) {});
+  }
+  static void store(accounts& all, int number) {
+    all.put(std::to_string(number), 4000, [](auto account) { account.initOwner(30'000); });
+  }
+};
+
+TEST_F(HandlerLimits, StopAtTheFirstChangeBeyondTheLimitEvenIfTheHandlerCatches) {
+  const auto stubborn = [](accounts& all) {
+    for (int i = 0; i < 100; ++i) try {
+        store(all, i);
+        all["small"].edit().setBalance(i);
+      } catch (...) {
+      }
+    all.clear();
+  };
+  EXPECT_THAT(error_of(stubborn), testing::HasSubstr("the limit is 100000"));
+  EXPECT_EQ(view.puts, 3);
+  EXPECT_EQ(view.records.size(), 3u);
+}
+
+TEST_F(HandlerLimits, CountOpenRecordsUntilTheyAreClosed) {
+  int opened = 0;
+  const auto edit_many = [&](accounts& all) {
+    for (; opened < 1000; ++opened) all[std::to_string(opened)].edit().initOwner(30'000);
+  };
+  EXPECT_THAT(error_of(edit_many), testing::HasSubstr("open records"));
+  EXPECT_LT(opened, 50);
+  const auto read_many = [](accounts& all) {
+    for (int i = 0; i < 10'000; ++i, all.close()) (void)all[std::to_string(i)].exists();
+  };
+  EXPECT_EQ(error_of(read_many), "");
+}
+
+TEST_F(HandlerLimits, RefuseALargeReplyBeforeItIsAllocated) {
+  EXPECT_EQ(reply_error(99'000), "");
+  EXPECT_THAT(reply_error(500'000'000), testing::HasSubstr("the limit is 100000"));
+  limits.reply_room = 1000;
+  EXPECT_EQ(reply_error(900), "");
+  EXPECT_THAT(reply_error(2000), testing::HasSubstr("memory_max"));
+  EXPECT_EQ(reason, message::Reason::OVERLOADED);
+}
+
+TEST_F(HandlerLimits, StopAReadOnlyRequestAtItsFirstChange) {
+  limits.read_only = true;
+  const std::function<void(accounts&)> changes[] = {
+      [](accounts& all) { store(all, 1); }, [](accounts& all) { all["a"].edit(); },
+      [](accounts& all) { all["a"].erase(); }, [](accounts& all) { all.clear(); }};
+  for (const auto& change : changes) {
+    (void)error_of([&](accounts& all) {
+      change(all);
+      ADD_FAILURE() << "the handler has continued";
+    });
+    EXPECT_EQ(reason, message::Reason::NOT_READ_ONLY);
+  }
+}
+
+TEST_F(HandlerLimits, RejectAWriteToAReservedKey) {
+  for (const auto& key : {std::string{restore_marker_key},
+                          entities::hidden_key{0, entities::section::pause, ""}.stored()})
+    EXPECT_THAT(error_of([&](accounts& all) { all[key].edit(); }), testing::HasSubstr("reserved"));
+  EXPECT_TRUE(view.records.empty());
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 // value alignment and incremental scans.
 #include "tests/state/state_contract.hpp"
 
+#include "tests/support/colliding_keys.hpp"
+
 #include <cstdint>
 #include <random>
 #include <vector>
@@ -208,6 +210,27 @@ TEST_P(State, AgreesWithAMapUnderRandomChanges) {
     }
   }
   expect_equal(model);
+}
+
+TEST_P(State, ScansOneLargeSlotInBoundedChunks) {
+  ASSERT_EQ(key_hash(colliding_key(0)), key_hash(colliding_key(1)));
+  std::map<std::string, std::string> model{{"", "empty"}, {"x", "other"}};
+  for (int i = 0; i < 1000; ++i) model[colliding_key(i)] = std::to_string(i);
+  for (const auto& [key, value] : model) put(key, value);
+  expect_equal(model);
+  std::map<std::string, std::string> seen;
+  slot_bookmark bookmark;
+  std::uint32_t cursor = 0;
+  do {
+    scan_budget budget{100, bookmark};
+    const auto before = seen.size();
+    cursor = state->scan(cursor, budget, [&](std::string_view key, std::string_view value) {
+      EXPECT_TRUE(seen.emplace(key, value).second);
+    });
+    EXPECT_LE(seen.size() - before, 101u);
+    if (!bookmark.key.empty()) erase(bookmark.key);  // The scan resumes after a missing key.
+  } while (cursor != 0 || bookmark.is_inside(0));
+  EXPECT_EQ(seen, model);
 }
 
 }  // namespace understudy::test

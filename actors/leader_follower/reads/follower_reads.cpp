@@ -1,6 +1,7 @@
 #include "actors/leader_follower/reads/follower_reads.hpp"
 
 #include "actors/replica/client_messages.hpp"
+#include "actors/replica/memory_admission.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
@@ -14,8 +15,8 @@ namespace {
 
 constexpr std::size_t batches_max = 4096;
 
-/// A view of the records for a read-only request. The view discards writes and remembers that a
-/// write was attempted.
+/// A view of the records for a read-only request. execute() stops the request before a write
+/// reaches the view.
 template <class Base>
 class read_view final : public request_view_base {
  public:
@@ -23,9 +24,9 @@ class read_view final : public request_view_base {
       : request_view_base(now_ms, partition), base_(base) {}
 
   record_bytes get(std::string_view key) override { return base_.get(key); }
-  void put(std::string_view, std::string) override { wrote_ = true; }
-  void erase(std::string_view) override { wrote_ = true; }
-  void clear() override { wrote_ = true; }
+  void put(std::string_view, std::string) override {}
+  void erase(std::string_view) override {}
+  void clear() override {}
   std::uint64_t size() override { return base_.size(); }
   bool empty() override { return base_.empty(); }
   std::uint32_t scan(std::uint32_t from, scan_budget& budget,
@@ -33,11 +34,8 @@ class read_view final : public request_view_base {
     return base_.scan(from, budget, visit);
   }
 
-  bool is_pure_read() const { return is_read_only() && !wrote_; }
-
  private:
   const Base& base_;
-  bool wrote_ = false;
 };
 
 /// Returns the read policy of a batch whose read mode is not `leader`.
@@ -59,17 +57,18 @@ request_reply rejected_read(request_sequence sequence, message::Reason reason, s
 
 template <class Base>
 request_reply execute_read(role_base* self, const Base& base, message::Request::Reader request,
-                           std::int64_t now_ms) {
+                           std::int64_t now_ms, std::size_t batch_reply_bytes) {
   const request_sequence sequence{request.getSequence()};
   const auto& group = self->group();
   read_view<Base> view{base, now_ms, group.partition};
   auto outcome = group.handler_times.run([&] {
     return understudy::execute(group.service, request, view, self->node(),
-                               group.limits.request_changes_bytes());
+                               {group.limits.request_bytes, /*read_only=*/true,
+                                reply_room(self->node(), batch_reply_bytes)});
   });
   if (outcome.error)
     return rejected_read(sequence, outcome.error->reason, std::move(outcome.error->text));
-  if (!view.is_pure_read())
+  if (!view.is_read_only())
     return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
   return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(outcome.reply)};
 }
@@ -88,11 +87,12 @@ std::vector<frame> execute_all(role_base* self, const Base& base,
     if (bytes >= bytes_max) refusal = {message::Reason::OVERLOADED, replies_too_large_text};
     replies.push_back(
         refusal ? rejected_read({request.getSequence()}, refusal->reason, std::move(refusal->text))
-                : execute_read(self, base, request, now_ms));
+                : execute_read(self, base, request, now_ms, bytes));
     bytes += replies.back().body.size();
   }
-  return encode_replies({self->node().id, self->group().replica}, from, self->epoch(), header,
-                        replies, self->group().limits.entry_bytes);
+  return track_replies(self->node(),
+                       encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
+                                      header, replies, self->group().limits.entry_bytes));
 }
 
 /// Returns the applied index, or none while a state loaded from a fuzzy snapshot is not yet

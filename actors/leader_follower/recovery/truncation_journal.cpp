@@ -4,6 +4,7 @@
 #include "actors/leader_follower/replication/entry.hpp"
 #include "messages/text.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/keyed_hash.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
@@ -142,7 +143,7 @@ class surviving_records {
   }
 
   const replica_store& store_;
-  std::unordered_map<std::string, std::optional<std::string>> overlay_;
+  std::unordered_map<std::string, std::optional<std::string>, keyed_hash> overlay_;
   bool cleared_ = false;
 };
 

@@ -201,7 +201,7 @@ batch_limits commit_pipeline::current_limits() const {
   const auto pending_bytes = std::min(backlog_bytes_ + batch_bytes, limits.uncommitted_bytes);
   return {.available_bytes = limits.uncommitted_bytes - pending_bytes,
           .entry_bytes = limits.entry_bytes,
-          .request_bytes = limits.request_changes_bytes(),
+          .request_bytes = limits.request_bytes,
           .reply_bytes = 2 * limits.frame_bytes,
           .disk_full = log.is_full(),
           .reserve_bytes = log.has_room(batch_bytes + 2 * reserve) ? reserve : 0,

@@ -7,13 +7,26 @@
 
 namespace understudy {
 
+std::string idempotent_outcome::encode() const {
+  std::string bytes;
+  put_u32(bytes, user);
+  put_u64(bytes, fingerprint);
+  return bytes.append(reply);
+}
+
+idempotent_outcome idempotent_outcome::decode(std::string_view bytes) {
+  if (bytes.size() < 12) return {};
+  return {get_u32(bytes.data()), get_u64(bytes.data() + 4), bytes.substr(12)};
+}
+
 request_sequence client_sessions::first_open(session_id session) const {
-  const auto* found = table_of(session).find(session);
+  const auto* found = clients_.find(session);
   return found == nullptr ? request_sequence{} : found->first_open;
 }
 
 const std::string* client_sessions::find(session_id session, request_sequence sequence) const {
-  return table_of(session).find(session, sequence);
+  return is_idempotency_session(session) ? idempotency_keys_.find(session.value)
+                                         : clients_.find(session, sequence);
 }
 
 void client_sessions::open_or_advance(session_id session, request_sequence first_open,
@@ -22,33 +35,44 @@ void client_sessions::open_or_advance(session_id session, request_sequence first
   // session, because the revived session would have forgotten the executed requests.
   const bool opens = first_open <= request_sequence{1} || mutant(bug::expired_session_revived);
   if (!opens && !contains(session)) return;
-  auto& sessions = table_of(session);
-  sessions.touch(session, index.value);
-  if (sessions.advance(session, first_open) && mutant(bug::replies_evicted_early))
-    sessions.discard_replies(session);
-  evict();
+  clients_.touch(session, index.value);
+  if (clients_.advance(session, first_open) && mutant(bug::replies_evicted_early))
+    clients_.discard_replies(session);
+  clients_.evict({.sessions_max = sessions_max_});
 }
 
 void client_sessions::record(session_id session, request_sequence sequence, std::string reply,
                              log_index index) {
-  if (!contains(session)) return;
-  table_of(session).put(session, sequence, std::move(reply), index.value);
-  if (is_idempotency_session(session)) evict();
+  if (is_idempotency_session(session)) {
+    const auto outcome = idempotent_outcome::decode(reply);
+    idempotency_keys_.insert(session.value,
+                             {outcome.user, index.value, outcome.reply.size(), std::move(reply)});
+  } else if (contains(session)) {
+    clients_.put(session, sequence, std::move(reply), index.value);
+  }
 }
 
 void client_sessions::save(std::string& to) const {
-  for (const auto* sessions : {&clients_, &idempotency_keys_})
-    for (const auto& [session, s] : *sessions) {
-      put_u64(to, session.value);
-      put_u64(to, s.first_open.value);
-      put_u64(to, s.last_used);
-      put_u32(to, static_cast<std::uint32_t>(s.replies.size()));
-      for (const auto& [sequence, reply] : s.replies) {
-        put_u64(to, sequence.value);
-        put_u32(to, static_cast<std::uint32_t>(reply.size()));
-        to.append(reply);
-      }
-    }
+  const auto put_session = [&to](std::uint64_t id, request_sequence first_open,
+                                 std::uint64_t last_used, std::size_t replies) {
+    put_u64(to, id);
+    put_u64(to, first_open.value);
+    put_u64(to, last_used);
+    put_u32(to, static_cast<std::uint32_t>(replies));
+  };
+  const auto put_reply = [&to](request_sequence sequence, const std::string& reply) {
+    put_u64(to, sequence.value);
+    put_u32(to, static_cast<std::uint32_t>(reply.size()));
+    to.append(reply);
+  };
+  for (const auto& [session, s] : clients_) {
+    put_session(session.value, s.first_open, s.last_used, s.replies.size());
+    for (const auto& [sequence, reply] : s.replies) put_reply(sequence, reply);
+  }
+  for (const auto& [key, cached] : idempotency_keys_) {
+    put_session(key, idempotent_outcome::sequence, cached.time, 1);
+    put_reply(idempotent_outcome::sequence, cached.result);
+  }
 }
 
 bool client_sessions::load(std::string_view from) {
@@ -56,9 +80,11 @@ bool client_sessions::load(std::string_view from) {
     if (from.size() < 28) return false;
     const session_id session{get_u64(from.data())};
     const auto last_used = get_u64(from.data() + 16);
-    auto& sessions = table_of(session);
-    sessions.touch(session, last_used);
-    sessions.advance(session, {get_u64(from.data() + 8)});
+    const bool is_client = !is_idempotency_session(session);
+    if (is_client) {
+      clients_.touch(session, last_used);
+      clients_.advance(session, {get_u64(from.data() + 8)});
+    }
     const auto replies = get_u32(from.data() + 24);
     from.remove_prefix(28);
     for (std::uint32_t i = 0; i < replies; ++i) {
@@ -66,18 +92,14 @@ bool client_sessions::load(std::string_view from) {
       const request_sequence sequence{get_u64(from.data())};
       const auto length = get_u32(from.data() + 8);
       from.remove_prefix(12);
-      if (length > from.size() || !sessions.find(session)->replies.is_newest(sequence))
+      if (length > from.size() ||
+          (is_client && !clients_.find(session)->replies.is_newest(sequence)))
         return false;
-      sessions.put(session, sequence, std::string{from.substr(0, length)}, last_used);
+      record(session, sequence, std::string{from.substr(0, length)}, {last_used});
       from.remove_prefix(length);
     }
   }
   return true;
-}
-
-void client_sessions::evict() {
-  clients_.evict({.sessions_max = sessions_max_});
-  idempotency_keys_.evict({idempotency_keys_max, idempotency_bytes_max, /*keeps_newest=*/true});
 }
 
 }  // namespace understudy

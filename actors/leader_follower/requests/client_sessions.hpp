@@ -6,13 +6,13 @@
 /// Beyond `sessions_max` sessions, the least recently used session (by log index) is evicted.
 /// Further requests of that session are rejected as expired and are never executed twice.
 ///
-/// A client may attach an idempotency key, its own identifier for a request. The table then also
-/// stores the reply in an artificial session derived from the key. A retry with the same key is
-/// therefore deduplicated even from another session or node. The table keeps the newest
-/// idempotency_keys_max keys, or fewer if the replies exceed idempotency_bytes_max.
+/// A client may attach an idempotency key, its own identifier for a request. The log entry then has
+/// a second outcome, of an artificial session that is derived from the key. The table keeps these
+/// outcomes in an idempotency_cache, so a retry is deduplicated even from another session or node.
 ///
 /// Source: Raft thesis (Ongaro 2014), 6.3.
 
+#include "actors/replica/idempotency_cache.hpp"
 #include "actors/replica/session_table.hpp"
 #include "messages/ids.hpp"
 
@@ -23,7 +23,7 @@
 namespace understudy {
 
 /// Returns the id of the artificial client session that stores the reply for an idempotency key.
-/// `key` is the nonzero idempotency key from message::Request.
+/// `key` is a nonzero scoped_idempotency_key().
 constexpr session_id idempotency_session(std::uint64_t key) {
   return {key | (std::uint64_t{1} << 63)};
 }
@@ -33,14 +33,24 @@ constexpr bool is_idempotency_session(session_id session) {
   return session.value >> 63 != 0;
 }
 
+/// The result of a request with an idempotency key, as the outcome of the key's session.
+struct idempotent_outcome {
+  static constexpr request_sequence sequence{1};  ///< The sequence number of the outcome.
+
+  std::uint32_t user = 0;         ///< See message::Request::idempotencyUser.
+  std::uint64_t fingerprint = 0;  ///< Tells a retry from a different request with the same key.
+  std::string_view reply = {};    ///< See kept_reply().
+
+  std::string encode() const;
+  /// The result points into `bytes`. Returns default values if `bytes` is too short.
+  static idempotent_outcome decode(std::string_view bytes);
+};
+
 class client_sessions {
  public:
-  static constexpr std::size_t idempotency_keys_max = 65'536;
-  static constexpr std::size_t idempotency_bytes_max = 8u << 20;
-
   explicit client_sessions(std::size_t sessions_max = 16384) : sessions_max_(sessions_max) {}
 
-  bool contains(session_id session) const { return table_of(session).find(session) != nullptr; }
+  bool contains(session_id session) const { return clients_.find(session) != nullptr; }
   /// Returns the lowest sequence number for which the client may still be waiting for a reply, or 0
   /// for an unknown session.
   request_sequence first_open(session_id session) const;
@@ -64,18 +74,10 @@ class client_sessions {
   static std::size_t size_of(const std::string& reply) { return reply.size(); }
   using table = session_table<std::string, size_of>;
 
-  table& table_of(session_id session) {
-    return is_idempotency_session(session) ? idempotency_keys_ : clients_;
-  }
-  const table& table_of(session_id session) const {
-    return is_idempotency_session(session) ? idempotency_keys_ : clients_;
-  }
-  void evict();
-
   std::size_t sessions_max_;
   // Separate tables keep idempotency keys from evicting clients. The logical time is the log index.
   table clients_;
-  table idempotency_keys_;
+  idempotency_cache<std::string> idempotency_keys_;
 };
 
 }  // namespace understudy

@@ -12,10 +12,10 @@
 /// include the epoch (Raft term), so different leaders assign different revisions.
 
 #include "messages/ids.hpp"
+#include "runtime/keyed_hash.hpp"
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
@@ -31,7 +31,7 @@ class record_revisions {
   /// Returns the revision of `key`, which is never 0. `exists` states whether the record currently
   /// exists.
   std::uint64_t revision(std::string_view key, bool exists) {
-    const auto hash = std::hash<std::string_view>{}(key);
+    const auto hash = hash_(key);
     if (const auto it = newer_.find(hash); it != newer_.end()) return it->second.value;
     auto node = older_.extract(hash);
     if (newer_.size() >= generation_size_) older_ = std::exchange(newer_, {});
@@ -40,7 +40,7 @@ class record_revisions {
   }
   void on_changed(std::string_view key) {
     if (newer_.empty() && older_.empty()) return;
-    const auto hash = std::hash<std::string_view>{}(key);
+    const auto hash = hash_(key);
     newer_.erase(hash);
     older_.erase(hash);
   }
@@ -57,9 +57,11 @@ class record_revisions {
     std::uint64_t value;
     bool exists;
   };
-  // Keyed by the hash of the record key. Colliding keys share a revision.
+  // Keyed by the hash of the record key. Colliding keys share a revision, but a client cannot
+  // construct such keys.
   using revision_map = std::unordered_map<std::size_t, entry>;
 
+  keyed_hash hash_;
   std::size_t generation_size_;
   std::uint64_t last_revision_;
   revision_map newer_;

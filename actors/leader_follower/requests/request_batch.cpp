@@ -1,6 +1,7 @@
 #include "actors/leader_follower/requests/request_batch.hpp"
 
 #include "actors/replica/client_messages.hpp"
+#include "actors/replica/idempotency_rules.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
@@ -16,23 +17,21 @@ namespace understudy {
 namespace {
 
 constexpr std::uint64_t sessions_per_batch_max = 0xffff;
-constexpr request_sequence idempotent_reply_sequence{1};
 
-/// Returns a hash of the request's type and body, for use as a sequence number in the idempotency
-/// key's pseudo-session. The hash distinguishes a retry from a different request that reuses the
-/// key.
-request_sequence fingerprint_sequence(message::Request::Reader request) try {
+/// Returns a hash of the request's type and body. See idempotent_outcome::fingerprint.
+std::uint64_t fingerprint_of(message::Request::Reader request) try {
   const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
   const auto bytes = words.asBytes();
-  return {XXH3_64bits_withSeed(bytes.begin(), bytes.size(), request.getType()) | 2};
+  return XXH3_64bits_withSeed(bytes.begin(), bytes.size(), request.getType());
 } catch (const kj::Exception&) {
-  return {2};  // The body is malformed in a part that the handler did not read.
+  return 0;  // The body is malformed in a part that the handler did not read.
 }
 
-/// Returns true if `reply` is the result of a handler, and so may depend on the records.
-bool has_run_handler(const request_reply& reply) {
+/// Returns true if the reply depends on the records. A rejection does not, unless the request's
+/// handler has produced the rejection.
+bool observes_state(const request_reply& reply) {
   return reply.outcome == message::Outcome::DONE || reply.reason == message::Reason::FAILED ||
-         reply.reason == message::Reason::INTERNAL_ERROR;
+         reply.reason == message::Reason::INTERNAL_ERROR || reply.is_repeated_write;
 }
 
 /// Returns a predicate that is true for the members that store records.
@@ -71,25 +70,26 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
       replies.push_back(execute_one(session, request, next_index, limits, mode));
       limits.available_bytes -= std::min(limits.available_bytes, bytes_ - bytes_before);
       limits.reserve_bytes -= std::min(limits.reserve_bytes, bytes_ - bytes_before);
-      limits.reply_bytes -= std::min(limits.reply_bytes, replies.back().bytes().size());
+      limits.replied_bytes += replies.back().bytes().size();
       if (bytes_ >= limits.entry_bytes) next_index = flush_entry();
     }
   }
   if (session_known && outcomes_added_ > outcomes_before && first_open > replied_below)
     uncommitted_.add(session_update{session, first_open}, next_index);
-  // The state that the requests observed must be committed before the leader replies. A rejection
-  // observes no state, unless the request handler produced the rejection.
-  const bool observed_state = std::any_of(replies.begin(), replies.end(), has_run_handler);
+  // The state that the requests observed must be committed before the leader replies.
+  const bool observed_state = std::ranges::any_of(replies, observes_state);
   const auto required_commit =
       observed_state ? required_commit_of(replies, next_index) : log_index{};
-  const bool writes =
-      std::any_of(replies.begin(), replies.end(), [](auto& a) { return a.body_ref != nullptr; });
+  const bool writes = std::any_of(replies.begin(), replies.end(), [](auto& a) {
+    return a.body_ref != nullptr || a.is_repeated_write;
+  });
   // A read-only batch need not wait for all followers. The data read is either fully replicated, or
   // the reply to the corresponding write is still waiting.
   const auto reply_mode = mode == acknowledgement::all && !writes ? acknowledgement::quorum : mode;
   return {required_commit, 0, from.reply_address(),
-          encode_replies({node_.id, group_.replica}, from, epoch, {session, required_commit, {}},
-                         replies, group_.limits.entry_bytes),
+          track_replies(node_, encode_replies({node_.id, group_.replica}, from, epoch,
+                                              {session, required_commit, {}}, replies,
+                                              group_.limits.entry_bytes)),
           reply_mode};
 }
 
@@ -98,7 +98,7 @@ log_index request_batch::required_commit_of(const std::vector<reply_type>& repli
   // At least 1, because index 0 would mean "do not wait".
   auto required = std::max(uncommitted_.commit(), log_index{1});
   for (const auto& a : replies) {
-    const bool executed = has_run_handler(a);
+    const bool executed = observes_state(a);
     if (executed && !a.required_commit) return empty() ? next_index.previous() : next_index;
     if (executed) required = std::max(required, *a.required_commit);
   }
@@ -124,8 +124,9 @@ request_batch::reply_type request_batch::execute_one(session_id session,
                              : uncommitted_.rejected().find(session, sequence);
   if (rejected != nullptr)
     return {sequence, message::Outcome::REJECTED, rejected->reason, rejected->text, {}};
-  if (request.getIdempotencyKey() != 0)
-    if (auto cached = find_idempotent_reply(session, request)) return *cached;
+  const auto key = scoped_idempotency_key(group_.service, request);
+  if (key != 0)
+    if (auto cached = find_idempotent_reply(session, key, request)) return *cached;
   if (limits.stopping)
     return {sequence, message::Outcome::REDIRECTED, message::Reason::STOPPING, {}, {}};
   if (auto refusal = limits.is_restoring ? reject_during_restore(request) : std::nullopt)
@@ -134,31 +135,38 @@ request_batch::reply_type request_batch::execute_one(session_id session,
     return reject(
         session, sequence,
         {message::Reason::OVERLOADED, "too many requests are waiting to be committed, try again"});
-  if (limits.reply_bytes == 0)
+  if (limits.replied_bytes >= limits.reply_bytes)
     return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});
-  return run_handler(session, request, next_index, limits, mode);
+  auto result = run_handler(session, request, next_index, limits, mode);
+  if (key != 0 && result.body_ref != nullptr)  // The outcome is logged.
+    record_idempotent_reply(key, request, *result.body_ref, next_index);
+  return result;
 }
 
 std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
-    session_id session, message::Request::Reader request) {
-  const auto key_session = idempotency_session(request.getIdempotencyKey());
-  const auto* reply = uncommitted_.find_reply(key_session, idempotent_reply_sequence);
-  if (reply == nullptr) return std::nullopt;
+    session_id session, std::uint64_t key, message::Request::Reader request) {
+  const auto* stored =
+      uncommitted_.find_reply(idempotency_session(key), idempotent_outcome::sequence);
+  if (stored == nullptr) return std::nullopt;
+  const auto first = idempotent_outcome::decode(*stored);
   const request_sequence sequence{request.getSequence()};
-  if (uncommitted_.find_reply(key_session, fingerprint_sequence(request)) == nullptr)
+  if (first.fingerprint != fingerprint_of(request))
     return reject(session, sequence, {message::Reason::MALFORMED, idempotency_conflict_text});
-  return reply_type{sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
+  auto reply = repeated_reply(sequence, first.reply);
+  reply.is_repeated_write = true;
+  return reply;
 }
 
-/// Creates the pseudo-session of the request's idempotency key and stores the reply and the
-/// request's fingerprint in that session.
-void request_batch::record_idempotent_reply(message::Request::Reader request,
+/// Adds the outcome of the key's artificial session to the log entry being built.
+void request_batch::record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
                                             const std::string& reply, log_index next_index) {
-  const auto key_session = idempotency_session(request.getIdempotencyKey());
-  uncommitted_.add(session_update{key_session, idempotent_reply_sequence}, next_index);
-  uncommitted_.add(request_outcome{key_session, idempotent_reply_sequence, reply}, next_index);
-  uncommitted_.add(request_outcome{key_session, fingerprint_sequence(request), {}}, next_index);
-  bytes_ += reply.size();
+  auto bytes =
+      idempotent_outcome{request.getIdempotencyUser(), fingerprint_of(request), kept_reply(reply)}
+          .encode();
+  bytes_ += bytes.size();
+  uncommitted_.add(
+      request_outcome{idempotency_session(key), idempotent_outcome::sequence, std::move(bytes)},
+      next_index);
 }
 
 request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence,
@@ -175,10 +183,12 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   const request_sequence sequence{request.getSequence()};
   request_view view{uncommitted_, now_ms(), group_.partition};
   auto outcome = group_.handler_times.run([&] {
-    return understudy::execute(group_.service, request, view, node_, limits.request_bytes);
+    return understudy::execute(
+        group_.service, request, view, node_,
+        {limits.request_bytes, limits.read_only, reply_room(node_, limits.replied_bytes)});
   });
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
-  if (limits.read_only && (view.has_changes() || !view.is_read_only()))
+  if (limits.read_only && !view.is_read_only())
     return reject(session, sequence, {message::Reason::NOT_READ_ONLY, not_a_read_text});
   const bool conditional = request.getIfMatch() != 0 && view.has_changes();
   const auto etags = conditional ? view.changed_record_digests() : request_view::digests{};
@@ -232,7 +242,6 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   const auto* stored_reply =
       uncommitted_.add(request_outcome{session, sequence, std::move(bytes)}, next_index);
   ++outcomes_added_;
-  if (request.getIdempotencyKey() != 0) record_idempotent_reply(request, *stored_reply, next_index);
   return {sequence,   message::Outcome::DONE, message::Reason::NONE, {}, {}, stored_reply, {},
           etags.after};
 }
@@ -270,11 +279,9 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
                                                       log_index next_index,
                                                       const batch_limits& limits) {
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = understudy::execute(group_.service, periodic, view, node_);
+  auto outcome = understudy::execute(group_.service, periodic, view, node_,
+                                     limits.request_bytes);
   if (outcome.error) return outcome;
-  if (view.bytes() > limits.request_bytes)
-    return {false, rejection{message::Reason::FAILED,
-                             too_large_message(view.bytes(), limits.request_bytes)}};
   if (check_memory(node_, view, 0, stores_records(limits))) return {};  // Skip this run.
   add_changes(view.take_changes(), next_index);
   return outcome;

@@ -32,6 +32,7 @@ struct batch_limits {
   std::size_t request_bytes = 40u << 20;  ///< Maximum size of one request's changes and reply.
   /// Maximum total size of a batch's replies. The remaining requests are rejected.
   std::size_t reply_bytes = 128u << 20;
+  std::size_t replied_bytes = 0;  ///< The size of the replies to the batch so far.
   /// If true, the disk is full and writes are rejected, except writes that may use `reserve_bytes`.
   bool disk_full = false;
   std::size_t reserve_bytes = 0;  ///< Bytes that delete-only requests may still use on a full disk.
@@ -84,12 +85,12 @@ class request_batch {
   log_index required_commit_of(const std::vector<reply_type>& replies, log_index next_index) const;
   reply_type execute_one(session_id session, message::Request::Reader request, log_index next_index,
                          const batch_limits& limits, acknowledgement mode);
-  /// Returns the stored reply for the request's idempotency key, or a rejection if the key was used
-  /// for a different request. Returns nullopt if the key is unknown.
-  std::optional<reply_type> find_idempotent_reply(session_id session,
+  /// Returns the stored reply for the scoped idempotency key `key`, or a rejection if the key was
+  /// used for a different request. Returns nullopt if the key is unknown.
+  std::optional<reply_type> find_idempotent_reply(session_id session, std::uint64_t key,
                                                   message::Request::Reader request);
-  void record_idempotent_reply(message::Request::Reader request, const std::string& reply,
-                               log_index next_index);
+  void record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
+                               const std::string& reply, log_index next_index);
   reply_type reject(session_id session, request_sequence sequence, rejection cause);
   reply_type run_handler(session_id session, message::Request::Reader request, log_index next_index,
                          const batch_limits& limits, acknowledgement mode);

@@ -54,6 +54,7 @@ std::size_t uncommitted_state::write_count() const {
 
 const uncommitted_state::pending_write* uncommitted_state::find_write(std::string_view key) const {
   const auto& shard_writes = writes_[shard_of(key)];
+  if (shard_writes.empty()) return nullptr;  // Saves the hash.
   const auto it = shard_writes.find(key);
   return it == shard_writes.end() ? nullptr : &it->second;
 }
@@ -216,7 +217,7 @@ request_view::digests request_view::changed_record_digests() {
   if (changes_.is_cleared()) return {};
   records_digest before;
   records_digest after;
-  std::unordered_set<std::string_view> visited;
+  std::unordered_set<std::string_view, keyed_hash> visited;
   for (const auto& c : changes_.all()) {
     if (!visited.insert(c.key).second) continue;
     before.add(c.key, base_.get(c.key));

@@ -14,6 +14,7 @@
 #include "actors/leader_follower/requests/record_revisions.hpp"
 #include "actors/leader_follower/store.hpp"
 #include "actors/replica/sequence_map.hpp"
+#include "runtime/keyed_hash.hpp"
 
 #include <array>
 #include <deque>
@@ -95,7 +96,7 @@ class uncommitted_state {
     log_index index;
   };
 
-  using write_map = std::unordered_map<std::string_view, pending_write>;
+  using write_map = std::unordered_map<std::string_view, pending_write, keyed_hash>;
   static constexpr std::uint32_t shard_count = 32;
 
   entry_content& ensure_open_entry(log_index index);

@@ -206,6 +206,7 @@ void snapshot_manager::prepare(store_name records) {
   current_.store = std::move(records);
   current_.id = {store_->applied, *epoch, ports_.random->next()};
   next_slot_ = 0;
+  bookmark_ = {};
   writer_ = std::make_shared<chunk_writer>();
   writer_->files = files_;
   writer_->path = path_in(files_->directory, name_of(current_, snapshot_kind::partial));
@@ -262,7 +263,7 @@ void snapshot_manager::fill_chunk() {
   auto& bytes = writer_->bytes;
   bytes.clear();
   const auto block = begin_block(bytes);
-  scan_budget budget;
+  scan_budget budget{scan_budget::default_steps, bookmark_};
   next_slot_ =
       store_->state->scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
         encode_record(key, value, bytes);
@@ -270,7 +271,7 @@ void snapshot_manager::fill_chunk() {
         if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.exhaust();
       });
   end_block(current_.id, snapshot_block_kind::records, bytes, block, writer_->offset);
-  if (next_slot_ != 0) return;
+  if (next_slot_ != 0 || bookmark_.is_inside(0)) return;
   writer_->is_last = true;
   current_.records = writer_->records;
   current_.consistent_index = store_->applied;

@@ -112,6 +112,7 @@ class snapshot_manager {
   phase phase_ = phase::idle;
   snapshot_info current_;  ///< The snapshot in progress.
   std::uint32_t next_slot_ = 0;
+  slot_bookmark bookmark_;
   std::shared_ptr<chunk_writer> writer_;
   time_point not_before_;
   time_point chunk_started_at_;

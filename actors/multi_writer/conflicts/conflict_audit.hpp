@@ -7,6 +7,7 @@
 /// record unless every later write was built on the previous write. A false suspicion is harmless.
 
 #include "runtime/crdt/records.hpp"
+#include "runtime/keyed_hash.hpp"
 
 #include <set>
 #include <string>
@@ -40,7 +41,7 @@ class conflict_audit {
   const crdt::record_store& records_;
   crdt::version_vector resolved_;
   std::string node_;
-  std::unordered_map<std::string, last_write> last_writes_;
+  std::unordered_map<std::string, last_write, keyed_hash> last_writes_;
   std::set<std::string> suspects_;
   bool has_snapshot_ = false;
   bool incomplete_ = false;

@@ -9,11 +9,10 @@ namespace understudy::multi_writer {
 
 void executed_requests::record_entry(const crdt::dot& entry, const request_metadata& metadata) {
   const auto key = metadata.idempotency_key;
-  if (key == 0 || find_by_idempotency_key(key) != nullptr) return;
+  if (key == 0) return;
   outcome stored{{.text = {}, .body = std::string{metadata.reply}}, entry, metadata.fingerprint};
-  idempotency_keys_.put({key}, {1}, std::move(stored), ++key_count_);
-  idempotency_keys_.evict(
-      {limits_.idempotency_keys_max, limits_.idempotency_bytes_max, /*keeps_newest=*/true});
+  idempotency_keys_.insert(key,
+                           {metadata.user, ++key_count_, metadata.reply.size(), std::move(stored)});
 }
 
 void executed_requests::record_outcome(session_id id, request_sequence sequence, outcome stored,

@@ -6,13 +6,14 @@
 /// Beyond the limits on sessions and bytes, the least recently used session is evicted.
 ///
 /// A retry under an idempotency key can arrive at any replica. The table therefore learns such
-/// replies from the applied entries (request_metadata.hpp), and keeps the most recent replies.
+/// replies from the applied entries (request_metadata.hpp), and keeps them in an idempotency_cache.
 ///
 /// Invariant: every evicted request has a timestamp of at most `evicted_until_`, and a request is
 /// first sent before its entry gets a timestamp. An unknown request that was first sent after
 /// `evicted_until_` has therefore not been executed. Older unknown requests are rejected.
 
 #include "actors/multi_writer/requests/request_metadata.hpp"
+#include "actors/replica/idempotency_cache.hpp"
 #include "actors/replica/reply_cache.hpp"
 #include "actors/replica/session_table.hpp"
 
@@ -26,7 +27,6 @@ class executed_requests {
   struct bounds {
     std::size_t sessions_max = 16'384;
     std::size_t bytes_max = 64u << 20;  ///< The total size of the replies of all sessions.
-    std::size_t idempotency_keys_max = 65'536;
     std::size_t idempotency_bytes_max = 8u << 20;
   };
   struct outcome {
@@ -42,7 +42,8 @@ class executed_requests {
   };
 
   executed_requests() = default;
-  explicit executed_requests(bounds limits) : limits_(limits) {}
+  explicit executed_requests(bounds limits)
+      : limits_(limits), idempotency_keys_(limits.idempotency_bytes_max) {}
 
   /// Records the reply of a local or remote entry, if the entry's request had an idempotency key.
   void record_entry(const crdt::dot& entry, const request_metadata& metadata);
@@ -66,7 +67,7 @@ class executed_requests {
   }
   /// Returns null if no entry with this key is known.
   const outcome* find_by_idempotency_key(std::uint64_t idempotency_key) const {
-    return idempotency_keys_.find({idempotency_key}, {1});
+    return idempotency_keys_.find(idempotency_key);
   }
 
   std::size_t sessions() const { return sessions_.size(); }
@@ -80,8 +81,7 @@ class executed_requests {
   bounds limits_;
   /// The logical time of a session is the timestamp of the session's newest outcome.
   session_table<outcome, size_of> sessions_;
-  /// Each idempotency key is a session with one request. The logical time is `key_count_`.
-  session_table<outcome, size_of> idempotency_keys_;
+  idempotency_cache<outcome> idempotency_keys_;  ///< The logical time is `key_count_`.
   std::uint64_t key_count_ = 0;
   crdt::hlc_timestamp evicted_until_;
 };

@@ -1,6 +1,7 @@
 #include "actors/multi_writer/requests/request_executor.hpp"
 
 #include "actors/multi_writer/requests/tracking_view.hpp"
+#include "actors/replica/idempotency_rules.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "actors/replica/transfer_time.hpp"
 #include "messages/flat_copy.hpp"
@@ -106,8 +107,9 @@ struct request_executor::batch_context {
   crdt::version_vector token;
   executed_batch result;
   std::optional<rejection> reject_all = {};
-  bool repeated = false;      ///< True if a reply was taken from an earlier attempt.
-  bool is_restoring = false;  ///< If true, only the steps of a restore are executed.
+  bool repeated = false;          ///< True if a reply was taken from an earlier attempt.
+  bool is_restoring = false;      ///< If true, only the steps of a restore are executed.
+  std::size_t replied_bytes = 0;  ///< The size of the replies so far.
 
   session_id session() const { return {requests.getSession()}; }
 };
@@ -144,6 +146,7 @@ executed_batch request_executor::execute(message::SubmitBatch::Reader requests, 
     auto& reply = replies.emplace_back();
     reply.sequence = {list[i].getSequence()};
     const auto entry = execute_once(batch, list[i], reply);
+    batch.replied_bytes += reply.body.size();
     if (reply.sequence.is_none()) replies.pop_back();
     batch.token.advance_to(entry);  // An entry's context covers all versions that its handler saw.
     if (!entry.none() && (entry.origin != result.written.origin || entry > result.written))
@@ -168,9 +171,10 @@ executed_batch request_executor::execute(message::SubmitBatch::Reader requests, 
     header.awaited = {group_.required_acks(options.required.level), result.written.origin.value,
                       result.written.number};
   // The epoch tells a coordinating client under which assignment the acknowledgements count.
-  result.replies =
+  result.replies = track_replies(
+      node_,
       encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)}, from,
-                     {group_.assignment.version}, header, replies, group_.limits.frame_bytes / 4);
+                     {group_.assignment.version}, header, replies, group_.limits.frame_bytes / 4));
   for (const auto& each : result.replies) result.bytes += each.size();
   produced_reply_bytes_ += result.bytes;
   return result;
@@ -194,8 +198,8 @@ std::optional<rejection> request_executor::check_batch(const batch_context& batc
 crdt::dot request_executor::execute_once(batch_context& batch, const request_reader& request,
                                          request_reply& reply) {
   if (batch.options.read_only) {
-    const auto entry =
-        batch.reject_all ? reject(reply, *batch.reject_all) : run_handler(batch, request, 0, reply);
+    const auto entry = batch.reject_all ? reject(reply, *batch.reject_all)
+                                        : run_handler(batch, request, {}, reply);
     reply.is_final = reply.outcome != message::Outcome::DONE;  // No attempt can have an effect.
     return entry;
   }
@@ -210,7 +214,7 @@ crdt::dot request_executor::execute_once(batch_context& batch, const request_rea
     case request_state::fresh: break;
   }
   const auto entry = execute_fresh(batch, request, reply);
-  reply.is_final = reply.outcome != message::Outcome::DONE;
+  reply.is_final = reply.outcome == message::Outcome::REJECTED;
   if (reply.is_final ? !mutant(bug::rejection_not_recorded)
                      : !entry.none() || !is_repeatable(batch.view, request))
     known.record_outcome(batch.session(), reply.sequence,
@@ -221,20 +225,21 @@ crdt::dot request_executor::execute_once(batch_context& batch, const request_rea
 
 crdt::dot request_executor::execute_fresh(batch_context& batch, const request_reader& request,
                                           request_reply& reply) {
-  std::uint64_t fingerprint = 0;
-  if (const auto key = request.getIdempotencyKey(); key != 0) {
+  request_metadata idempotency;
+  idempotency.idempotency_key = scoped_idempotency_key(group_.service, request);
+  if (const auto key = idempotency.idempotency_key; key != 0) {
     try {
-      fingerprint = request_fingerprint(request);
+      idempotency.fingerprint = request_fingerprint(request);
     } catch (...) {
       return reject(reply, rejection_from_exception());
     }
     if (const auto* before = store_.requests().find_by_idempotency_key(key))
-      return before->fingerprint == fingerprint
+      return before->fingerprint == idempotency.fingerprint
                  ? repeat_reply(batch, *before, reply)
                  : reject(reply, {message::Reason::MALFORMED, idempotency_conflict_text});
   }
   if (batch.reject_all) return reject(reply, *batch.reject_all);
-  return run_handler(batch, request, fingerprint, reply);
+  return run_handler(batch, request, idempotency, reply);
 }
 
 /// The earlier execution may not be durable yet, so the reply waits like a new reply.
@@ -242,26 +247,33 @@ crdt::dot request_executor::repeat_reply(batch_context& batch,
                                          const executed_requests::outcome& before,
                                          request_reply& reply) const {
   const auto& cached = before.reply;
-  reply = {reply.sequence, cached.outcome, cached.reason, cached.text, cached.body};
-  reply.is_final = cached.outcome != message::Outcome::DONE;
+  reply = cached.outcome == message::Outcome::REJECTED
+              ? request_reply{reply.sequence, cached.outcome, cached.reason, cached.text, {}}
+              : repeated_reply(reply.sequence, cached.body);
+  reply.is_final = cached.outcome == message::Outcome::REJECTED;
   batch.repeated = true;
   if (!reply.is_final) batch.result.read_index = store_.latest_index();
   return before.entry;
 }
 
+/// `idempotency` has the key and the fingerprint of the request, if the request has a key.
 crdt::dot request_executor::run_handler(batch_context& batch, const request_reader& request,
-                                        std::uint64_t fingerprint, request_reply& reply) {
+                                        const request_metadata& idempotency, request_reply& reply) {
   auto& view = batch.view;
   view.reset();
   if (auto refusal = batch.is_restoring ? reject_during_restore(request) : std::nullopt)
     return reject(reply, std::move(*refusal));
-  const auto bytes_max = group_.limits.request_bytes();
-  auto ran = handler_times_.run(
-      [&] { return understudy::execute(group_.service, request, view, node_, bytes_max); });
+  const auto bytes_max = group_.limits.request_bytes;
+  auto ran = handler_times_.run([&] {
+    return understudy::execute(
+        group_.service, request, view, node_,
+        {bytes_max, batch.options.read_only, reply_room(node_, batch.replied_bytes)});
+  });
   batch.result.read_index = std::max(batch.result.read_index, view.read_index());
   if (ran.error) return reject(reply, *ran.error);
   const auto bytes = view.bytes() + ran.reply.size();
-  if (auto refused = check_changes(batch, bytes)) return reject(reply, std::move(*refused));
+  if (auto refused = check_changes(batch, request.getType(), bytes))
+    return reject(reply, std::move(*refused));
   if (auto refused = check_memory(node_, view, request.getType(), stores_partition(group_)))
     return reject(reply, std::move(*refused));
   // A write under an idempotency key gets an entry even if it changed nothing. Otherwise a retry of
@@ -288,9 +300,10 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                   reply.sequence,
                                   fits ? request.getType() : 0,
                                   fits ? std::string_view{body_} : std::string_view{},
-                                  request.getIdempotencyKey(),
-                                  fingerprint,
-                                  ran.reply};
+                                  idempotency.idempotency_key,
+                                  idempotency.fingerprint,
+                                  kept_reply(ran.reply),
+                                  request.getIdempotencyUser()};
   if (view.has_changes() && view.only_erases()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);
   reply.body = std::move(ran.reply);
@@ -300,13 +313,22 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
 /// Returns the reason to discard the handler's result, or nullopt. `bytes` is the size of the
 /// changes and the reply. Deletes may use a reserve on a full disk, because deletes free space.
 std::optional<rejection> request_executor::check_changes(const batch_context& batch,
+                                                         std::uint64_t type,
                                                          std::size_t bytes) const {
   const auto& view = batch.view;
-  if (batch.options.read_only && (view.has_changes() || !view.is_read_only()))
+  if (batch.options.read_only && !view.is_read_only())
     return rejection{message::Reason::NOT_READ_ONLY, not_a_read_text};
-  if (const auto bytes_max = group_.limits.request_bytes(); bytes > bytes_max)
+  if (const auto bytes_max = group_.limits.request_bytes; bytes > bytes_max)
     return rejection{message::Reason::FAILED, too_large_message(bytes, bytes_max)};
   if (!view.has_changes()) return std::nullopt;
+  // A snapshot chunk holds whole slots, so a slot must not outgrow the memory for one chunk.
+  // Messages are exempt, because one message must not block its channel.
+  if (const auto slot_bytes_max = 2 * group_.limits.request_bytes;
+      type != capnp::typeId<message::OutboxRequest>() &&
+      view.writes_to_slot_above(slot_bytes_max) && view.adds_data())
+    return rejection{message::Reason::FAILED,
+                     "the records in the hash slot of this key exceed the limit of " +
+                         std::to_string(slot_bytes_max) + " bytes; use other keys, or delete some"};
   if (store_.log().is_full()) {
     const bool reserve = store_.has_room(4 * bytes + 2 * entry_overhead_bytes);
     if (!reserve || !view.only_erases()) return disk_full_rejection("this node's disk", reserve);
@@ -322,8 +344,10 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
   if (!agreed_ms) return false;
   tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
   view.await_renewals(std::move(peers));
-  auto ran = understudy::execute(group_.service, task, view, node_);
-  const auto bytes_max = group_.limits.request_bytes();
+  const auto bytes_max = group_.limits.request_bytes;
+  auto ran =
+      understudy::execute(group_.service, task, view, node_, bytes_max);
+  // A `clear` adds the resets of all counters to the changes that the handler has made.
   if (!ran.error && view.bytes() > bytes_max)
     ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};
   if (ran.error) {

@@ -75,12 +75,13 @@ class request_executor {
   crdt::dot execute_fresh(batch_context& batch, const request_reader& request,
                           request_reply& reply);
   crdt::dot run_handler(batch_context& batch, const request_reader& request,
-                        std::uint64_t fingerprint, request_reply& reply);
+                        const request_metadata& idempotency, request_reply& reply);
   crdt::dot repeat_reply(batch_context& batch, const executed_requests::outcome& before,
                          request_reply& reply) const;
 
   std::optional<rejection> check_batch(const batch_context& batch) const;
-  std::optional<rejection> check_changes(const batch_context& batch, std::size_t bytes) const;
+  std::optional<rejection> check_changes(const batch_context& batch, std::uint64_t type,
+                                         std::size_t bytes) const;
   void advance_time();
 
   const node_context& node_;

@@ -23,10 +23,11 @@ struct request_metadata {
   std::uint64_t type = 0;      ///< The request's type id, or 0 if the body is not available.
   std::string_view body = {};  ///< The request as a Cap'n Proto stream message.
 
-  /// The client's idempotency key. If 0, the next two fields are not stored.
+  /// The scoped_idempotency_key(). If 0, the next three fields are not stored.
   std::uint64_t idempotency_key = 0;
   std::uint64_t fingerprint = 0;  ///< A hash that distinguishes requests with the same key.
-  std::string_view reply = {};    ///< The reply as a Cap'n Proto stream message.
+  std::string_view reply = {};    ///< See kept_reply().
+  std::uint32_t user = 0;         ///< See message::Request::idempotencyUser.
 };
 
 /// Replaces the contents of `into` with the metadata of an entry that made `changes`. Omits the

@@ -5,6 +5,7 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/node/memory_limit.hpp"
 
 #include <capnp/dynamic.h>
 
@@ -43,6 +44,21 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
             headers_of(outcome)};
   return {.body = to_json(reader.getRoot<capnp::DynamicStruct>(reply)),
           .headers = headers_of(outcome)};
+}
+
+/// Estimates the size of `reply` as JSON, in which a byte that is not printable takes up to six.
+std::size_t json_bytes_of(std::string_view reply) {
+  const auto is_escaped = [](char c) { return static_cast<signed char>(c) < ' '; };
+  return reply.size() + 5 * static_cast<std::size_t>(std::ranges::count_if(reply, is_escaped));
+}
+
+/// Returns the outcome of a request whose reply the node has no memory to convert.
+call_outcome unconverted_outcome(bool is_read_only) {
+  const std::string cause =
+      "the JSON replies at this node would exceed their limit, an eighth of memory_max: ask for "
+      "less data at a time";
+  if (is_read_only) return {outcome_kind::rejected, message::Reason::OVERLOADED, cause};
+  return {outcome_kind::unknown, message::Reason::NONE, "the request was executed, but " + cause};
 }
 
 struct parsed_call {
@@ -122,6 +138,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
                        fallback_response(options));
     requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as});
     calls_.push_back({reply, parsed->reply, {}});
+    calls_.back().is_read_only = options.read_only;
     if (rights->role < user_role::write) calls_.back().reader = access;
   }
 
@@ -147,6 +164,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     capnp::StructSchema schema;
     call_outcome outcome;
     std::optional<http_access> reader = {};  ///< Set if the client may not write.
+    bool is_read_only = false;
+    std::shared_ptr<void> reservation = {};  ///< The memory for converting a large reply.
 
     void respond() const {
       const bool is_refused = reader && outcome.reason == message::Reason::NOT_READ_ONLY;
@@ -159,6 +178,10 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   void on_outcome(std::size_t index, call_outcome outcome) {
     auto done = std::move(calls_[index]);
     done.outcome = std::move(outcome);
+    if (done.outcome.reply.size() > small_message_bytes_max && node_->memory) {
+      done.reservation = node_->memory->reserve_for_conversion(json_bytes_of(done.outcome.reply));
+      if (!done.reservation) std::exchange(done.outcome, unconverted_outcome(done.is_read_only));
+    }
     if (done.outcome.reply.size() > small_message_bytes_max)
       return http_reply{done.reply}.run_on_worker([large = std::move(done)] { large.respond(); });
     if (completed_.empty())

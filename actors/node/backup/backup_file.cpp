@@ -32,6 +32,20 @@ manifest manifest_of(BackupBlock::Manifest::Reader block) {
   return content;
 }
 
+/// Returns true if `value` is a Cap'n Proto struct whose pointers are all valid.
+bool is_readable_record(std::string_view value) try {
+  // A list of empty elements counts one word per element, but takes no space.
+  constexpr std::uint64_t empty_elements_max = 1u << 29;
+  const std::string aligned{value};
+  capnp::FlatArrayMessageReader reader{
+      as_words(aligned),
+      {.traversalLimitInWords = value.size() + empty_elements_max, .nestingLimit = 1024}};
+  (void)reader.getRoot<capnp::AnyStruct>().totalSize();
+  return true;
+} catch (const kj::Exception&) {
+  return false;
+}
+
 class file_reader {
  public:
   file_reader(const byte_source& source, const file_visitor& visit)
@@ -89,9 +103,15 @@ class file_reader {
 
   status handle_records(message::BackupRecords::Reader records) {
     const auto service = manifest_->partitions.find(records.getService());
+    std::string unreadable;
+    const auto check = [&](std::string_view key, std::string_view value) {
+      ++progress_.records;
+      if (unreadable.empty() && !is_readable_record(value)) unreadable = quote_key(key);
+    };
     if (service == manifest_->partitions.end() || records.getPartition() >= service->second ||
-        !decode_records(text_of(records.getEncoded()), [this](auto, auto) { ++progress_.records; }))
+        !decode_records(text_of(records.getEncoded()), check))
       return damaged("a block has invalid records");
+    if (!unreadable.empty()) return damaged("the record " + unreadable + " is malformed");
     return visit_.on_records(records, progress_);
   }
 
@@ -147,8 +167,7 @@ status file_writer::write_records(const std::string& service, std::uint32_t part
   if (!is_valid) return failure{errc::invalid_input, "a node has sent malformed records"};
   if (has_marker)
     return failure{errc::invalid_input,
-                   fmt::format("{} has the reserved key {}: finish the interrupted restore, or "
-                               "delete the key if a client has written it",
+                   fmt::format("{} has the reserved key {}: finish the interrupted restore",
                                service, quote_key(restore_marker_key))};
   capnp::MallocMessageBuilder arena{
       static_cast<unsigned>(encoded.size() / sizeof(capnp::word) + 32)};
@@ -168,7 +187,7 @@ status file_writer::write_summary() {
 status file_writer::write_block(capnp::MessageBuilder& block) {
   auto bytes = to_bytes(block);
   if (bytes.size() > file_block_bytes_max)
-    return failure{errc::invalid_input, "the records of one hash slot exceed 512 MiB"};
+    return failure{errc::invalid_input, "a record exceeds 512 MiB"};
   checksum_ = XXH3_64bits_withSeed(bytes.data(), bytes.size(), checksum_);
   std::string header;
   put_u64(header, bytes.size());

@@ -4,6 +4,7 @@
 #include "actors/leader_leader/leader.hpp"
 #include "actors/leaderless/coordinator.hpp"
 #include "actors/node/metadata/metadata_group.hpp"
+#include "actors/replica/memory_admission.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/stateless/worker.hpp"
 #include "runtime/cluster/node_status.hpp"
@@ -36,6 +37,7 @@ group make_raft_group(const node_context& node, const replica_environment& envir
              .on_commit = environment.on_commit};
   for (const auto& each : settings.witnesses) made.witnesses.push_back(node_id_of(each));
   fit_to_memory(node, made.limits.uncommitted_bytes);
+  made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
   return made;
 }
 
@@ -123,6 +125,7 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
     made.existing =
         environment.config->existing || since > 1 || (assigned && assigned->is_bootstrapped);
     fit_to_memory(*node, made.limits.pending_request_bytes);
+    made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);
     return made;
   };
   switch (settings.replication) {

@@ -1,34 +1,27 @@
 #include "actors/replica/snapshots/snapshot_export.hpp"
 
+#include "runtime/keyed_hash.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "runtime/storage/state/state.hpp"
 
-#include <xxhash.h>
-
-#include <algorithm>
 #include <utility>
 
 namespace understudy {
 
 namespace {
 
-/// The memory for remembering one key, including the unused capacity of the vector.
-constexpr std::size_t changed_key_bytes = 16;
-/// The memory for one element of a std::map.
-constexpr std::size_t changed_slot_bytes = 96;
+/// The memory for remembering one key in a std::set.
+constexpr std::size_t changed_key_bytes = 48;
 
 }  // namespace
 
 void snapshot_export::before_change(const committed_records& records, std::string_view key) try {
-  const auto slot = state::slot_of(key);
-  if (!is_scanning() || slot < next_slot_) return;
-  auto& hashes = changed_[slot];
-  const auto hash = hash_of(key);
-  const auto position = std::ranges::lower_bound(hashes, hash);
-  if (position != hashes.end() && *position == hash) return;
-  auto added_bytes = changed_key_bytes + (hashes.empty() ? changed_slot_bytes : 0);
-  hashes.insert(position, hash);
+  const auto id = id_of(key);
+  const bool is_passed =
+      id.first < next_slot_ || (bookmark_.is_inside(id.first) && key <= bookmark_.key);
+  if (!is_scanning() || is_passed || !changed_.insert(id).second) return;
+  auto added_bytes = changed_key_bytes;
   if (const auto value = records.get(key)) {
     if (saved_.empty() || saved_.back().size() >= chunk_bytes) {
       if (!saved_.empty()) saved_.back().shrink_to_fit();
@@ -61,15 +54,15 @@ result<std::string> snapshot_export::read_chunk(const committed_records& records
 
 std::string snapshot_export::scan_chunk(const committed_records& records) {
   std::string chunk;
-  scan_budget budget;
+  scan_budget budget{scan_budget::default_steps, bookmark_};
   const auto next =
       records.scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
-        if (!was_changed(key)) encode_record(key, value, chunk);
+        if (changed_.empty() || !changed_.contains(id_of(key))) encode_record(key, value, chunk);
         if (chunk.size() >= chunk_bytes) budget.exhaust();
       });
-  next_slot_ = next == 0 ? slots_per_partition : next;
+  next_slot_ = next == 0 && !bookmark_.is_inside(0) ? slots_per_partition : next;
   while (!changed_.empty() && changed_.begin()->first < next_slot_) {
-    release(changed_slot_bytes + changed_key_bytes * changed_.begin()->second.size());
+    release(changed_key_bytes);
     changed_.erase(changed_.begin());
   }
   return chunk;
@@ -83,14 +76,8 @@ void snapshot_export::fail(failure cause) {
   release(charged_bytes_);
 }
 
-std::uint64_t snapshot_export::hash_of(std::string_view key) const {
-  return XXH3_64bits_withSeed(key.data(), key.size(), salt_);
-}
-
-bool snapshot_export::was_changed(std::string_view key) const {
-  if (changed_.empty()) return false;
-  const auto found = changed_.find(state::slot_of(key));
-  return found != changed_.end() && std::ranges::binary_search(found->second, hash_of(key));
+snapshot_export::key_id snapshot_export::id_of(std::string_view key) const {
+  return {state::slot_of(key), siphash(salt_, 0, key)};
 }
 
 void snapshot_export::charge(std::size_t bytes) {

@@ -19,11 +19,11 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
-#include <vector>
+#include <utility>
 
 namespace understudy {
 
@@ -35,7 +35,8 @@ struct export_budget {
 
 class snapshot_export {
  public:
-  /// The size at which a chunk is full. The last slot of a chunk may exceed this size.
+  /// The size at which a chunk is full. The last record or small slot of a chunk may exceed this
+  /// size.
   static constexpr std::size_t chunk_bytes = 256u << 10;
 
   /// `salt` is a random number that keeps clients from constructing keys with equal hashes.
@@ -64,9 +65,10 @@ class snapshot_export {
   std::size_t charged_bytes() const { return charged_bytes_; }
 
  private:
+  using key_id = std::pair<std::uint32_t, std::uint64_t>;  ///< The slot and a salted hash.
+
   bool is_scanned() const { return next_slot_ == slots_per_partition; }
-  std::uint64_t hash_of(std::string_view key) const;
-  bool was_changed(std::string_view key) const;
+  key_id id_of(std::string_view key) const;
   std::string scan_chunk(const committed_records& records);
   void charge(std::size_t bytes);
   void release(std::size_t bytes);
@@ -74,8 +76,9 @@ class snapshot_export {
   std::shared_ptr<export_budget> budget_;
   std::uint64_t salt_;
   std::uint32_t next_slot_ = 0;
-  /// For each slot that the scan has not reached: the sorted hashes of the changed keys.
-  std::map<std::uint32_t, std::vector<std::uint64_t>> changed_;
+  slot_bookmark bookmark_;
+  /// The changed keys in the slots that the scan has not finished.
+  std::set<key_id> changed_;
   std::deque<std::string> saved_;  ///< Chunks with the old values of changed records.
   std::size_t charged_bytes_ = 0;
   std::optional<failure> failure_;

@@ -71,6 +71,12 @@ struct command_context {
 
   /// Returns the record for `key`, or null if the key is absent or expired.
   understudy::record<Value>* find(std::string_view key);
+  /// Like find(), but first closes all open records, so that a loop over many keys needs the memory
+  /// of only one. Invalidates the earlier results of both functions.
+  understudy::record<Value>* find_next(std::string_view key) {
+    records.close();
+    return find(key);
+  }
   /// Creates or replaces the record. `expires_at` is in Unix milliseconds, or `no_expiry`.
   void put(std::string_view key, std::string_view value, std::int64_t expires_at);
   void erase(std::string_view key) { records[key].erase(); }

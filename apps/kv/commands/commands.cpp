@@ -153,7 +153,9 @@ void execute_command(understudy::records<Value>& records, Command::Reader reques
   const auto args = request.getArguments();
   const auto* spec = resolve_command(args, reply);
   if (spec == nullptr || (spec->flags & command::readonly) != 0) records.read_only();
-  if (spec != nullptr) run_command(records, *spec, args, reply);
+  if (spec == nullptr) return;
+  if ((spec->flags & command::write) != 0) understudy::require_write_access();
+  run_command(records, *spec, args, reply);
 }
 
 // Executes a transaction. As in Redis, a failed command does not roll back earlier commands. An
@@ -162,6 +164,7 @@ void execute_transaction(understudy::records<Value>& records, Transaction::Reade
                          Reply::Builder reply) {
   std::vector<const command*> specs;
   bool read_only = true;
+  unsigned scans = 0;
   const auto commands = request.getCommands();
   for (auto each : commands) {
     specs.push_back(resolve_command(each.getArguments(), reply));
@@ -171,13 +174,26 @@ void execute_transaction(understudy::records<Value>& records, Transaction::Reade
       return records.read_only();
     }
     read_only = read_only && (specs.back()->flags & command::readonly) != 0;
+    scans += specs.back()->first_key == 0;
+  }
+  if (!read_only) understudy::require_write_access();
+  if (scans > limits::scans_per_transaction) {
+    reply.setError(
+        "ERR a transaction is limited to 16 commands on all keys, such as KEYS or DBSIZE");
+    return records.read_only();
   }
   if (read_only) records.read_only();
   if (!watched_keys_unchanged(records, request.getWatched())) return reply.setNilArray();
   auto replies = reply.initArray(commands.size());
+  std::size_t reply_words = 0;
   for (unsigned i = 0; i < replies.size(); ++i) {
     run_command(records, *specs[i], commands[i].getArguments(), replies[i]);
     records.close();
+    reply_words += replies[i].totalSize().wordCount - capnp::sizeInWords<Reply>();
+    // An exception instead of an error reply, so that the earlier commands are undone.
+    if (reply_words * sizeof(capnp::word) > limits::reply_bytes)
+      throw understudy::rejected{"the reply would exceed " + std::to_string(limits::reply_bytes) +
+                                 " bytes: use a smaller transaction"};
   }
 }
 

@@ -17,13 +17,16 @@ namespace kv {
 
 struct command_context;
 
-/// Size limits. Redis allows 512 MB, but kv's limits must fit into one frame between nodes.
+/// Size limits. Redis allows 512 MB, but kv's limits must fit into one frame between nodes. A node
+/// with little memory has lower limits (docs/limits.md).
 struct limits {
   /// The maximum size of a command or a transaction.
   static constexpr std::size_t command_bytes = 32u << 20;
   /// The maximum size of a value, also after APPEND and SETRANGE.
   static constexpr std::size_t value_bytes = 16u << 20;
   static constexpr std::size_t reply_bytes = 32u << 20;  ///< The maximum size of a reply.
+  /// The maximum number of commands on all keys, such as KEYS or DBSIZE, in one transaction.
+  static constexpr unsigned scans_per_transaction = 16;
 };
 
 /// Describes one Redis command.

@@ -36,7 +36,7 @@ bool move_record(command_context& c, bool only_absent) {
 void del(command_context& c) {
   std::int64_t erased = 0;
   for (unsigned i = 1; i < c.argument_count(); ++i) {
-    if (c.find(c.argument(i)) == nullptr) continue;
+    if (c.find_next(c.argument(i)) == nullptr) continue;
     c.erase(c.argument(i));
     ++erased;
   }
@@ -45,7 +45,7 @@ void del(command_context& c) {
 
 void exists(command_context& c) {
   std::int64_t found = 0;
-  for (unsigned i = 1; i < c.argument_count(); ++i) found += c.find(c.argument(i)) != nullptr;
+  for (unsigned i = 1; i < c.argument_count(); ++i) found += c.find_next(c.argument(i)) != nullptr;
   c.integer(found);
 }
 

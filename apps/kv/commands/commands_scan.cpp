@@ -20,11 +20,13 @@ namespace {
 class key_list {
  public:
   void add(std::string_view key) {
+    charge_.add(key.size() + sizeof(std::size_t));
     bytes_.append(key);
     ends_.push_back(bytes_.size());
   }
   unsigned size() const { return static_cast<unsigned>(ends_.size()); }
   bool fits_in_reply() const { return bytes_.size() + 24 * ends_.size() <= limits::reply_bytes; }
+  std::size_t bytes() const { return bytes_.size(); }
   std::string_view operator[](unsigned i) const {
     const auto from = i == 0 ? 0 : ends_[i - 1];
     return std::string_view{bytes_}.substr(from, ends_[i] - from);
@@ -34,6 +36,7 @@ class key_list {
   }
 
  private:
+  understudy::memory_charge charge_;
   std::string bytes_;
   std::vector<std::size_t> ends_;
 };
@@ -47,14 +50,22 @@ bool is_live(const command_context& c, Value::Reader value) {
 constexpr std::size_t full_scan_steps = 4 * understudy::scan_budget::default_steps;
 constexpr char too_many_keys[] = "ERR too many keys to scan in one request: use SCAN";
 
+/// The size of the found keys at which SCAN ends its chunk.
+constexpr std::size_t scan_reply_bytes = 1u << 20;
+
 struct scan_options {
   std::string_view pattern = "*";
   std::int64_t count = 10;
   // False if TYPE names a type other than string, so that no key matches.
   bool type_matches = true;
+  glob_matcher glob = {};
 
-  bool matches(std::string_view key) const {
-    return type_matches && (pattern == "*" || glob_match(pattern, key));
+  /// Returns true if the key belongs into the reply. Ends the scan after the current slot once the
+  /// matches have used a quarter of their steps, so that the next SCAN continues with a new budget.
+  bool matches(std::string_view key, understudy::scan_budget& budget) {
+    const bool is_match = type_matches && (pattern == "*" || glob.matches(pattern, key));
+    if (glob.error() != nullptr || glob.steps() > glob_matcher::steps_max / 4) budget.exhaust();
+    return is_match;
   }
 };
 
@@ -88,12 +99,13 @@ std::uint64_t mix(std::uint64_t x) {
 }  // namespace
 
 void keys(command_context& c) {
-  const scan_options options{.pattern = c.argument(1)};
+  scan_options options{.pattern = c.argument(1)};
   key_list found;
   understudy::scan_budget budget{full_scan_steps};
   const auto next = c.records.scan(0, budget, [&](std::string_view key, Value::Reader value) {
-    if (is_live(c, value) && options.matches(key)) found.add(key);
+    if (is_live(c, value) && options.matches(key, budget)) found.add(key);
   });
+  if (options.glob.error() != nullptr) return c.error(options.glob.error());
   if (next != 0) return c.error(too_many_keys);
   if (!found.fits_in_reply()) return c.error(text::reply_too_long);
   found.write(c.reply.initArray(found.size()));
@@ -102,7 +114,7 @@ void keys(command_context& c) {
 void scan(command_context& c) {
   const auto cursor = parse_cursor(c.argument(1));
   if (!cursor) return c.error("ERR invalid cursor");
-  const auto options = parse_scan_options(c);
+  auto options = parse_scan_options(c);
   if (!options) return;
   key_list found;
   std::int64_t visited = 0;
@@ -117,10 +129,11 @@ void scan(command_context& c) {
     next = c.records.scan(static_cast<std::uint32_t>(from), budget,
                           [&](std::string_view key, Value::Reader value) {
                             if (!is_live(c, value)) return;
-                            if (options->matches(key)) found.add(key);
-                            if (++visited >= options->count || !found.fits_in_reply())
+                            if (options->matches(key, budget)) found.add(key);
+                            if (++visited >= options->count || found.bytes() >= scan_reply_bytes)
                               budget.exhaust();
                           });
+  if (options->glob.error() != nullptr) return c.error(options->glob.error());
   auto reply = c.reply.initArray(2);
   const bool last = partition.index + 1 == partition.count || past_end;
   const auto end = last ? 0 : first_slot + understudy::slots_per_partition;
@@ -138,7 +151,7 @@ void randomkey(command_context& c) {
   key_list found;
   understudy::scan_budget budget{full_scan_steps};
   const auto visit = [&](std::string_view key, Value::Reader value) {
-    if (!is_live(c, value)) return;
+    if (!is_live(c, value) || found.bytes() >= scan_reply_bytes) return;
     found.add(key);
     budget.exhaust();
   };

@@ -46,7 +46,7 @@ void mget(command_context& c) {
   auto values = c.reply.initArray(c.argument_count() - 1);
   std::size_t bytes = 0;
   for (unsigned i = 1; i < c.argument_count(); ++i) {
-    auto* record = c.find(c.argument(i));
+    auto* record = c.find_next(c.argument(i));
     if (record == nullptr) continue;  // Array elements default to nil.
     bytes += value_of(*record).size();
     if (bytes > limits::reply_bytes) return c.error(text::reply_too_long);
@@ -64,7 +64,7 @@ void mset(command_context& c) {
 void msetnx(command_context& c) {
   if (c.argument_count() % 2 == 0) return c.error(wrong_arity_text(c.spec.name));
   for (unsigned i = 1; i < c.argument_count(); i += 2)
-    if (c.find(c.argument(i)) != nullptr) return c.integer(std::int64_t{0});
+    if (c.find_next(c.argument(i)) != nullptr) return c.integer(std::int64_t{0});
   mset(c);
   c.integer(std::int64_t{1});
 }

@@ -8,6 +8,7 @@ namespace {
 // Returns the key's revision, negated if the key is absent or expired. Expiry therefore counts as a
 // change.
 std::int64_t revision_of(understudy::records<Value>& records, std::string_view key) {
+  records.close();  // A request may watch many keys.
   const auto revision = static_cast<std::int64_t>(records.revision(key));
   auto& record = records[key];
   const bool is_live =

@@ -22,6 +22,7 @@ class expiry_sweep {
   std::size_t steps_per_run(std::uint32_t partitions) const;
 
   std::uint32_t cursor_ = 0;
+  understudy::slot_bookmark bookmark_;
   /// True if the current pass over all records has found a key with an expiry.
   bool saw_expiring_key_ = true;
   bool idle_ = false;  ///< True if the previous pass over all records found no key with an expiry.

@@ -50,7 +50,10 @@ element match_one(std::string_view pattern, std::size_t index, char c) {
 
 }  // namespace
 
-bool glob_match(std::string_view pattern, std::string_view text) {
+bool glob_matcher::matches(std::string_view pattern, std::string_view text) {
+  if (pattern.size() > pattern_bytes_max) error_ = "ERR a pattern is limited to 1024 bytes";
+  if (error_ != nullptr) return false;
+  allowed_steps_ += steps_per_text_byte * text.size();
   if (text.empty()) return pattern.empty();  // As in Redis, "*" does not match an empty text.
   constexpr auto none = std::string_view::npos;
   std::size_t index = 0;
@@ -58,13 +61,19 @@ bool glob_match(std::string_view pattern, std::string_view text) {
   std::size_t after_star = none;  // Only the most recent '*' needs backtracking.
   std::size_t star_position = 0;
   while (position < text.size()) {
+    if (steps_ >= allowed_steps_) {
+      error_ = "ERR matching the pattern takes more than 8388608 steps: use a simpler pattern";
+      return false;
+    }
     if (index < pattern.size() && pattern[index] == '*') {
       after_star = ++index;
       star_position = position;
+      ++steps_;
       continue;
     }
     const auto step =
         index < pattern.size() ? match_one(pattern, index, text[position]) : element{false, index};
+    steps_ += std::max<std::size_t>(step.next - index, 1);
     if (step.matches) {
       index = step.next;
       ++position;
@@ -75,7 +84,10 @@ bool glob_match(std::string_view pattern, std::string_view text) {
       return false;
     }
   }
-  while (index < pattern.size() && pattern[index] == '*') ++index;
+  while (index < pattern.size() && pattern[index] == '*') {
+    ++index;
+    ++steps_;
+  }
   return index == pattern.size();
 }
 

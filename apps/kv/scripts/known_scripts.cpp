@@ -17,7 +17,7 @@ constexpr unsigned any_keys = 1024;
 constexpr std::size_t text_max = 4096;
 
 bool holds_lock(const script_call& s, std::string_view key) {
-  auto* record = s.context.find(key);
+  auto* record = s.context.find_next(key);
   return record != nullptr && value_of(*record) == s.value(0);
 }
 
@@ -90,7 +90,7 @@ void lock_all(const script_call& s) {
 
 void lock_all_if_free(const script_call& s) {
   for (unsigned i = 0; i < s.key_count; ++i)
-    if (s.context.find(s.key(i)) != nullptr) return s.context.integer(std::int64_t{0});
+    if (s.context.find_next(s.key(i)) != nullptr) return s.context.integer(std::int64_t{0});
   lock_all(s);
 }
 

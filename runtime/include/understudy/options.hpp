@@ -24,15 +24,19 @@ struct submit_options {
   /// anything.
   bool read_only = false;
   /// A client-chosen key that deduplicates requests, or the hash of such a key. 0 means no key. A
-  /// batch with a key must have exactly one request. Of all requests with the same key, through any
-  /// node, the service executes only the first and returns the cached reply for the rest. The
-  /// guarantee lasts until the replicas evict the key from their reply cache (see
-  /// client_sessions.hpp).
+  /// batch with a key must have exactly one request. Of all requests with the same key for the same
+  /// entity or records, through any node, the service executes only the first and returns the
+  /// cached reply for the rest. The guarantee lasts until the replicas evict the key from their
+  /// reply cache (see idempotency_cache.hpp). A reply of more than 128 KiB is not cached, and a
+  /// retry then has the outcome `unknown`.
   std::uint64_t idempotency_key = 0;
   /// Makes a write conditional, like HTTP's If-Match (leader-follower only). The request is
   /// rejected with the reason `preconditionFailed` unless the records that the request modifies
   /// have this digest (see outcome::etag). 0 makes the write unconditional.
   std::uint64_t if_match = 0;
+  /// @internal Identifies the user who has chosen `idempotency_key`. Each user has separate keys,
+  ///   and a fair share of the reply cache.
+  std::uint32_t idempotency_user = 0;
 
   friend bool operator==(const submit_options&, const submit_options&) = default;
 };

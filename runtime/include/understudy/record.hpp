@@ -8,6 +8,10 @@
 /// Lifetimes: a Reader obtained from a record is valid until the record is modified or the handler
 /// returns. A Builder is valid until the record is erased, reset or cleared, or the handler
 /// returns.
+///
+/// Limits: the changes, the reply and the open records of a request are counted while the handler
+/// builds them (docs/limits.md). At a limit, the functions of this header and the setters of a
+/// Builder throw `rejected`. The request then fails, even if the handler catches the exception.
 
 #include "runtime/service/partition.hpp"       // IWYU pragma: export
 #include "runtime/storage/state/key_hash.hpp"  // IWYU pragma: export
@@ -119,6 +123,40 @@ std::size_t size_in_bytes(capnp::MessageBuilder& message);
 /// Reinterprets `bytes` as Cap'n Proto words without copying. `bytes` must be aligned to 8 bytes.
 kj::ArrayPtr<const capnp::word> as_words(std::string_view bytes);
 
+/// Counts the memory of one buffer against the limit of the request whose handler is running. A
+/// handler uses this class for a buffer of its own whose size a client controls. Has no effect
+/// outside a handler.
+class memory_charge {
+ public:
+  /// Creates a charge of 0 bytes.
+  memory_charge() = default;
+  /// A charge cannot be moved or copied.
+  memory_charge(memory_charge&&) = delete;
+  ~memory_charge();
+
+  /// Adds `bytes` to the charge. Call this function before the buffer grows.
+  /// @throws rejected if the request would exceed its limit.
+  void add(std::size_t bytes);
+
+ private:
+  std::uint64_t budget_id_ = 0;
+  std::size_t bytes_ = 0;
+};
+
+/// A message builder whose memory counts against the limit of the running request.
+class counted_message_builder : public capnp::MallocMessageBuilder {
+ public:
+  /// Creates an empty message whose first segment will have `words` words of 8 bytes.
+  explicit counted_message_builder(unsigned words);
+  /// Creates an empty message that starts in `first_segment`, which must be zeroed.
+  explicit counted_message_builder(kj::ArrayPtr<capnp::word> first_segment);
+
+ private:
+  kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override;
+
+  memory_charge charge_;
+};
+
 /// @internal A zeroed 4 KiB buffer from a thread-local pool, used as the first segment of a
 ///   small_message_builder. The user of the buffer must zero the buffer again before destruction.
 class scratch_segment {
@@ -144,10 +182,10 @@ class scratch_segment {
 
 /// A message builder that avoids heap allocation for messages of up to 4 KiB. Intended for
 /// short-lived messages that stay on the thread that created the builder.
-class small_message_builder final : private scratch_segment, public capnp::MallocMessageBuilder {
+class small_message_builder final : private scratch_segment, public counted_message_builder {
  public:
   /// Creates an empty message.
-  small_message_builder() : capnp::MallocMessageBuilder(words()) {}
+  small_message_builder() : counted_message_builder(words()) {}
 };
 
 /// A message builder that writes the serialized message directly into a string. A message that fits
@@ -168,17 +206,23 @@ class in_place_builder final : public capnp::MessageBuilder {
   std::size_t words_hint_;
   /// The additional Cap'n Proto segments of a message that exceeds `words_hint_`.
   std::vector<std::unique_ptr<capnp::word[]>> extra_segments_;
+  memory_charge charge_;
 };
+
 /// Returns the reader options for trusted bytes that the service itself has stored. The options
 /// disable Cap'n Proto's traversal limit, so a handler can read a record any number of times.
 capnp::ReaderOptions record_reader_options();
+
+/// Declares that the running request may write. Call this function before expensive work.
+/// @throws rejected if the request must not write, because of its user's role or its read level.
+void require_write_access();
 
 /// The untyped base of `record<T>`. Loads the stored value on first access, and buffers changes
 /// until flush().
 class raw_record {
  public:
   /// @internal Opens the record at `key` in `view`. The view must outlive the record.
-  raw_record(record_view& view, std::string key) : view_(view), key_(std::move(key)) {}
+  raw_record(record_view& view, std::string key);
   /// A record cannot be moved or copied.
   raw_record(raw_record&&) = delete;
 
@@ -217,6 +261,7 @@ class raw_record {
 
  private:
   record_view& view_;
+  memory_charge charge_;
   std::string key_;
   record_bytes stored_ = std::nullopt;  ///< The bytes that `reader_` points into.
   std::optional<capnp::FlatArrayMessageReader> reader_;
@@ -292,6 +337,7 @@ class records {
   /// copies large values less often, so prefer it for bulk writes.
   template <class F>
   void put(std::string_view key, std::size_t words_hint, F&& fill) {
+    require_write_access();
     std::string bytes;
     in_place_builder message{bytes, words_hint};
     fill(message.template initRoot<T>());

@@ -44,7 +44,8 @@ std::uint32_t slot_of_key(const rocksdb::Slice& key) {
          static_cast<unsigned char>(key[1]);
 }
 
-/// Visits records until the iterator ends or the budget is spent, stopping only between slots.
+/// Visits records until the iterator ends or the budget is spent, stopping only between slots
+/// unless the budget has a bookmark.
 /// Returns the slot at which to resume, or nullopt if the iterator ended.
 std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_budget& budget,
                                                  const record_callback& visit) {
@@ -58,9 +59,10 @@ std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_bud
     aligned.resize(value.size() / sizeof(std::uint64_t) + 1);
     std::memcpy(aligned.data(), value.data(), value.size());
     const disk_wait_scope visiting{/*is_waiting=*/false};
-    visit(it.key().ToStringView().substr(slot_bytes),
-          {reinterpret_cast<const char*>(aligned.data()), value.size()});
+    const auto key = it.key().ToStringView().substr(slot_bytes);
+    visit(key, {reinterpret_cast<const char*>(aligned.data()), value.size()});
     budget.spend(steps_per_key + value.size() / bytes_per_step);
+    if (budget.try_stop_after(next, key)) return next;
   }
   return std::nullopt;
 }
@@ -179,6 +181,9 @@ void rocks_state::apply(std::span<const state_change> changes, const entry_id& e
 std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
                                 const record_callback& visit) const {
   const disk_wait_scope reading;
+  auto bookmark = budget.take_bookmark(first_slot);
+  if (!bookmark.empty()) bookmark += '\0';  // The smallest key after the bookmark.
+  std::string begin;
   std::string end;
   rocksdb::Slice bound;
   rocksdb::ReadOptions options;
@@ -190,7 +195,8 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
     bound = end;
     if (!it) it.reset(db_->db().NewIterator(options));
     const auto before = skipped_key_count();
-    it->Seek(slot_start_key(first_slot));
+    encode_key(begin, first_slot, std::exchange(bookmark, {}));
+    it->Seek(begin);
     if (const auto next = visit_within_budget(*it, budget, visit)) return *next;
     throw_if_failed(it->status());
     const auto skipped = skipped_key_count() - before;

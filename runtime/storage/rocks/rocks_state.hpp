@@ -7,6 +7,7 @@
 /// which does not block, and RocksDB's background threads complete the flush. A read that misses
 /// the block cache reads from disk on the caller's thread.
 
+#include "runtime/keyed_hash.hpp"
 #include "runtime/storage/rocks/database.hpp"
 #include "runtime/storage/state/state.hpp"
 
@@ -77,7 +78,7 @@ class rocks_state final : public state, public persistent_state {
   // -- scratch state for the entry that is being applied
   rocksdb::WriteBatch batch_;
   /// For each key in batch_, whether the record exists after the batch.
-  std::unordered_map<std::string_view, bool> batch_keys_;
+  std::unordered_map<std::string_view, bool, keyed_hash> batch_keys_;
   bool batch_cleared_ = false;
   mutable std::string key_buffer_;
 };

@@ -11,9 +11,9 @@ namespace understudy {
 /// slot number below this count as its position.
 inline constexpr std::uint32_t slots_per_partition = 16384;
 
-/// Returns the 64-bit hash of a record key. The low bits select the key's slot (one of the fixed
-/// key groups of a partition), and the higher bits select the bucket in that slot's hash table.
-/// `partition_of()` uses an independent hash.
+/// Returns the 64-bit hash of a record key, which is the same on every node. The low bits select
+/// the key's slot (one of the fixed key groups of a partition). `partition_of()` uses an
+/// independent hash. A client can construct any number of keys with the same hash.
 std::uint64_t key_hash(std::string_view key);
 
 }  // namespace understudy

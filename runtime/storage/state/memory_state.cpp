@@ -2,9 +2,11 @@
 
 #include "runtime/ensure.hpp"
 #include "runtime/storage/state/slot_table.hpp"
+#include "runtime/storage/state/slot_tree.hpp"
 
 #include <array>
 #include <limits>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -17,8 +19,9 @@ std::uint32_t slot_of_hash(std::uint64_t hash) {
   return static_cast<std::uint32_t>(hash % state::slot_count);
 }
 
-/// The hash tables of all slots. Tables are allocated in groups of adjacent slots on the first
-/// write to the group, so that a small state uses little memory.
+/// The hash tables and trees of all slots. A slot with a tree has an empty table. Tables are
+/// allocated in groups of adjacent slots on the first write to the group, so that a small state
+/// uses little memory.
 class slot_tables {
  public:
   /// Returns the slot's table, or null if no slot of the same group was ever written.
@@ -34,7 +37,34 @@ class slot_tables {
     if (!group) group = std::make_unique<std::array<slot_table, group_slots>>();
     return (*group)[slot % group_slots];
   }
-  record_heap& heap() { return heap_; }
+  /// Returns the slot's tree, or null if the slot's records are in its table.
+  const slot_tree* find_tree(std::uint32_t slot) const {
+    const auto found = trees_.find(slot);
+    return found == trees_.end() ? nullptr : &found->second;
+  }
+  /// Stores a record whose table_hash() is `hash`. Returns true if the key is new.
+  bool put(const keyed_hash& secret, std::uint64_t hash, const record_block::contents& record) {
+    const auto slot = slot_of_hash(hash);
+    auto& table = at(slot);
+    if (!table.empty() || !trees_.contains(slot)) {
+      const auto outcome = table.put(heap_, secret, hash, record);
+      if (outcome != slot_table::put_result::refused)
+        return outcome == slot_table::put_result::inserted;
+    }
+    auto& tree = trees_[slot];
+    for (auto* block : table.take_blocks()) tree.put(block);
+    return tree.put(record_block::create(heap_, record));
+  }
+  /// Erases the record whose table_hash() is `hash`. Returns true if the key was present.
+  bool erase(const keyed_hash& secret, std::uint64_t hash, std::string_view key) {
+    const auto slot = slot_of_hash(hash);
+    if (auto* table = find(slot); table && !table->empty()) return table->erase(secret, hash, key);
+    const auto tree = trees_.find(slot);
+    if (tree == trees_.end() || !tree->second.erase(key)) return false;
+    if (tree->second.size() == 0) trees_.erase(tree);
+    return true;
+  }
+  bool has_trees() const { return !trees_.empty(); }
   void prefetch(std::uint32_t slot) const {
     if (const auto* table = find(slot)) understudy::prefetch(table);
   }
@@ -45,7 +75,7 @@ class slot_tables {
       const auto& group = groups_[slot / group_slots];
       if (!group)
         slot |= group_slots - 1;  // Skip the rest of this group.
-      else if ((*group)[slot % group_slots].scan_cost() > 0)
+      else if ((*group)[slot % group_slots].scan_cost() > 0 || trees_.contains(slot))
         break;
     }
     return slot;
@@ -53,7 +83,8 @@ class slot_tables {
 
  private:
   static constexpr std::uint32_t group_slots = 32;
-  record_heap heap_;  ///< Must outlive the tables.
+  record_heap heap_;  ///< Must outlive the tables and the trees.
+  std::map<std::uint32_t, slot_tree> trees_;
   std::vector<std::unique_ptr<std::array<slot_table, group_slots>>> groups_{state::slot_count /
                                                                             group_slots};
 };
@@ -61,17 +92,19 @@ class slot_tables {
 class memory_state final : public state {
  public:
   record_bytes get(std::string_view key) const override {
-    auto hash = key_hash(key);
+    const auto hash = hash_of(key);
     const auto* table = tables_->find(slot_of_hash(hash));
     const auto* block = table ? table->find(key, hash) : nullptr;
+    if (const auto* tree = block ? nullptr : tables_->find_tree(slot_of_hash(hash)))
+      block = tree->find(key);
     if (!block) return std::nullopt;
-    return slot_table::read(block).value;
+    return record_block::read(block).value;
   }
   void apply(std::span<const state_change> changes, const entry_id& entry) override {
     applied_ = entry;
-    if (changes.size() == 1) return apply_change(changes[0], key_hash(changes[0].key));
+    if (changes.size() == 1) return apply_change(changes[0], hash_of(changes[0].key));
     hashes_.clear();
-    for (const auto& change : changes) hashes_.push_back(key_hash(change.key));
+    for (const auto& change : changes) hashes_.push_back(hash_of(change.key));
     // Prefetch the memory for later changes while applying the earlier changes.
     for_each_prefetched(hashes_,
                         [&](std::size_t index) { apply_change(changes[index], hashes_[index]); });
@@ -80,19 +113,31 @@ class memory_state final : public state {
     // Each pass reads the memory that the previous pass prefetched. Separate passes give the
     // prefetches time to complete.
     for (const auto hash : hashes) tables_->prefetch(slot_of_hash(hash));
-    for (const auto hash : hashes) prefetch_buckets(hash);
-    for (const auto hash : hashes) prefetch_header(hash);
-    for (const auto hash : hashes) prefetch_body(hash);
+    for (const auto hash : hashes) prefetch_buckets(table_hash(secret_, hash));
+    for (const auto hash : hashes) prefetch_header(table_hash(secret_, hash));
+    for (const auto hash : hashes) prefetch_body(table_hash(secret_, hash));
+  }
+  std::size_t large_slot_bytes(std::string_view key) const {
+    constexpr std::size_t bytes_per_record = 256;
+    const auto* tree = tables_->has_trees() ? tables_->find_tree(slot_of(key)) : nullptr;
+    return tree ? tree->bytes() + bytes_per_record * tree->size() : 0;
   }
   entry_id applied() const override { return applied_; }
   std::uint64_t size() const override { return size_; }
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) const override {
+    const auto bookmark = budget.take_bookmark(first_slot);
     for (auto slot = first_slot; (slot = tables_->next_used_slot(slot)) < slot_count;) {
       if (const auto* table = find_table(slot + 2)) table->prefetch_buckets();
       if (const auto* table = find_table(slot + 1)) table->prefetch_blocks();
+      const auto after = slot == first_slot ? bookmark : std::string_view{};
+      if (const auto* tree = tables_->find_tree(slot);
+          tree && !tree->scan(slot, after, budget, visit))
+        return slot;
       const auto* table = tables_->find(slot++);
-      table->for_each([&](const slot_table::entry& record) { visit(record.key, record.value); });
+      table->for_each([&](const record_block::contents& record) {
+        if (after.empty() || record.key > after) visit(record.key, record.value);
+      });
       budget.spend(table->scan_cost() + (slot % slots_per_step == 0 ? 1 : 0));
       if (budget.is_exhausted()) return slot % slot_count;
     }
@@ -106,6 +151,7 @@ class memory_state final : public state {
   static constexpr std::uint32_t slots_per_step = 16;
   static constexpr std::uint64_t inline_free_records_max = 1000;
 
+  std::uint64_t hash_of(std::string_view key) const { return table_hash(secret_, key_hash(key)); }
   const slot_table* find_table(std::uint32_t slot) const {
     return slot < slot_count ? tables_->find(slot) : nullptr;
   }
@@ -141,11 +187,10 @@ class memory_state final : public state {
   }
   void put(std::string_view key, std::uint64_t hash, std::string_view value) {
     ensure(key.size() <= length_max && value.size() <= length_max, key.size(), value.size());
-    if (tables_->at(slot_of_hash(hash)).put(tables_->heap(), key, hash, value)) ++size_;
+    if (tables_->put(secret_, hash, {key, value})) ++size_;
   }
   void erase(std::string_view key, std::uint64_t hash) {
-    auto* table = tables_->find(slot_of_hash(hash));
-    if (table && table->erase(key, hash)) --size_;
+    if (tables_->erase(secret_, hash, key)) --size_;
   }
   void clear() {
     if (size_ > inline_free_records_max) cleared_ = std::move(tables_);
@@ -153,11 +198,12 @@ class memory_state final : public state {
     size_ = 0;
   }
 
+  keyed_hash secret_;
   std::unique_ptr<slot_tables> tables_ = std::make_unique<slot_tables>();
   std::shared_ptr<const slot_tables> cleared_;
   std::uint64_t size_ = 0;
   entry_id applied_;
-  std::vector<std::uint64_t> hashes_;  ///< Key hashes of the changes that are being applied.
+  std::vector<std::uint64_t> hashes_;  ///< Table hashes of the changes that are being applied.
 };
 
 }  // namespace
@@ -168,6 +214,10 @@ std::uint32_t state::slot_of(std::string_view key) {
 
 std::unique_ptr<state> make_memory_state() {
   return std::make_unique<memory_state>();
+}
+
+std::size_t large_slot_bytes(const state& records, std::string_view key) {
+  return static_cast<const memory_state&>(records).large_slot_bytes(key);
 }
 
 void prefetch_keys(const state& records, std::span<const std::uint64_t> hashes) {

@@ -23,6 +23,8 @@ class record_bytes {
 
   explicit operator bool() const { return bytes_.data() != nullptr; }
   bool has_value() const { return bytes_.data() != nullptr; }
+  /// Returns true if this object owns a copy of the record.
+  bool is_copy() const { return buffer_ != nullptr; }
   const std::string_view& operator*() const { return bytes_; }
   const std::string_view* operator->() const { return &bytes_; }
 

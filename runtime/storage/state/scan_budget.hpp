@@ -8,10 +8,25 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <string>
 #include <string_view>
+#include <utility>
 
 namespace understudy {
+
+/// The position of a scan that has stopped inside a slot. Clients can put any number of records
+/// into one slot, so a scan that copies or changes records must not rely on whole slots.
+struct slot_bookmark {
+  std::uint32_t slot = 0;  ///< The slot in which the scan has stopped.
+  /// The scan has visited the slot's keys up to this key, in the order of their bytes. Empty if the
+  /// scan has stopped between two slots.
+  std::string key = {};
+
+  /// Returns true if the scan has stopped inside the slot `cursor`.
+  bool is_inside(std::uint32_t cursor) const { return !key.empty() && slot == cursor; }
+};
 
 /// Limits the work in one uninterrupted chunk of a scan over records. The unit is a step: the cost
 /// of visiting one small record in memory.
@@ -23,6 +38,11 @@ class scan_budget {
 
   /// Creates a budget of `steps` steps.
   explicit scan_budget(std::size_t steps = default_steps) : remaining_(steps) {}
+  /// Creates a budget that lets the scan stop inside a slot. The scan then sets `bookmark` and
+  /// returns that slot, which may be 0, as its cursor. Pass the same bookmark to each chunk. Inside
+  /// such a slot, the scan may miss records whose latest write is not committed yet.
+  scan_budget(std::size_t steps, slot_bookmark& bookmark)
+      : remaining_(steps), bookmark_(&bookmark) {}
 
   /// Subtracts `steps` from the budget, down to a minimum of 0.
   void spend(std::size_t steps) { remaining_ -= std::min(remaining_, steps); }
@@ -32,8 +52,24 @@ class scan_budget {
   /// Returns true if no steps are left.
   bool is_exhausted() const { return remaining_ == 0; }
 
+  /// @internal Returns the key after which a scan from `cursor` continues, or an empty string if
+  /// the
+  ///   scan starts with the whole slot. Clears the bookmark.
+  std::string take_bookmark(std::uint32_t cursor) {
+    if (bookmark_ == nullptr) return {};
+    auto taken = std::exchange(*bookmark_, {});
+    return taken.slot == cursor ? std::move(taken.key) : std::string{};
+  }
+  /// @internal Returns true, and sets the bookmark, if the scan should stop after `key` in `slot`.
+  bool try_stop_after(std::uint32_t slot, std::string_view key) {
+    if (!is_exhausted() || bookmark_ == nullptr || key.empty()) return false;
+    *bookmark_ = {slot, std::string{key}};
+    return true;
+  }
+
  private:
   std::size_t remaining_;
+  slot_bookmark* bookmark_ = nullptr;
 };
 
 /// Visits one record of a scan. The views are valid only during the call.

@@ -81,9 +81,9 @@ class state {
   virtual std::uint64_t size() const = 0;
   bool empty() const { return size() == 0; }
   /// Calls `visit` for the records in hash slot (bucket of keys) `first_slot` and the following
-  /// slots, until `budget` is spent. Always visits whole slots, and at least one slot. Returns the
-  /// slot at which to resume, or 0 if the scan is complete. Values are 8-byte aligned. `visit` must
-  /// not modify the state.
+  /// slots, until `budget` is spent. Visits whole slots, and at least one slot, unless `budget` has
+  /// a slot_bookmark. Returns the slot at which to resume, or 0 if the scan is complete. Values are
+  /// 8-byte aligned. `visit` must not modify the state.
   virtual std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                              const record_callback& visit) const = 0;
   /// Returns ownership of the records that a `cleared` change (erase all) removed, if freeing the

@@ -76,11 +76,17 @@ key_value_list config_values(const server_info& server) {
 }
 
 void config_get(local_call& c) {
+  constexpr std::size_t patterns_max = 1024;
+  if (c.arguments.size() - 2 > patterns_max) return c.writer.error("ERR more than 1024 patterns");
+  glob_matcher glob;
   key_value_list found;
   for (auto& [name, value] : config_values(c.server)) {
     const auto match = std::find_if(
-        c.arguments.begin() + 2, c.arguments.end(),
-        [&key = name](std::string_view pattern) { return glob_match(to_lower(pattern), key); });
+        c.arguments.begin() + 2, c.arguments.end(), [&glob, &key = name](std::string_view pattern) {
+          return glob.matches(to_lower(pattern.substr(0, glob_matcher::pattern_bytes_max + 1)),
+                              key);
+        });
+    if (glob.error() != nullptr) return c.writer.error(glob.error());
     if (match == c.arguments.end()) continue;
     // A literal name is returned in the client's spelling.
     const bool pattern = match->find_first_of("*?[") != std::string_view::npos;

@@ -1,0 +1,47 @@
+#include "actors/replica/idempotency_rules.hpp"
+
+#include "runtime/bytes.hpp"
+#include "runtime/storage/state/records_digest.hpp"
+
+#include "messages/entity.capnp.h"
+
+namespace understudy {
+
+std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request) {
+  if (request.getIdempotencyKey() == 0) return 0;
+  std::string scope;
+  put_u64(scope, request.getIdempotencyKey());
+  put_u32(scope, request.getIdempotencyUser());
+  const auto add = [&scope](std::string_view part) {
+    put_u64(scope, part.size());
+    scope += part;
+  };
+  try {
+    const auto* type = target.find(request.getType());
+    const auto declared = type && type->keys_of ? type->keys_of(request.getBody()) : key_set{};
+    const bool calls_entity = request.getType() == capnp::typeId<message::Invoke>();
+    add(calls_entity ? request.getBody().getAs<message::Invoke>().getEntity().cStr() : "");
+    add(declared.merge_replies ? "all"
+        : declared.partition   ? std::to_string(*declared.partition)
+                               : "");
+    for (const auto& key : declared.keys) add(key);
+  } catch (...) {  // The handler reports the malformed request.
+  }
+  // A cryptographic hash, so that no user can construct the key of another user.
+  records_digest digest;
+  digest.add(scope, std::nullopt);
+  return digest.value();
+}
+
+request_reply repeated_reply(request_sequence sequence, std::string_view kept) {
+  if (!kept.empty())
+    return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::string{kept}};
+  return {sequence,
+          message::Outcome::UNKNOWN,
+          message::Reason::NONE,
+          "the request was executed earlier under this Idempotency-Key, but its reply exceeded " +
+              std::to_string(idempotent_reply_bytes_max) + " bytes and was not kept; do not retry",
+          {}};
+}
+
+}  // namespace understudy

@@ -1,0 +1,39 @@
+#pragma once
+/// The rules for idempotency keys that all replication patterns share: the scope of a key, which
+/// replies are kept, and the answer to a retry. This module has no state and does no I/O.
+
+#include <understudy/service.hpp>
+
+#include "actors/replica/replies.hpp"
+
+#include <cstdint>
+#include <string_view>
+
+namespace understudy {
+
+/// The size of the largest reply that is kept for a retry: a 64th of the idempotency_cache.
+inline constexpr std::size_t idempotent_reply_bytes_max = 128u << 10;
+
+/// Returns the key under which the result of `request` is cached, or 0 if the request has no
+/// idempotency key.
+///
+/// The scope of a client's key is the entity that the request calls, or else the records that the
+/// request declares. Requests with the same scope always reach the same partition, so the outcome
+/// does not depend on the number of partitions.
+std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request);
+
+/// Returns the part of `reply` that is kept for a retry: the whole reply, or nothing if it is too
+/// large. No real reply is empty.
+inline std::string_view kept_reply(std::string_view reply) {
+  return reply.size() <= idempotent_reply_bytes_max ? reply : std::string_view{};
+}
+
+/// Returns the answer to a retry, given the kept_reply() of the first execution. Without a reply,
+/// the outcome is `unknown`, because a rejection would promise that the request had no effect.
+request_reply repeated_reply(request_sequence sequence, std::string_view kept);
+
+/// The rejection text for a request whose idempotency key was already used for a different request.
+inline constexpr const char* idempotency_conflict_text =
+    "a different request was executed under the same Idempotency-Key";
+
+}  // namespace understudy

@@ -1,0 +1,103 @@
+#pragma once
+/// Counts what one handler builds while the handler runs, and stops the handler at a limit. A check
+/// after the handler would come too late: a request of 2 KB can build gigabytes, on every node that
+/// the client tries.
+///
+/// A budget applies to its thread from its construction until its destruction. The record view
+/// charges changes and reads (execute.cpp). Message builders and open records charge their memory
+/// before they allocate (memory_charge in record.hpp). An inner budget replaces the outer one, so a
+/// message whose handler exceeds its limit fails alone, and its batch continues.
+///
+/// At a limit, the budget throws `rejected` or a subclass. From then on, every charge throws the
+/// same exception. A handler that catches the exception therefore makes no progress, and run()
+/// still fails.
+
+#include <cstddef>
+#include <cstdint>
+#include <exception>
+#include <string>
+
+namespace capnp {
+class MessageBuilder;
+}
+
+namespace understudy {
+
+/// The limits of one run of a handler.
+struct request_limits {
+  /// The limit on the changes, on each single message, and on changes and reply together. The
+  /// unfinished messages and open records may take twice as much, and the copies of records that
+  /// the handler reads 16 times as much.
+  std::size_t bytes_max = 40u << 20;
+  /// If true, the first change stops the handler with the reason notReadOnly.
+  bool read_only = false;
+  /// The size of the largest reply for which the node has memory at the moment. A larger reply
+  /// stops the handler with the reason overloaded.
+  std::size_t reply_room = SIZE_MAX;
+};
+
+class request_budget {
+ public:
+  /// The bytes that each change counts in addition to its key and value.
+  static constexpr std::size_t change_overhead_bytes = 64;
+
+  /// `reply` is the builder of the client's reply, or null if there is none.
+  explicit request_budget(const request_limits& limits,
+                          const capnp::MessageBuilder* reply = nullptr);
+  /// Creates the budget of one handler among several of a request. Keeps the outer reply's limit.
+  explicit request_budget(std::size_t bytes_max);
+  request_budget(request_budget&&) = delete;
+  ~request_budget();
+
+  /// Returns the innermost budget of this thread, or null outside a handler.
+  static request_budget* current();
+  /// Identifies this budget among all budgets of its thread. Never 0.
+  std::uint64_t id() const { return id_; }
+
+  /// Calls `handler()`. If the budget has stopped the handler, throws the budget's exception,
+  /// whether the handler has returned or has thrown another exception.
+  template <class Handler>
+  void run(Handler&& handler) {
+    try {
+      handler();
+    } catch (...) {
+      throw_if_stopped();
+      throw;
+    }
+    throw_if_stopped();
+  }
+
+  /// Stops a read-only request.
+  void require_writable();
+  /// Charges a change whose key and value have `bytes`.
+  void charge_change(std::size_t bytes);
+  /// Charges `bytes` that a read has copied, for example from the disk.
+  void charge_read(std::size_t bytes);
+  /// Charges the growth or shrinkage of a buffer that the handler holds.
+  void resize_buffer(std::size_t old_bytes, std::size_t new_bytes);
+  /// Checks that `message` may grow to `bytes`. The reply counts together with the changes.
+  void check_message(const capnp::MessageBuilder& message, std::size_t bytes);
+  /// Stops the handler with `cause`, unless it has been stopped before.
+  [[noreturn]] void stop(std::exception_ptr cause);
+
+ private:
+  void throw_if_stopped() const {
+    if (stopped_by_) std::rethrow_exception(stopped_by_);
+  }
+  void check(const char* subject, std::size_t bytes, std::size_t bytes_max);
+
+  request_limits limits_;
+  const capnp::MessageBuilder* reply_;
+  request_budget* outer_;
+  std::uint64_t id_;
+  std::size_t change_bytes_ = 0;
+  std::size_t read_bytes_ = 0;
+  std::size_t buffer_bytes_ = 0;
+  std::exception_ptr stopped_by_;
+};
+
+/// Returns the rejection text for a request whose `subject` takes `bytes`, more than `bytes_max`.
+std::string too_large_message(std::size_t bytes, std::size_t bytes_max,
+                              const char* subject = "changes and reply");
+
+}  // namespace understudy

@@ -21,6 +21,8 @@ struct WatchedKey {
   revision @1 :Int64;            # The revision that WATCH returned for the key.
 }
 
+struct Keyspace {}  # Counts the keys for INFO. See scans/keyspace.hpp.
+
 struct Reply {  # A Redis reply. Replies are stored in the change log, so the encoding is compact.
   union {
     nil @0 :Void;

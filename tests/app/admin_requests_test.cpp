@@ -25,6 +25,7 @@ TEST_F(AdminApi, ServesAPageOnlyAtItsPathAndOnlyForGet) {
   with_page.add_page("/shop/logo.png", {200, bytes, "image/png"});
   serve(with_page);
   EXPECT_EQ(get("/shop/logo.png").body, bytes);
+  EXPECT_EQ(get("/shop/logo.png").headers["Content-Security-Policy"], "frame-ancestors 'none'");
   EXPECT_EQ(get("/shop").status, 404);
   EXPECT_EQ(send_request({"POST", "/shop/logo.png", "{}"}).status, 404);
   server.reset();

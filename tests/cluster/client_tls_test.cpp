@@ -177,6 +177,38 @@ TEST(ClientTls, BoundsAndExpiresUnfinishedHandshakes) {
   }
 }
 
+// hashicorp/consul#7159: unfinished handshakes took so much memory that all writes failed.
+TEST(ClientTls, FitsTheConnectionsOfHostileClientsIntoTheMemoryLimit) {
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+  GTEST_SKIP() << "the sanitizer's own memory exceeds the limit";
+#endif
+  const auto count = flood_size(400);
+  const secure_cluster cluster{{"a"}, "", "memory_max = \"160MiB\"\n"};
+  const auto established = cluster.redis("writer");
+  std::vector<owned_socket> hellos;
+  for (const auto port : {cluster.redis_port("a"), cluster.admin_port("a")})
+    for (std::size_t i = 0; i < count; ++i)
+      send_raw(hellos.emplace_back(connect_to_port(port)),
+               std::string{"\x16\x03\x01\x3e\x84\x01\x02\x00\x00", 9} + std::string(16'000, '\0'));
+  for (const auto& each : hellos) ASSERT_THAT(receive_raw(each), StartsWith("\x15")) << "an alert";
+  EXPECT_EQ(established->run("SET k v"), "+OK");
+  hellos.clear();
+
+  std::list<tls_client> clients;
+  const auto connect = [&]() -> tls_client& {
+    return clients.emplace_back(cluster.redis_port("a"), cluster.anonymous);
+  };
+  while (clients.size() < 150)
+    connect().send("*2\r\n$4\r\nAUTH\r\n$16000\r\n" + std::string(15'000, 'x'));
+  EXPECT_TRUE(cluster.logs("the connections without a login exceed 6 MiB"));
+
+  std::string reply = "+OK";
+  while (reply == "+OK") reply = connect().run("AUTH " + cluster.secrets.at("reader"));
+  EXPECT_THAT(reply, StartsWith("-ERR max number of clients reached: the share of user reader"));
+  EXPECT_EQ(cluster.redis("shop")->run("SET shop:1 v"), "+OK");
+  EXPECT_EQ(cluster.redis("admin")->run("PING"), "+PONG");
+}
+
 // redis/redis#13993 and #9588: clients without a login filled the memory, by unread replies and by
 // claimed sizes.
 TEST(ClientTls, BoundsTheMemoryOfClientsWithoutALogin) {

@@ -28,6 +28,23 @@ int led_by(const process_cluster& cluster, const std::string& node) {
   return at == std::string::npos ? -1 : std::stoi(status.substr(at + 20));
 }
 
+TEST(PartitionedCluster, InfoCountsTheKeysOfAllPartitions) {
+  process_cluster cluster{{"a"}, "", eight};
+  cluster.start_all();
+  ASSERT_TRUE(every_partition_is_led(cluster)) << cluster.output("a");
+  redis_client client{cluster.redis_port("a"), 30'000};
+  const auto keyspace = [&] {
+    std::string text;  // On a slow machine, INFO may not wait for the counts.
+    (void)eventually([&] { return !(text = client.run({"INFO", "keyspace"}).text).empty(); });
+    return text;
+  };
+  EXPECT_EQ(keyspace(), "# Keyspace\r\n");
+  for (int i = 0; i < 20; ++i) ASSERT_EQ(client.run({"SET", std::to_string(i), "v"}).text, "OK");
+  for (const auto* key : {"x", "y", "z"})
+    ASSERT_EQ(client.run({"SET", key, "v", "EX", "9999999"}).text, "OK");
+  EXPECT_THAT(keyspace(), ContainsRegex("db0:keys=23,expires=3,avg_ttl=9999[0-9]{6}\r\n"));
+}
+
 // A node is killed while writers append to keys across the partitions. Every key stays writable,
 // and no acknowledged write is lost or executed twice.
 TEST(PartitionedCluster, ServesAllKeysWhenANodeIsKilled) {

@@ -101,7 +101,8 @@ class tls_client {
 /// the prefixes "shop:" and "cart:").
 class secure_cluster : public process_cluster {
  public:
-  explicit secure_cluster(std::vector<std::string> names, const std::string& cluster_keys = "")
+  explicit secure_cluster(std::vector<std::string> names, const std::string& cluster_keys = "",
+                          const std::string& node_keys = "")
       : process_cluster(std::move(names), "", "", "lan") {
     replace_in(config_file(), "[cluster]\n",
                "[cluster]\nusers = \"" + users_file() + "\"\n" + cluster_keys);
@@ -109,7 +110,8 @@ class secure_cluster : public process_cluster {
       if (tls_from_environment())
         replace_in(config_file(), "tls = \"" + directory() + "/certs/" + node + "\"\n", "");
       const auto name = "name = \"" + node + "\"\n";
-      replace_in(config_file(), name, name + "tls = \"" + authority.issue_node(node) + "\"\n");
+      replace_in(config_file(), name,
+                 name + node_keys + "tls = \"" + authority.issue_node(node) + "\"\n");
     }
     secrets["admin"] = users("add admin --role operate");
     secrets["writer"] = users("add writer --role write");

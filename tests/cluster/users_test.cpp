@@ -92,6 +92,18 @@ TEST(Users, NeedALoginForEveryHttpPathExceptTheProbes) {
   EXPECT_THAT(client.read_to_end(), StartsWith("HTTP/1.1 401"));
 }
 
+TEST(Users, NeedTheRoleReadToLearnWhyANodeIsNotReady) {
+  secure_cluster cluster{{"a", "b"}};
+  cluster.kill_hard("b");
+  EXPECT_TRUE(eventually([&] {
+    return cluster.https("GET /readyz", cluster.bearer("reader")).find("cannot reach b at") !=
+           std::string::npos;
+  }));
+  for (const auto& login : {std::string{}, cluster.bearer("shop")})
+    EXPECT_THAT(cluster.https("GET /readyz", login),
+                AllOf(StartsWith("503"), EndsWith("the reason needs the role read\"}")));
+}
+
 TEST(Users, CannotEvadeTheLimitsOrTheAudit) {
   const secure_cluster cluster{{"a"}};
   const auto response_to = [&](const std::string& requests) {

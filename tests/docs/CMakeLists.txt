@@ -14,7 +14,7 @@ set_tests_properties(docs_links_test docs_settings_test docs_reference_test PROP
 # A page test needs private Linux namespaces. The test is skipped in a container that forbids
 # namespaces.
 foreach(page README security first-service services partitions active-active active-passive backup checkers conflicts containers dashboard dns entities faults
-             joining lab leaderless reads scaling singleton testing users)
+             joining lab leaderless proxy reads scaling singleton testing users)
   set(file docs/${page}.md)
   if(page STREQUAL README)
     set(file README.md)

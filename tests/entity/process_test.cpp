@@ -128,6 +128,15 @@ TEST_F(EntityProcesses, ServeOnlyPublicRequestsAndStates) {
   EXPECT_THAT(command("call sunk k Add {}"), HasSubstr("has no entity type sunk"));
 }
 
+TEST_F(EntityProcesses, SplitThePathBeforeDecodingIt) {
+  EXPECT_THAT(post("sink/x%2FAdd/Add", R"({"amount":3})"), HasSubstr(R"({"count":3})"));
+  EXPECT_THAT(get("sink/x%2FAdd"), HasSubstr(R"("count":3)"));
+  EXPECT_THAT(get("sink/x/Add"), HasSubstr("send the request Add with POST"));
+  for (const auto* path : {"sink/x%2FAdd", "sink%2Fx/Add"})
+    EXPECT_THAT(post(path, "{}"), HasSubstr(" 404 ")) << path;
+  EXPECT_THAT(cluster_.http_get("a", "/api%2Fv1/status"), HasSubstr(" 404 "));
+}
+
 TEST_F(EntityProcesses, StreamStatesAndStaleness) {
   event_reader events{cluster_.admin_port("c"), "/api/v1/services/kv/sink/to"};
   EXPECT_TRUE(events.receives("data: null\n\n"));

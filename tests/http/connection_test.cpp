@@ -165,11 +165,27 @@ TEST_F(HttpConnection, TruncatesAStreamAtShutdown) {
   EXPECT_EQ(client.read_until_closed(), "");
 }
 
-TEST_F(HttpConnection, RefusesToStreamToAnHttp10Client) {
+// nginx forwards requests with HTTP/1.0 by default.
+TEST_F(HttpConnection, StreamsWithoutChunksToAnHttp10Client) {
   serve();
   const raw_http client{server->port()};
   client.send("GET /stream HTTP/1.0\r\n\r\n");
-  EXPECT_THAT(client.read_until_closed(), StartsWith("HTTP/1.1 505 "));
+  EXPECT_EQ(client.read_until("first"),
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: text/event-stream\r\n\r\nfirst");
+  const auto reply = stream.get_future().get();
+  EXPECT_EQ(reply.write("second"), http_stream_state::open);
+  reply.finish();
+  EXPECT_EQ(client.read_until_closed(), "second");
+}
+
+TEST_F(HttpConnection, ReportsThatTheHttp10ClientOfAStreamHasLeft) {
+  serve();
+  {
+    const raw_http client{server->port()};
+    client.send("GET /stream HTTP/1.0\r\n\r\n");
+    (void)client.read_until("first");
+  }
+  EXPECT_TRUE(learns_of_close());
 }
 
 TEST_F(HttpConnection, LeavesTheHandlingOfSigpipeUnchanged) {

@@ -108,7 +108,7 @@ TEST_F(RequestParsing, RejectsOversizedHeadersAndBodies) {
   EXPECT_EQ(rejection_status("GET / HTTP/1.1\r\nX: " + std::string(17'000, 'x')), 431);
   EXPECT_EQ(rejection_status("GET /" + std::string(17'000, 'x')), 431);
   std::string many = "GET / HTTP/1.1\r\n";
-  for (int i = 0; i < 5'000; ++i) many += "a:b\r\n";
+  for (int i = 0; i < 101; ++i) many += "a:b\r\n";
   EXPECT_EQ(rejection_status(many), 431);
   EXPECT_EQ(rejection_status("POST / HTTP/1.1\r\nContent-Length: 1048577\r\n\r\n"), 413);
   EXPECT_EQ(rejection_status("POST / HTTP/1.1\r\nContent-Length: 99999999999999999999999\r\n\r\n"),

@@ -278,6 +278,38 @@ TEST(Connection, ReleasesMemoryAfterALargeCommand) {
   EXPECT_LT(c.protocol.allocated_bytes(), 100u);
 }
 
+TEST(Connection, LimitsTheLengthOfNames) {
+  for (const std::string command : {"CLIENT SETNAME ", "CLIENT SETINFO LIB-NAME ",
+                                    "CLIENT SETINFO LIB-VER ", "HELLO 2 SETNAME "}) {
+    connection_driver c;
+    c.receive(command + std::string(257, 'n') + "\r\n");
+    c.advance();
+    EXPECT_EQ(c.take_output(), "-ERR a name is limited to 256 bytes\r\n") << command;
+  }
+}
+
+TEST(Connection, EndsABatchWhenLocalRepliesPileUpBehindAPendingReply) {
+  connection_driver c;
+  c.server.batch_reply_bytes_max = 1u << 20;
+  std::string commands = "SET k v\r\n";
+  for (int i = 0; i < 1000; ++i) commands += "COMMAND\r\n";
+  c.receive(commands);
+  c.advance();
+  EXPECT_THAT(c.protocol.allocated_bytes(),
+              testing::AllOf(testing::Gt(1u << 20), testing::Lt(2u << 20)));
+}
+
+TEST(Connection, ReportsThePeakOfTheMemory) {
+  connection_driver c;
+  for (const std::uint64_t used : {3u << 19, 1000u}) {
+    c.server.memory = [used] { return understudy::memory_sample{.used = used}; };
+    c.receive("INFO memory\r\n");
+    c.advance();
+  }
+  EXPECT_THAT(c.take_output(),
+              testing::ContainsRegex("used_memory_human:1000B.*used_memory_peak_human:1.50M"));
+}
+
 /// A connection to a node with the users ann (operate), bob (read) and shop (write, prefix "s:").
 struct login_driver : connection_driver {
   login_driver() {
@@ -331,6 +363,20 @@ TEST(RedisLogin, EnforcesRolesAndPrefixes) {
   c.run("MULTI");
   EXPECT_THAT(c.run("AUTH " + c.secret_of("ann")), testing::StartsWith("-ERR Command not allowed"));
   EXPECT_THAT(c.run("ACL LIST"), testing::StartsWith("-NOPERM"));
+}
+
+TEST(RedisLogin, InfoShowsAUserWithAPrefixOnlyWhatLibrariesNeed) {
+  login_driver c;
+  c.run("AUTH " + c.secret_of("shop"));
+  EXPECT_THAT(
+      c.run("INFO"),
+      testing::EndsWith("\r\n# Server\r\nredis_version:7.0.15\r\nredis_mode:standalone\r\n\r\n"
+                        "# Memory\r\nmaxmemory_policy:noeviction\r\n\r\n"
+                        "# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\n\r\n"
+                        "# Cluster\r\ncluster_enabled:0\r\n\r\n"));
+  c.run("AUTH " + c.secret_of("bob"));
+  EXPECT_THAT(c.run("INFO stats"), testing::HasSubstr("total_commands_processed"));
+  EXPECT_EQ(c.run("INFO"), "submitted");
 }
 
 TEST(RedisLogin, LimitsOnlyTheInputBeforeTheLogin) {

@@ -39,6 +39,18 @@ TEST(RedisFrontend, MapsFailedOutcomesToRedisErrors) {
   EXPECT_EQ(round_trip(client, "SET k v\r\n"), "+OK\r\n");
 }
 
+TEST(RedisFrontend, AnswersInfoWithoutTheKeyspaceWhileTheServiceDoesNot) {
+  frontend_node node;
+  raw_client client{node.port()};
+  node.replica().hold();
+  client.send("INFO cluster keyspace\r\n");
+  EXPECT_EQ(client.read_until("\r\n\r\n"), "$30\r\n# Cluster\r\ncluster_enabled:0\r\n\r\n");
+  client.send("SET k v\r\n");
+  ASSERT_TRUE(node.replica().wait_for_requests(2));
+  node.replica().release();
+  EXPECT_EQ(client.read_until("\r\n"), "+OK\r\n") << "the late counts are not taken for this reply";
+}
+
 // Redis client libraries recognize the LOADING error and retry automatically.
 TEST(RedisFrontend, RepliesLoadingWhileTheReplicaLoadsData) {
   frontend_node node;

@@ -4,6 +4,7 @@
 #include "tests/kv/idle_clients.hpp"
 #include "tests/kv/raw_client.hpp"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -83,7 +84,7 @@ TEST(RedisFrontendLoad, AnnouncedLengthsAllocateNoMemory) {
 }
 
 TEST(RedisFrontendLoad, DisconnectsAClientThatOverflowsTheInputBuffer) {
-  frontend_node node{{.input_bytes_max = 4u << 20}};
+  frontend_node node{{.buffer_bytes_max = 12u << 20}};
   raw_client client{node.port()};
   const auto before = resident_bytes();
   std::string commands;
@@ -99,6 +100,63 @@ TEST(RedisFrontendLoad, DisconnectsAClientThatOverflowsTheInputBuffer) {
   if (can_measure_memory) {
     EXPECT_LT(resident_bytes(), before + (32u << 20));
   }
+}
+
+std::string bulk(std::size_t bytes) {
+  return "$" + std::to_string(bytes) + "\r\n" + std::string(bytes, 'v') + "\r\n";
+}
+
+/// Returns the number that INFO reports for `field`.
+std::size_t info_number(raw_client& client, const std::string& field) {
+  client.send("INFO memory stats\r\n");
+  const auto info = client.read_until("\r\n\r\n");
+  return std::stoul(info.substr(info.find(field + ":") + field.size() + 1));
+}
+
+TEST(RedisFrontendLoad, ClosesTheLargestHolderWhateverItHolds) {
+  std::string watches;
+  for (int i = 0; i < 90; ++i)
+    watches += "WATCH " + std::to_string(i) + std::string(10'000, 'k') + "\r\n";
+  const std::string holdings[] = {"*2\r\n$4\r\nECHO\r\n$16000000\r\n" + std::string(900'000, 'v'),
+                                  "MULTI\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n" + bulk(900'000),
+                                  watches};
+  for (const auto& input : holdings) {
+    frontend_node node{{.buffer_bytes_max = 4u << 20}};
+    raw_client good{node.port()};
+    ASSERT_EQ(round_trip(good, "MULTI\r\n"), "+OK\r\n");
+    std::vector<raw_client> holders;
+    while (holders.size() < 8) holders.emplace_back(node.port()).send(input);
+    ASSERT_TRUE(node.log().wait_for("redis_client_evicted"));
+    EXPECT_THAT(node.log().field("redis_client_evicted", "reason"),
+                testing::StartsWith("the buffers of this node's clients exceed 4 MiB"));
+    EXPECT_EQ(round_trip(good, "DISCARD\r\n"), "+OK\r\n");
+    EXPECT_LE(info_number(good, "mem_clients_normal"), 4u << 20);
+  }
+}
+
+TEST(RedisFrontendLoad, TellsAClientThatIsStillSendingAboutTheBudget) {
+  frontend_node node{{.buffer_bytes_max = 4u << 20}};
+  raw_client client{node.port()};
+  EXPECT_TRUE(client.send("*2\r\n$4\r\nECHO\r\n" + bulk(16'000'000)));
+  EXPECT_THAT(client.read_to_end(),
+              testing::StartsWith("-ERR the buffers of this node's clients exceed 4 MiB"));
+}
+
+TEST(RedisFrontendLoad, CountsRepliesOnlyUntilTheyAreRead) {
+  frontend_node node{{.buffer_bytes_max = 24u << 20}};
+  raw_client good{node.port()};
+  const auto value = bulk(8u << 20);
+  ASSERT_EQ(round_trip(good, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n" + value), "+OK\r\n");
+  std::vector<raw_client> clients;
+  while (clients.size() < 4) {
+    clients.emplace_back(node.port()).send("GET k\r\n");
+    ASSERT_TRUE(clients.back().read(value.size()) == value);
+  }
+  EXPECT_EQ(info_number(good, "evicted_clients"), 0u);
+  for (auto& each : clients) each.send("GET k\r\nGET k\r\n");
+  ASSERT_TRUE(node.log().wait_for("redis_client_evicted"));
+  EXPECT_THAT(node.log().field("redis_client_evicted", "reason"), testing::HasSubstr("24 MiB"));
+  EXPECT_LE(info_number(good, "mem_clients_normal"), 24u << 20);
 }
 
 TEST(RedisFrontendLoad, AnEndlessLineUsesBoundedMemory) {

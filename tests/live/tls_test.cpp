@@ -135,6 +135,60 @@ TEST_F(Tls, RejectsCleartextAndChangedBytes) {
   EXPECT_EQ(pair.at_server, "");
 }
 
+/// Returns `payload` in cleartext handshake records of at most `record_bytes`.
+std::string handshake_records(std::string_view payload, std::size_t record_bytes) {
+  std::string wire;
+  for (std::size_t at = 0; at < payload.size(); at += record_bytes) {
+    const auto part = payload.substr(at, record_bytes);
+    wire += {'\x16', '\x03', '\x01', static_cast<char>(part.size() >> 8),
+             static_cast<char>(part.size())};
+    wire += part;
+  }
+  return wire;
+}
+
+// hashicorp/consul#7159: unfinished handshakes filled the memory.
+TEST_F(Tls, RefusesAClientHelloByItsAnnouncedSize) {
+  const std::string header{"\x01\x02\x00\x00", 4};
+  // A first ClientHello without a usable key share makes the server ask for a second one.
+  const std::shared_ptr<SSL> client{SSL_new(a->context()), SSL_free};
+  SSL_set_bio(client.get(), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+  SSL_set1_groups_list(client.get(), "P-384:X25519");
+  SSL_connect(client.get());
+  std::string first_hello(BIO_ctrl_pending(SSL_get_wbio(client.get())), '\0');
+  BIO_read(SSL_get_wbio(client.get()), first_hello.data(), static_cast<int>(first_hello.size()));
+  for (const auto& wire : {handshake_records(header, 4), handshake_records(header, 1),
+                           first_hello + handshake_records(header, 3)}) {
+    tls_channel server{b, client_certificate::optional};
+    std::string plaintext, reply;
+    for (const char& byte : wire) server.receive({&byte, 1}, plaintext, reply);
+    EXPECT_THAT(server.error(), HasSubstr("ClientHello exceeds 8 KiB"));
+    EXPECT_TRUE(reply.ends_with("\x02\x2f")) << "the fatal alert illegal_parameter";
+  }
+}
+
+TEST_F(Tls, AcceptsAClientHelloWithAPostQuantumKeyShareAndALargeTicket) {
+  // Protocol names stand in for two key shares of 1.6 KiB and a ticket of 4 KiB.
+  std::string names;
+  while (names.size() < 7400) names += '\x63' + std::string(99, 'p');
+  SSL_CTX_set_alpn_protos(a->context(), reinterpret_cast<const unsigned char*>(names.data()),
+                          static_cast<unsigned>(names.size()));
+  const channel_pair pair{a, b, "b.node.test"};
+  EXPECT_EQ(pair.server.state(), tls_state::open) << pair.server.error();
+}
+
+TEST_F(Tls, RefusesALongChainOfAClient) {
+  while (true) {
+    const channel_pair pair{a, b, "b.node.test"};
+    if (pair.server.state() != tls_state::open) {
+      EXPECT_THAT(pair.server.error(), HasSubstr("chain to 16 KiB"));
+      return;
+    }
+    for (int i = 0; i < 10; ++i)
+      SSL_CTX_add1_chain_cert(a->context(), SSL_CTX_get0_certificate(a->context()));
+  }
+}
+
 // randombit/botan#5818: a session ticket bypassed the demand for a client certificate.
 TEST_F(Tls, TheServerIssuesNoSessionTicket) {
   std::string to_server, to_client, plaintext;

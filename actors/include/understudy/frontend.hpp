@@ -13,7 +13,8 @@
 /// each request against the `user_directory`.
 ///
 /// A frontend holds at most `process_descriptor_budget().frontend_connections` connections, and
-/// fits its buffers to the node's `memory_limit`.
+/// fits its memory to `connection_budget_of()` the node. `user_shares` divides the connections
+/// among the users.
 ///
 /// The Redis frontend in apps/kv/frontend is a complete example. Link with `understudy::app`.
 
@@ -26,13 +27,14 @@
 #include "messages/memory.hpp"                   // IWYU pragma: export
 #include "runtime/caf/counted_broker.hpp"        // IWYU pragma: export
 #include "runtime/cluster/node_status.hpp"       // IWYU pragma: export
-#include "runtime/net/descriptor_budget.hpp"  // IWYU pragma: export
+#include "runtime/net/connection_limits.hpp"     // IWYU pragma: export
+#include "runtime/net/descriptor_budget.hpp"     // IWYU pragma: export
 #include "runtime/net/log_limiter.hpp"           // IWYU pragma: export
 #include "runtime/net/socket.hpp"                // IWYU pragma: export
 #include "runtime/net/tls/tls_acceptor.hpp"      // IWYU pragma: export
 #include "runtime/net/tls/tls_channel.hpp"       // IWYU pragma: export
-#include "runtime/node/memory_limit.hpp"  // IWYU pragma: export
-#include "runtime/ports/memory_probe.hpp"  // IWYU pragma: export
+#include "runtime/node/memory_limit.hpp"         // IWYU pragma: export
+#include "runtime/ports/memory_probe.hpp"        // IWYU pragma: export
 #include "runtime/telemetry/telemetry.hpp"       // IWYU pragma: export
 #include "runtime/users/user_directory.hpp"      // IWYU pragma: export
 #include "runtime/users/user_table.hpp"          // IWYU pragma: export

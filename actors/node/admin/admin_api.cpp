@@ -123,6 +123,22 @@ bool is_service_request(const http_request& request) {
   return slash != std::string::npos && path.substr(slash) != "/members";
 }
 
+/// Returns true if the path has an encoded slash outside the key of an entity. No name contains a
+/// slash, and a proxy that filters by path does not take %2F for a separator either.
+bool has_slash_in_name(const http_request& request) {
+  if (request.encoded_slashes.empty()) return false;
+  if (!is_service_request(request)) return true;
+  const auto end_of_service = request.path.find('/', services_path.size());
+  return request.encoded_slashes.front() <= request.path.find('/', end_of_service + 1);
+}
+
+/// Returns the response of /readyz for a client that may not read the status. The reasons and the
+/// warnings contain the names and addresses of nodes.
+http_response readiness_without_details(bool is_ready) {
+  return is_ready ? http_response{200, R"({"status":"ready"})"}
+                  : error_response(503, "the node is not ready; the reason needs the role read");
+}
+
 bool accepts_event_stream(const http_request& request) {
   const auto accept = request.headers.find("Accept");
   return accept != request.headers.end() &&
@@ -152,6 +168,7 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 
 void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
+  if (has_slash_in_name(request)) return reply.send(error_response(404, "no such path"));
   const http_access access{*node_, request};
   if (is_service_request(request)) return handle_call(std::move(request), access, reply);
   if (request.path == backup::api_path)
@@ -189,14 +206,17 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
     });
   }
   if (path == "/readyz")
-    return with_node_view(reply, [this, reply](const node_view& view) {
-      auto reason = node_unready_reason(view, reported_);
-      if (reason.empty()) reason = metadata_unready_reason(view, node_->timing);
-      reply.send(reason.empty()
-                     ? http_response{200, ready_body(*node_, services_with_full_disk(view),
-                                                     lacks_metadata_majority(view))}
-                     : error_response(503, reason + dial_errors_text(*node_, view)));
-    });
+    return with_node_view(
+        reply, [this, reply, access = http_access{*node_, request}](const node_view& view) {
+          auto reason = node_unready_reason(view, reported_);
+          if (reason.empty()) reason = metadata_unready_reason(view, node_->timing);
+          if (!access.allows(user_role::read))
+            return reply.send(readiness_without_details(reason.empty()));
+          reply.send(reason.empty()
+                         ? http_response{200, ready_body(*node_, services_with_full_disk(view),
+                                                         lacks_metadata_majority(view))}
+                         : error_response(503, reason + dial_errors_text(*node_, view)));
+        });
   if (path == "/metrics") return send_metrics(*node_, reported_, reply);
   if (path == view_path) return reply.send(describe_view(*node_));
   if (path == "/api/v1/cluster" || path == nodes_path) {

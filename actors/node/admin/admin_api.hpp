@@ -39,8 +39,10 @@ class admin_api {
   }
 
   /// Makes a GET request for `path` return `response` to any client with the role `read`. Call
-  /// before the first request.
+  /// before the first request. Unless `response` has a Content-Security-Policy, no other page may
+  /// frame the page, which prevents clickjacking.
   void add_page(const std::string& path, http_response response) {
+    response.headers.emplace("Content-Security-Policy", "frame-ancestors 'none'");
     pages_[path] = std::move(response);
   }
 

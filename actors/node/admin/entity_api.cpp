@@ -27,6 +27,16 @@ std::string take_segment(std::string_view& path) {
   return segment;
 }
 
+/// Returns the position of the last '/' in `rest` that separates two segments, or npos. `rest` must
+/// be a suffix of the request's path.
+std::size_t last_separator(std::string_view rest, const http_request& request) {
+  const auto offset = request.path.size() - rest.size();
+  for (auto at = rest.size(); at-- > 0;)
+    if (rest[at] == '/' && !std::ranges::binary_search(request.encoded_slashes, offset + at))
+      return at;
+  return std::string_view::npos;
+}
+
 /// Returns "; choose one of: " and the names of the elements of `all` for which `name_of` returns a
 /// name.
 template <class Range, class NameOf>
@@ -201,8 +211,8 @@ result<entity_target> resolve_entity(const service& owner, std::string_view rest
                          return each.kind == detail::receiver_kind::entity ? each.name : "";
                        })};
   entity_target target{&*entity, std::string{rest}};
+  const auto slash = last_separator(rest, request);
   if (request.method == "POST") {
-    const auto slash = rest.rfind('/');
     if (slash == std::string_view::npos)
       return failure{errc::not_found,
                      "the path of a call is /api/v1/services/SERVICE/ENTITY/KEY/REQUEST"};
@@ -219,13 +229,13 @@ result<entity_target> resolve_entity(const service& owner, std::string_view rest
                                         " is private; to publish it, declare `static constexpr "
                                         "bool public_state = true;` in its class"};
   }
-  const auto last_segment = rest.substr(rest.rfind('/') + 1);
+  const auto last_segment = rest.substr(slash + 1);
   if (request.method == "GET" && last_segment.size() < rest.size() &&
       entity->find_public(last_segment) != nullptr)
     return failure{
         errc::invalid_input,
         "send the request " + std::string{last_segment} +
-            " with POST; to read an entity whose key ends like this, use the query parameter key"};
+            " with POST; to read an entity whose key ends like this, write the slash as %2F"};
   if (const auto key = request.query.find("key"); key != request.query.end())
     target.key = key->second;
   try {
@@ -249,9 +259,10 @@ void stream_entity(const node_context& node, const std::string& service,
         if (state == http_stream_state::closed) *has_ended = true;
         if (state == http_stream_state::open) post(registry->find(watch_hub_key()), resume);
       };
-  // `retry` sets the delay in milliseconds after which a browser reconnects.
-  if (reply.start_stream(
-          {200, "retry: 500\n\n", "text/event-stream", {{"Cache-Control", "no-store"}}}, on_state))
+  // `retry` sets the delay in milliseconds after which a browser reconnects. X-Accel-Buffering
+  // keeps nginx from holding events back.
+  const http_headers headers{{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
+  if (reply.start_stream({200, "retry: 500\n\n", "text/event-stream", headers}, on_state))
     post(hub, start_watch{service, target.entity->name, target.key, stream});
 }
 

@@ -5,6 +5,7 @@
 #include "apps/kv/commands/routing.hpp"
 #include "apps/kv/scans/expiry_sweep.hpp"
 #include "apps/kv/scans/key_scan.hpp"
+#include "apps/kv/scans/keyspace.hpp"
 
 #include <algorithm>
 #include <array>
@@ -273,6 +274,11 @@ understudy::service make_service() {
       touched_keys.merge(key_set_of(argument_views(each.getArguments())));
     return touched_keys;
   });
+  service
+      .on<Keyspace, Reply>([](understudy::records<Value>& records, Keyspace::Reader,
+                              Reply::Builder reply) { count_keyspace(records, reply); })
+      .internal();
+  service.declare_keys<Keyspace>([](Keyspace::Reader) { return keyspace_key_set(); });
   using expiry_by_partition = std::map<std::uint32_t, expiry_sweep>;
   service.every(std::chrono::milliseconds{100}, [each = std::make_shared<expiry_by_partition>()](
                                                     understudy::records<Value>& records) {

@@ -23,6 +23,7 @@ bool watched_keys::add(std::string_view key) {
   bytes_ += encoded_bytes(key) + 8 * word;  // Includes the approximate overhead of the map.
   if (bytes_ > bytes_max) {
     revisions_ = {{std::string{}, 0}};
+    bytes_ = bytes_max;
     return false;
   }
   revisions_.emplace(key, 0);

@@ -36,7 +36,7 @@ bool backpressure::admit(redis_client& client, bool draining) {
 }
 
 void backpressure::on_input_received(redis_client& client) {
-  account_input(client);
+  account(client);
   // The next iteration checks a ready client. Any other client needs a check of its own.
   if (client.ready || client.throttled || may_read(client)) return;
   context_.defer([this, id = client.id] {
@@ -45,13 +45,11 @@ void backpressure::on_input_received(redis_client& client) {
 }
 
 void backpressure::on_input_processed(redis_client& client) {
-  account_input(client);
   if (!may_read(client)) throttle(client);
 }
 
 bool backpressure::exceeds_input_budget(const redis_client& client) const {
-  return client.accounted_input_bytes > input_pause_bytes &&
-         input_bytes_ > options_.input_bytes_max;
+  return client.protocol.input_bytes() > input_pause_bytes && is_memory_scarce();
 }
 
 /// Returns true if commands should wait for the local replicas to load their data. Loading is
@@ -75,14 +73,27 @@ bool backpressure::may_read(const redis_client& client) const {
   if (batcher_.in_flight() > in_flight_max) return false;
   // Many clients write a whole pipeline before they read a reply. To stop reading from such a
   // client would cause a deadlock, so reading continues while there is memory.
-  if (client.output_congested()) return input_bytes_ <= options_.input_bytes_max;
+  if (client.output_congested()) return !is_memory_scarce();
   return !(client.protocol.busy() && client.protocol.input_bytes() > input_pause_bytes);
 }
 
-void backpressure::account_input(redis_client& client) {
-  input_bytes_ -= client.accounted_input_bytes;
-  client.accounted_input_bytes = client.protocol.input_bytes();
-  input_bytes_ += client.accounted_input_bytes;
+void backpressure::account(redis_client& client) {
+  release(client);
+  if (client.is_evicted) return;
+  const auto bytes = client.protocol.allocated_bytes() + client.socket.allocated_bytes() +
+                     (client.scan ? client.scan->bytes() : 0);
+  const auto& state = client.protocol.client_session();
+  if (state.share || !server_.requires_login(state))
+    client.buffer_bytes = bytes;
+  else
+    client.bytes_before_login = bytes + idle_client_bytes(client.socket.tls() != nullptr);
+  server_.buffer_bytes += client.buffer_bytes;
+  bytes_before_login_ += client.bytes_before_login;
+}
+
+void backpressure::release(redis_client& client) {
+  server_.buffer_bytes -= std::exchange(client.buffer_bytes, 0);
+  bytes_before_login_ -= std::exchange(client.bytes_before_login, 0);
 }
 
 void backpressure::throttle(redis_client& client) {

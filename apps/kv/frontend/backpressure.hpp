@@ -3,7 +3,7 @@
 ///
 /// A client is throttled while the node loads its data, while too many requests are in flight, or
 /// while too much of the client's input is waiting. Every 2 ms, the class checks whether the
-/// throttled clients may continue. The class also tracks the total buffered input of all clients.
+/// throttled clients may continue. The class also tracks the memory that all clients hold.
 
 #include "apps/kv/frontend/client_table.hpp"
 #include "apps/kv/frontend/redis_options.hpp"
@@ -26,26 +26,29 @@ class backpressure {
   /// commands do not wait for the node to load its data.
   bool admit(redis_client& client, bool draining);
 
-  /// Adds the client's newly received bytes to the total of buffered input, and stops reading from
+  /// Counts the client's newly received bytes, and stops reading from
   /// the client if the input has to wait. Call after client_table::mark_ready().
   void on_input_received(redis_client& client);
 
-  /// Subtracts the client's parsed bytes from the total of buffered input, and stops reading from
-  /// the client if necessary.
+  /// Stops reading from the client if the remaining input has to wait.
   void on_input_processed(redis_client& client);
 
-  void on_client_removed(const redis_client& client) {
-    input_bytes_ -= client.accounted_input_bytes;
-  }
+  /// Updates the totals `server.buffer_bytes` and bytes_before_login() with the memory that
+  /// `client` holds now.
+  void account(redis_client& client);
+  /// Removes `client` from the totals.
+  void release(redis_client& client);
+  /// Returns the memory of the clients that must still log in.
+  std::size_t bytes_before_login() const { return bytes_before_login_; }
 
-  /// Returns true if the buffered input of all clients exceeds redis_options::input_bytes_max and
-  /// `client` holds a significant share of that input.
+  /// Returns true if memory is too scarce to read from clients that do not read their replies, and
+  /// `client` holds a significant amount of input.
   bool exceeds_input_budget(const redis_client& client) const;
 
  private:
   bool poll_loading();
   bool may_read(const redis_client& client) const;
-  void account_input(redis_client& client);
+  bool is_memory_scarce() const { return server_.buffer_bytes > options_.buffer_bytes_max / 2; }
   void throttle(redis_client& client);
   void schedule_poll();
   bool try_unthrottle(redis_client& client);
@@ -60,7 +63,7 @@ class backpressure {
   bool waiting_for_load_ = false;
   std::vector<client_id> throttled_;
   bool poll_scheduled_ = false;
-  std::size_t input_bytes_ = 0;  ///< The bytes received from all clients and not yet parsed.
+  std::size_t bytes_before_login_ = 0;
 };
 
 }  // namespace kv

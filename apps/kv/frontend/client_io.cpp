@@ -39,10 +39,17 @@ client_io::client_io(broker_context& context, client_table& clients, backpressur
       scans_(scans),
       server_(server),
       options_(options),
+      shares_(options.clients_max, "connections"),
       clients_gauge_(node_.metrics->make_gauge("kv_clients", "Connected Redis clients")),
       evictions_(node_.metrics->make_counter(
-          "kv_clients_evicted_total",
-          "Clients disconnected for a protocol error or for not reading replies")) {}
+          "kv_clients_evicted_total", "Clients disconnected for a protocol error or at a limit")) {
+  server_.claim_share = std::bind_front(&client_io::claim_share, this);
+}
+
+// The clients hold tickets of `shares_`.
+client_io::~client_io() {
+  clients_.clear();
+}
 
 void client_io::start(std::vector<understudy::owned_socket> listeners) {
   refresh_users();
@@ -68,8 +75,8 @@ void client_io::refresh_users() {
 
 void client_io::on_accepted(caf::io::connection_handle handle) {
   if (!draining_ && make_room()) {
-    add(handle, nullptr, {});
-    return;
+    backpressure_.account(add(handle, nullptr, {}));
+    return enforce_memory_budgets();
   }
   if (!draining_) (void)send_nonblocking(static_cast<int>(handle.id()), clients_max_error);
   context_.close(handle);
@@ -90,18 +97,17 @@ void client_io::on_established(understudy::tls_connection& accepted) {
   client.protocol.receive(accepted.plaintext);
   clients_.mark_ready(client);
   backpressure_.on_input_received(client);
+  enforce_memory_budgets();
 }
 
 /// Returns false if the node cannot take another client.
 bool client_io::make_room() {
   if (server_.clients < options_.clients_max) return true;
-  if (auto* idle = oldest_without_login()) {
-    awaiting_login_.pop_front();
-    evictions_.add();
-    idle->socket.discard_unsent();
-    close(*idle);
+  if (auto* idle = take_oldest_without_login()) {
+    evict(*idle, "the client has not logged in, and a new client needs the connection");
     return true;
   }
+  ++server_.rejected_connections;
   if (!std::exchange(limit_logged_, true))
     node_.ports.log->write(understudy::severity::warning, "redis_clients_max",
                            {{"clients", server_.clients}});
@@ -118,21 +124,40 @@ redis_client& client_io::add(caf::io::connection_handle handle,
   initial.connected_at = node_.ports.clock->now();
   initial.login = initial.certificate_login = certificate_login;
   auto& client = clients_.add(handle, std::move(initial), std::move(tls));
-  if (server_.requires_login(client.protocol.client_session()))
-    awaiting_login_.push_back(client.id);
+  auto& state = client.protocol.client_session();
+  // After a refusal, the client's first command gets the error.
+  if (const auto* rights = state.login.user.empty() ? nullptr : server_.users->find(state.login))
+    if (auto acquired = shares_.acquire(rights->name, rights->role))
+      state.share = std::move(*acquired);
+  if (server_.users && !state.share) awaiting_login_.push_back(client.id);
   ++server_.clients;
   ++server_.connections_total;
   clients_gauge_.set(static_cast<double>(server_.clients));
   return client;
 }
 
-/// Returns the first client of `awaiting_login_` after removing the clients that have logged in or
-/// left, or null if no client remains.
-redis_client* client_io::oldest_without_login() {
-  for (; !awaiting_login_.empty(); awaiting_login_.pop_front())
-    if (auto* client = clients_.find(awaiting_login_.front());
-        client != nullptr && server_.requires_login(client->protocol.client_session()))
+/// Implements server_info::claim_share.
+std::string client_io::claim_share(session& client, const understudy::login& login) {
+  if (client.has_share_of(login.user)) return {};
+  auto acquired = shares_.acquire(login.user, server_.users->find(login)->role);
+  if (acquired) {
+    client.share = std::move(*acquired);
+    return {};
+  }
+  ++server_.rejected_connections;
+  log_disconnect(client, "redis_client_refused", acquired.error().text.c_str());
+  return "ERR max number of clients reached: " + acquired.error().text;
+}
+
+/// Removes the oldest client that still has no share from `awaiting_login_`, and returns that
+/// client. Returns null if no such client remains.
+redis_client* client_io::take_oldest_without_login() {
+  while (!awaiting_login_.empty()) {
+    auto* client = clients_.find(awaiting_login_.front());
+    awaiting_login_.pop_front();
+    if (client != nullptr && !client->is_evicted && !client->protocol.client_session().share)
       return client;
+  }
   return nullptr;
 }
 
@@ -150,6 +175,58 @@ void client_io::on_data(const caf::io::new_data_msg& message) {
   client->protocol.receive(*data);
   clients_.mark_ready(*client);
   backpressure_.on_input_received(*client);
+  enforce_memory_budgets(client);
+}
+
+// -- Memory
+
+/// May remove any client. `reading` is the client whose read buffer CAF is using, or null.
+void client_io::enforce_memory_budgets(const redis_client* reading) {
+  if (server_.buffer_bytes > options_.buffer_bytes_max) evict_largest_holders(reading);
+  while (backpressure_.bytes_before_login() > options_.before_login_bytes_max) {
+    auto* oldest = take_oldest_without_login();
+    if (oldest == nullptr) return;
+    evict_for_memory(*oldest, "the connections without a login exceed " +
+                                  understudy::mebibytes_text(options_.before_login_bytes_max) +
+                                  "; log in directly after connecting");
+  }
+}
+
+/// Frees the unused buffers first, which is enough if many clients are merely active.
+void client_io::evict_largest_holders(const redis_client* reading) {
+  auto ids = clients_.detached_ids();
+  clients_.for_each_attached([&](redis_client& client) { ids.push_back(client.id); });
+  std::vector<understudy::memory_holder> holders;
+  for (const auto id : ids) {
+    auto& client = *clients_.find(id);
+    client.protocol.shrink();
+    if (&client != reading && !client.detached()) client.socket.shrink_read_buffer();
+    backpressure_.account(client);
+    holders.push_back({client.protocol.client_session().login.user, client.buffer_bytes});
+  }
+  const auto reason =
+      "the buffers of this node's clients exceed " +
+      understudy::mebibytes_text(options_.buffer_bytes_max) +
+      ", and this connection holds the most; send less at once, or raise memory_max";
+  for (const auto position : understudy::select_largest_holders(holders, options_.buffer_bytes_max))
+    evict_for_memory(*clients_.find(ids[position]), reason);
+}
+
+/// Sends `reason` as an error, unless the error would have to wait behind other replies.
+void client_io::evict_for_memory(redis_client& client, const std::string& reason) {
+  ++server_.evicted_clients;
+  auto& output = client.protocol.replies().output();
+  const bool can_reply = !client.protocol.closing() && !client.protocol.busy() && output.empty() &&
+                         !client.detached() && client.socket.buffered_bytes() == 0;
+  client.protocol.refuse("ERR " + reason);
+  const bool is_sent =
+      can_reply && client.socket.send(output) && client.socket.buffered_bytes() == 0;
+  // A lingering close would keep the idle state, which is most of the memory before a login.
+  if (!is_sent || client.bytes_before_login > 0) return evict(client, reason.c_str());
+  log_disconnect(client.protocol.client_session(), "redis_client_evicted", reason.c_str());
+  evictions_.add();
+  backpressure_.account(client);
+  close_gracefully(client);
 }
 
 // -- Writing
@@ -158,11 +235,16 @@ void client_io::flush() {
   clients_.consume_dirty([this](redis_client& client) {
     const auto id = client.id;
     write(client);  // May remove the client.
-    if (auto* found = clients_.find(id)) scans_.continue_reply(*found);
+    auto* found = clients_.find(id);
+    if (found == nullptr) return;
+    scans_.continue_reply(*found);
+    backpressure_.account(*found);
   });
+  enforce_memory_budgets();
 }
 
 void client_io::write(redis_client& client) {
+  if (client.is_evicted) return close(client);
   if (client.detached()) return write_detached(client);
   if (auto& output = client.protocol.replies().output(); !output.empty()) {
     if (!client.socket.send(output)) return evict(client, "the connection is broken");
@@ -192,7 +274,9 @@ void client_io::on_transferred(const caf::io::data_transferred_msg& message) {
   if (client == nullptr) return;
   const bool was_congested = client->output_congested();
   client->socket.on_transferred(static_cast<std::size_t>(message.remaining));
-  if (message.remaining == 0 && is_finished(*client)) return close_gracefully(*client);
+  backpressure_.account(*client);
+  if (client->socket.buffered_bytes() == 0 && is_finished(*client))
+    return close_gracefully(*client);
   if (was_congested && !client->output_congested()) {
     clients_.mark_ready(*client);
     scans_.continue_reply(*client);
@@ -206,10 +290,13 @@ void client_io::on_transferred(const caf::io::data_transferred_msg& message) {
 void client_io::on_closed(caf::io::connection_handle handle) {
   auto* client = clients_.find(handle);
   if (client == nullptr) return;
-  const bool expects_replies = client->protocol.busy() || client->protocol.has_input();
+  const bool expects_replies = client->protocol.busy() || client->protocol.has_input() ||
+                               client->socket.buffered_bytes() > 0;
   if (!expects_replies || !client->socket.detach()) return remove(*client);
   clients_.move_to_detached(*client);
   clients_.mark_ready(*client);
+  clients_.mark_dirty(*client);
+  flush();
 }
 
 /// Closes a client whose replies have all been sent. A client that may still be sending gets a
@@ -220,9 +307,11 @@ void client_io::close_gracefully(redis_client& client) {
   const bool protocol_error = client.protocol.has_protocol_error();
   if (protocol_error) {
     evictions_.add();
-    log_disconnect(client, "redis_protocol_error", "the client's input is invalid or too long");
+    log_disconnect(client.protocol.client_session(), "redis_protocol_error",
+                   "the client's input is invalid or too long");
   }
-  const bool may_be_sending = protocol_error || (draining_ && client.socket.active());
+  const bool may_be_sending =
+      protocol_error || client.protocol.is_refused() || (draining_ && client.socket.active());
   if (client.detached() || !may_be_sending) return close(client);
   client.socket.begin_linger();
   if (draining_) after(drain_linger_timeout, client, [this](redis_client& found) { close(found); });
@@ -230,15 +319,17 @@ void client_io::close_gracefully(redis_client& client) {
 
 /// Closes the connection and discards the unsent replies.
 void client_io::evict(redis_client& client, const char* reason) {
-  log_disconnect(client, "redis_client_evicted", reason);
+  log_disconnect(client.protocol.client_session(), "redis_client_evicted", reason);
   evictions_.add();
+  client.is_evicted = true;
+  backpressure_.release(client);
   client.socket.discard_unsent();
   close(client);
 }
 
 /// Logs each reason once in ten minutes for each host, because anybody can cause a disconnect.
-void client_io::log_disconnect(redis_client& client, const char* name, const char* reason) {
-  const auto& peer = client.protocol.client_session().peer;
+void client_io::log_disconnect(const session& client, const char* name, const char* reason) {
+  const auto& peer = client.peer;
   if (logged_.should_log(peer.substr(0, peer.rfind(':')) + reason, node_.ports.clock->now()))
     node_.ports.log->write(understudy::severity::warning, name,
                            {{"client", peer}, {"reason", reason}});
@@ -252,7 +343,7 @@ void client_io::close(redis_client& client) {
 }
 
 void client_io::remove(redis_client& client) {
-  backpressure_.on_client_removed(client);
+  backpressure_.release(client);
   clients_.remove(client);
   --server_.clients;
   limit_logged_ = false;
@@ -293,10 +384,20 @@ void client_io::schedule_tick() {
     clients_.for_each_attached([this](redis_client& client) {
       if (enforce_login(client)) tick_attached(client);
     });
-    (void)oldest_without_login();
+    std::erase_if(awaiting_login_, [this](client_id id) {
+      auto* client = clients_.find(id);
+      return client == nullptr || client->protocol.client_session().share;
+    });
     for (const auto id : clients_.detached_ids()) tick_detached(*clients_.find(id));
+    update_statistics();
     schedule_tick();
   });
+}
+
+void client_io::update_statistics() {
+  server_.commands_per_second =
+      server_.commands_total - std::exchange(commands_at_last_tick_, server_.commands_total);
+  server_.memory_peak = std::max(server_.memory_peak, server_.memory().used);
 }
 
 /// Returns false after closing a client that has lost its login or has not logged in in time.
@@ -331,6 +432,7 @@ void client_io::tick_attached(redis_client& client) {
   if (client.socket.clear_activity() || client.protocol.busy() || client.ready) return;
   client.protocol.shrink();
   client.socket.shrink_read_buffer();
+  backpressure_.account(client);
 }
 
 void client_io::tick_detached(redis_client& client) {

@@ -9,7 +9,9 @@
 /// (see redis_options).
 ///
 /// A client that must log in has 10 s to do so, and gives way to a new client while the node has
-/// `clients_max` clients. A client whose user or secret has been removed is disconnected.
+/// `clients_max` clients. Each user has a share of the connections. If the clients exceed a memory
+/// budget of redis_options, some clients are disconnected. A client whose user or secret has been
+/// removed is disconnected.
 
 #include "apps/kv/frontend/backpressure.hpp"
 #include "apps/kv/frontend/client_table.hpp"
@@ -25,6 +27,7 @@ class client_io {
   /// counts in `server` up to date.
   client_io(broker_context& context, client_table& clients, backpressure& flow_control,
             scan_scheduler& scans, server_info& server, const redis_options& options);
+  ~client_io();
 
   /// Starts accepting clients and checking their timeouts.
   void start(std::vector<understudy::owned_socket> listeners);
@@ -40,7 +43,7 @@ class client_io {
   void on_closed(caf::io::connection_handle handle);
 
   /// Writes the pending replies of all clients that have new output, and closes the clients that
-  /// are finished.
+  /// are finished or hold too much memory. The batcher must not hold commands of any client.
   void flush();
 
   /// Starts a graceful shutdown: stops listening, and closes each client after its last reply. The
@@ -53,17 +56,22 @@ class client_io {
   bool make_room();
   redis_client& add(caf::io::connection_handle handle, std::unique_ptr<understudy::tls_channel> tls,
                     const understudy::login& certificate_login);
-  redis_client* oldest_without_login();
+  std::string claim_share(session& client, const understudy::login& login);
+  redis_client* take_oldest_without_login();
+  void enforce_memory_budgets(const redis_client* reading = nullptr);
+  void evict_largest_holders(const redis_client* reading);
+  void evict_for_memory(redis_client& client, const std::string& reason);
   bool enforce_login(redis_client& client);
   void write(redis_client& client);
   void write_detached(redis_client& client);
   void close_gracefully(redis_client& client);
   void evict(redis_client& client, const char* reason);
-  void log_disconnect(redis_client& client, const char* name, const char* reason);
+  void log_disconnect(const session& client, const char* name, const char* reason);
   void close(redis_client& client);
   void remove(redis_client& client);
   void quit_if_drained();
   void schedule_tick();
+  void update_statistics();
   void tick_attached(redis_client& client);
   void tick_detached(redis_client& client);
 
@@ -85,9 +93,11 @@ class client_io {
   std::vector<caf::io::accept_handle> acceptors_;
   std::optional<understudy::tls_acceptor> tls_acceptor_;  ///< Replaces `acceptors_` with TLS.
   std::string decrypted_;                                 ///< A buffer that all TLS clients share.
-  /// The clients that had to log in when they connected, the oldest first.
+  /// The clients that had no share when they connected, the oldest first. Empty without users.
   std::deque<client_id> awaiting_login_;
+  understudy::user_shares shares_;
   std::uint64_t last_serial_ = 0;
+  std::uint64_t commands_at_last_tick_ = 0;
   bool draining_ = false;
   /// True once the node has logged that the number of clients has reached `clients_max`.
   bool limit_logged_ = false;

@@ -12,6 +12,7 @@ namespace {
 constexpr std::size_t read_size_min = 512;  // The buffer of an idle connection.
 constexpr std::size_t read_size_max = 64u << 10;
 constexpr std::size_t retained_output_bytes = 64u << 10;
+constexpr std::size_t caf_piece_bytes = 256;
 
 void clear_output(std::string& output) {
   output.clear();
@@ -38,6 +39,12 @@ client_socket::client_socket(broker_context& context, caf::io::connection_handle
   set_read_size(read_size_min);
 }
 
+std::size_t client_socket::allocated_bytes() const {
+  constexpr std::size_t queue_entry_bytes = 64;
+  return queued_bytes_ + queue_.size() * queue_entry_bytes + sealed_.capacity() + read_size_ -
+         read_size_min;
+}
+
 void client_socket::set_read_size(std::size_t bytes) {
   read_size_ = bytes;
   context_.configure_read(handle_, caf::io::receive_policy::at_most(bytes));
@@ -58,8 +65,10 @@ std::optional<std::string_view> client_socket::receive(std::string_view bytes, s
 
 void client_socket::on_transferred(std::size_t remaining) {
   write_progress_ = active_ = true;
-  buffered_bytes_ = remaining;
+  bytes_in_caf_ = remaining;
   if (remaining != 0) return;
+  (void)send_queue(descriptor());  // CAF's next write notices a broken socket.
+  if (!queue_.empty()) return pass_piece_to_caf();
   context_.ack_writes(handle_, false);
   flushing_scribe_.reset();
 }
@@ -73,30 +82,60 @@ bool client_socket::send(std::string& output) {
 
 /// Sends or buffers `bytes` unchanged, and clears `bytes`.
 bool client_socket::send_bytes(std::string& bytes) {
-  std::string_view unsent = bytes;
-  if (buffered_bytes_ == 0) {
-    const auto sent = send_nonblocking(descriptor(), bytes);
-    if (!sent) return false;
-    unsent.remove_prefix(*sent);
-  }
-  if (!unsent.empty()) {
-    if (buffered_bytes_ == 0) {
+  const bool was_idle = buffered_bytes() == 0;
+  const auto sent = was_idle ? send_nonblocking(descriptor(), bytes) : std::size_t{0};
+  if (!sent) return false;
+  if (*sent < bytes.size()) {
+    queued_bytes_ += bytes.size();
+    // A small string is copied, because the string may have a much larger capacity.
+    queue_.push_back(bytes.size() > retained_output_bytes ? std::move(bytes) : std::string{bytes});
+    drop_from_queue(*sent);
+    if (was_idle) {
       context_.ack_writes(handle_, true);
       if (auto* scribe = context_.find_scribe(handle_)) flushing_scribe_.reset(scribe);
       write_progress_ = true;  // The client gets a full second before it counts as stalled.
+      pass_piece_to_caf();
     }
-    context_.write(handle_, unsent.size(), unsent.data());
-    context_.flush(handle_);
-    buffered_bytes_ += unsent.size();
   }
   clear_output(bytes);
   return true;
+}
+
+/// Sends as much of the queue as `socket` accepts. Returns false if the socket is broken.
+bool client_socket::send_queue(int socket) {
+  while (!queue_.empty()) {
+    const auto rest = std::string_view{queue_.front()}.substr(queue_offset_);
+    const auto sent = send_nonblocking(socket, rest);
+    if (!sent) return false;
+    if (*sent > 0) stalled_seconds_ = 0;
+    drop_from_queue(*sent);
+    if (*sent < rest.size()) break;
+  }
+  return true;
+}
+
+void client_socket::pass_piece_to_caf() {
+  const auto piece = std::string_view{queue_.front()}.substr(queue_offset_, caf_piece_bytes);
+  context_.write(handle_, piece.size(), piece.data());
+  context_.flush(handle_);
+  bytes_in_caf_ = piece.size();
+  drop_from_queue(piece.size());
+}
+
+/// Removes `bytes` from the first string of the queue.
+void client_socket::drop_from_queue(std::size_t bytes) {
+  queue_offset_ += bytes;
+  if (queue_offset_ < queue_.front().size()) return;
+  queued_bytes_ -= std::exchange(queue_offset_, 0);
+  queue_.pop_front();
 }
 
 client_socket::send_result client_socket::send_detached(std::string& output) {
   // The replies in CAF's buffer must go out first.
   if (flushing_scribe_ && !flushing_scribe_->unique()) return send_result::would_block;
   flushing_scribe_.reset();
+  if (!send_queue(duplicate_.get())) return send_result::broken;
+  if (!queue_.empty()) return send_result::would_block;
   if (tls_ && sealed_.empty()) tls_->seal(std::exchange(output, {}), sealed_);
   auto& unsent = tls_ ? sealed_ : output;
   const auto sent = send_nonblocking(duplicate_.get(), unsent);
@@ -108,7 +147,7 @@ client_socket::send_result client_socket::send_detached(std::string& output) {
 
 /// Tells a TLS client that the replies are complete. Does nothing if replies are still unsent.
 void client_socket::send_close_notify() {
-  if (!tls_ || flushing_scribe_ || !sealed_.empty()) return;
+  if (!tls_ || flushing_scribe_ || !queue_.empty() || !sealed_.empty()) return;
   std::string alert;
   tls_->close(alert);
   if (!alert.empty())
@@ -144,7 +183,6 @@ void client_socket::shrink_read_buffer() {
 bool client_socket::detach() {
   duplicate_ = understudy::owned_socket{::fcntl(descriptor(), F_DUPFD_CLOEXEC, 0)};
   if (!duplicate_) return false;
-  buffered_bytes_ = 0;
   state_ = state::detached;
   return true;
 }
@@ -159,6 +197,7 @@ void client_socket::begin_linger() {
 
 void client_socket::discard_unsent() {
   const int socket = state_ == state::detached ? duplicate_.get() : descriptor();
+  while (!queue_.empty()) drop_from_queue(queue_.front().size() - queue_offset_);
   const linger reset{1, 0};
   (void)::setsockopt(socket, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
   if (flushing_scribe_) (void)::shutdown(socket, SHUT_RDWR);  // Makes CAF's next write fail.
@@ -174,7 +213,7 @@ bool client_socket::close() {
 
 std::uint32_t client_socket::count_stalled_second() {
   const bool progressed =
-      state_ == state::open && (std::exchange(write_progress_, false) || buffered_bytes_ == 0);
+      state_ == state::open && (std::exchange(write_progress_, false) || buffered_bytes() == 0);
   stalled_seconds_ = progressed ? 0 : stalled_seconds_ + 1;
   return stalled_seconds_;
 }

@@ -1,8 +1,10 @@
 #pragma once
 /// The socket of one Redis client: adaptive read size, pausing, writing, and the ways to close.
 ///
-/// Replies go directly to the socket. Only the bytes that the socket does not accept go through
-/// CAF's write buffer. With TLS, the class encrypts and decrypts all bytes.
+/// Replies go directly to the socket. The bytes that the socket does not accept wait in a queue.
+/// CAF gets only one small piece of the queue at a time, and thereby reports when the socket has
+/// room again. CAF's write buffers never shrink, so they must not hold a large reply. With TLS, the
+/// class encrypts and decrypts all bytes.
 ///
 /// In CAF 0.17, a request to start or stop reading takes effect only after the actor returns to the
 /// event loop. An opposite request before then undoes the first request only partly: stopping or
@@ -14,6 +16,7 @@
 #include "apps/kv/frontend/broker_context.hpp"
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -41,8 +44,12 @@ class client_socket {
                 std::unique_ptr<understudy::tls_channel> tls);
 
   state current_state() const { return state_; }
-  /// Returns the number of reply bytes in CAF's write buffer.
-  std::size_t buffered_bytes() const { return buffered_bytes_; }
+  /// Returns the number of reply bytes that wait for room in the socket. Returns 0 once detached.
+  std::size_t buffered_bytes() const {
+    return state_ == state::detached ? 0 : queued_bytes_ - queue_offset_ + bytes_in_caf_;
+  }
+  /// Returns the memory for the unsent replies, and for the growth of the read buffer.
+  std::size_t allocated_bytes() const;
 
   /// Records a read of `bytes`. If `may_grow` is true, a read that fills the buffer enlarges the
   /// buffer.
@@ -52,7 +59,8 @@ class client_socket {
                                           bool may_grow);
   /// Returns the connection's TLS state, or null for cleartext.
   const understudy::tls_channel* tls() const { return tls_.get(); }
-  /// Records that CAF has written some bytes and still holds `remaining` bytes.
+  /// Records that CAF has written some bytes and still holds `remaining` bytes, and continues to
+  /// send the queue.
   void on_transferred(std::size_t remaining);
 
   /// Sends or buffers all of `output` and clears it. Returns false if the socket is broken.
@@ -98,12 +106,15 @@ class client_socket {
   int descriptor() const { return static_cast<int>(handle_.id()); }
   void set_read_size(std::size_t bytes);
   bool send_bytes(std::string& bytes);
+  bool send_queue(int socket);
+  void pass_piece_to_caf();
+  void drop_from_queue(std::size_t bytes);
   void send_close_notify();
 
   broker_context& context_;
   caf::io::connection_handle handle_;
   std::unique_ptr<understudy::tls_channel> tls_;
-  std::string sealed_;  ///< The encrypted bytes that neither the socket nor CAF has taken yet.
+  std::string sealed_;  ///< The encrypted bytes that neither the socket nor the queue has taken.
   state state_ = state::open;
   /// A duplicate of the descriptor, for replies after the client has shut down its side.
   understudy::owned_socket duplicate_;
@@ -113,7 +124,10 @@ class client_socket {
   /// The value of broker_context::resume_count() when reading was paused. Set only while reading is
   /// paused.
   std::optional<std::uint64_t> paused_at_;
-  std::size_t buffered_bytes_ = 0;
+  std::list<std::string> queue_;  ///< The bytes that neither the socket nor CAF has taken yet.
+  std::size_t queued_bytes_ = 0;  ///< The total size of the strings in `queue_`.
+  std::size_t queue_offset_ = 0;  ///< The bytes of the first string that have been taken.
+  std::size_t bytes_in_caf_ = 0;
   /// Keeps CAF's connection object alive while CAF buffers replies. CAF drops its own references
   /// once the replies are written.
   caf::io::scribe_ptr flushing_scribe_;

@@ -24,6 +24,11 @@ struct client_id {
   std::uint64_t serial;  ///< Distinguishes clients that use the same descriptor in succession.
 };
 
+/// Returns the memory of a client that has neither input nor output.
+constexpr std::size_t idle_client_bytes(bool uses_tls) {
+  return (3u << 10) + (uses_tls ? understudy::tls_channel::open_memory_bytes : 0);
+}
+
 /// The state of one Redis client. Each group of fields after `socket` is maintained by the class
 /// named above the group.
 struct redis_client {
@@ -36,12 +41,19 @@ struct redis_client {
   bool dirty = false;
   // client_io
   bool write_retry_scheduled = false;
+  bool is_evicted = false;  ///< True while the socket of an evicted client cannot be closed yet.
   std::uint32_t seconds_without_login = 0;
   /// The received TLS bytes minus the decrypted bytes, while the client has no login.
   std::int64_t tls_overhead_bytes = 0;
   // backpressure
   bool throttled = false;
-  std::size_t accounted_input_bytes = 0;
+  /// The memory that counts against each of the two budgets. At most one of the numbers is not 0.
+  std::size_t buffer_bytes = 0;
+  std::size_t bytes_before_login = 0;
+  // redis_broker
+  /// The position of the reply to an INFO that waits for the key counts.
+  std::optional<std::uint32_t> info_slot = {};
+  std::uint32_t info_serial = 0;  ///< Distinguishes that INFO from earlier ones that timed out.
   // scan_scheduler
   std::unique_ptr<key_scan> scan = {};  ///< Set if the client's last command scans all keys.
   /// The position of the scanning command's reply in the client's reply queue.

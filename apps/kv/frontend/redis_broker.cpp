@@ -11,6 +11,8 @@ namespace {
 constexpr char cross_partition_error[] =
     "CROSSSLOT Keys in request don't hash to the same slot: the keys are in different partitions; "
     "use a common {hash tag}";
+/// INFO must answer during an outage, so the reply lacks the section Keyspace after this time.
+constexpr std::chrono::seconds keyspace_timeout{1};
 constexpr char draining_error[] = "TRYAGAIN this node is stopping; the command was not executed";
 
 /// Writes the reply for `outcome` into a slot of `protocol`.
@@ -52,6 +54,8 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
   server_.listen_address = understudy::to_string(address);
   server_.port = address.port;
   server_.clients_max = options_.clients_max;
+  server_.batch_reply_bytes_max =
+      std::min(server_.batch_reply_bytes_max, options_.buffer_bytes_max / 16);
   server_.default_reads = options_.reads;
   server_.leaderless = options_.leaderless;
   server_.started_at = node->ports.clock->now();
@@ -181,6 +185,10 @@ const char* redis_broker::submit_command(redis_client& client, std::uint32_t slo
     meter_.record(&spec, understudy::request_result::unavailable);
     return draining_error;
   }
+  if (spec.name == "info") {
+    request_keyspace(client, slot);
+    return nullptr;
+  }
   if (executed == nullptr && (spec.flags & command::full_scan) != 0) {
     scans_.create(client, slot, arguments);
     return nullptr;
@@ -189,6 +197,29 @@ const char* redis_broker::submit_command(redis_client& client, std::uint32_t slo
     return nullptr;
   meter_.record(&spec, understudy::request_result::rejected);
   return cross_partition_error;
+}
+
+void redis_broker::request_keyspace(redis_client& client, std::uint32_t slot) {
+  // The batcher orders the request among the client's other commands like DBSIZE.
+  static constexpr std::string_view arguments[] = {"DBSIZE"};
+  const request_origin origin{client.id, ++client.info_serial, false, true};
+  client.info_slot = slot;
+  (void)batcher_.add(origin, client.protocol, arguments, nullptr,
+                     meter_.series_of(client.protocol.current_command()));
+  after(keyspace_timeout, [this, origin] { complete_info(origin, nullptr); });
+}
+
+/// Writes the reply to INFO, unless the outcome or the timeout has done so. `outcome` is null for
+/// the timeout.
+void redis_broker::complete_info(request_origin origin, const understudy::outcome* outcome) {
+  auto* client = clients_.find(origin.client);
+  if (client == nullptr || !client->info_slot || client->info_serial != origin.slot) return;
+  const auto slot = *std::exchange(client->info_slot, std::nullopt);
+  if (outcome != nullptr && outcome->kind == understudy::outcome_kind::done)
+    complete_slot(client->protocol, slot, *outcome);
+  else
+    client->protocol.complete(slot, {});
+  clients_.mark_dirty(*client);
 }
 
 void redis_broker::on_frame(const understudy::frame& received) {
@@ -201,13 +232,16 @@ void redis_broker::on_outcome(understudy::request_sequence sequence,
                               const understudy::outcome& outcome) {
   const auto origin = batcher_.resolve(sequence, outcome);
   if (!origin) return;
+  if (origin->is_keyspace) return complete_info(*origin, &outcome);
   if (origin->is_scan) return scans_.on_outcome(origin->client, outcome);
   auto* client = clients_.find(origin->client);
   if (client == nullptr) return;  // The client has disconnected.
   auto& protocol = client->protocol;
   complete_slot(protocol, origin->slot, outcome);
   scans_.start_if_due(*client);
-  if (!protocol.busy() || protocol.replies().output().size() > connection::output_pause_bytes)
+  const auto& replies = protocol.replies();
+  if (!protocol.busy() ||
+      replies.output().size() + replies.slot_bytes() > connection::output_pause_bytes)
     clients_.mark_dirty(*client);
 }
 

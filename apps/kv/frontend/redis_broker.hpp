@@ -49,6 +49,8 @@ class redis_broker final : public broker_context {
   const char* submit_command(redis_client& client, std::uint32_t slot,
                              std::span<const std::string_view> arguments,
                              const transaction* executed);
+  void request_keyspace(redis_client& client, std::uint32_t slot);
+  void complete_info(request_origin origin, const understudy::outcome* outcome);
   void on_frame(const understudy::frame& received);
   void on_outcome(understudy::request_sequence sequence, const understudy::outcome& outcome);
 

@@ -25,6 +25,15 @@ void limit_to_open_files(redis_options& options, bool uses_tls) {
   options.clients_max = std::min(options.clients_max, share - options.handshakes_max);
 }
 
+void limit_to_memory(redis_options& options, const understudy::node_context& node) {
+  const auto budget = understudy::connection_budget_of(&node);
+  options.buffer_bytes_max = std::min(options.buffer_bytes_max, budget.buffer_bytes);
+  options.before_login_bytes_max =
+      std::min(options.before_login_bytes_max, budget.before_login_bytes);
+  options.clients_max = std::min(
+      options.clients_max, budget.idle_bytes / idle_client_bytes(node.certificates != nullptr));
+}
+
 understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_system& system,
                                               const understudy::node_ptr& node,
                                               const understudy::endpoint& address,
@@ -35,12 +44,15 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
   if (!listeners) return listeners.error();
   for (const auto& each : *listeners) (void)::listen(each.get(), listen_backlog);
   const auto requested = options.clients_max;
+  limit_to_memory(options, *node);
+  const auto fitting_memory = options.clients_max;
   limit_to_open_files(options, node->certificates != nullptr);
   if (options.clients_max < requested)
     node->ports.log->write(
         understudy::severity::warning, "redis_clients_limited",
-        {{"clients_max", options.clients_max}, {"reason", "the limit of open files (ulimit -n)"}});
-  if (node->memory) options.input_bytes_max = node->memory->buffer_bytes(options.input_bytes_max);
+        {{"clients_max", options.clients_max},
+         {"reason", options.clients_max < fitting_memory ? "the limit of open files (ulimit -n)"
+                                                         : "the memory limit (memory_max)"}});
   auto bound = address;
   bound.port = understudy::bound_port(listeners->front());
   node->ports.log->write(understudy::severity::info, "redis_listening",

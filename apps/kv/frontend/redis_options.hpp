@@ -15,9 +15,14 @@ struct redis_options {
   /// reading nothing for one second. A client above four times the limit is disconnected
   /// immediately.
   std::size_t output_bytes_max = 64u << 20;
-  /// Bounds the total buffered input of all clients. Above the bound, the frontend stops reading
-  /// from clients that do not read their replies, and disconnects them after ten seconds.
-  std::size_t input_bytes_max = 256u << 20;
+  /// Bounds the memory of all clients together: input, transactions, watched keys and replies.
+  /// Above half of the bound, the frontend stops reading from clients that do not read their
+  /// replies, and disconnects them after ten seconds. Above the bound, the frontend disconnects the
+  /// largest holders at once. The node's memory limit may lower this bound and the next.
+  std::size_t buffer_bytes_max = 1u << 30;
+  /// Bounds the memory of the clients that must still log in. Above the bound, the frontend
+  /// disconnects the oldest of these clients.
+  std::size_t before_login_bytes_max = 128u << 20;
   /// The limit on requests in flight to the kv service. Above the limit, the frontend stops reading
   /// from clients until the number has fallen to half the limit.
   std::size_t in_flight_max = 50'000;

@@ -4,6 +4,7 @@
 
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/routing.hpp"
+#include "apps/kv/scans/keyspace.hpp"
 
 #include <algorithm>
 
@@ -83,11 +84,13 @@ bool request_batcher::add(request_origin origin, connection& source,
                           std::span<const std::string_view> arguments, const transaction* executed,
                           understudy::request_series series) {
   understudy::request_route route;
-  if (partitions_ > 1)
+  if (origin.is_keyspace)
+    route = understudy::route_of(keyspace_key_set(), partitions_);
+  else if (partitions_ > 1)
     route = executed != nullptr ? executed->route(partitions_) : route_of(arguments, partitions_);
   if (!route.error.empty() && !origin.is_scan) return false;
-  const bool read_only =
-      origin.is_scan || (source.current_command().flags & command::readonly) != 0;
+  const bool read_only = origin.is_scan || origin.is_keyspace ||
+                         (source.current_command().flags & command::readonly) != 0;
   adopt_options(submit_options_for(source.client_session(), read_only, leaderless_));
   if (executed != nullptr) {
     open_.transactions.emplace(open_.origins.size(), executed);
@@ -124,6 +127,10 @@ void request_batcher::fill_request(std::size_t position,
       request.setType(capnp::typeId<Transaction>());
       return entry->second->fill(request.getBody().initAs<Transaction>());
     }
+  if (open_.origins[position].is_keyspace) {
+    request.setType(capnp::typeId<Keyspace>());
+    return (void)request.getBody().initAs<Keyspace>();
+  }
   request.setType(capnp::typeId<Command>());
   const auto arguments = open_.arguments_of(position);
   const auto count = static_cast<unsigned>(arguments.size());

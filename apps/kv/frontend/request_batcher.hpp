@@ -24,6 +24,8 @@ struct request_origin {
   client_id client;
   std::uint32_t slot;    ///< The position of the command's reply in the client's reply queue.
   bool is_scan = false;  ///< True for one of the SCAN requests that implement KEYS or RANDOMKEY.
+  /// True for the request Keyspace of an INFO. `slot` is then redis_client::info_serial.
+  bool is_keyspace = false;
 };
 
 /// Returns the Redis error for an outcome that is rejected or unknown. A read-only command is

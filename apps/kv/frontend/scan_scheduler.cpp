@@ -33,7 +33,7 @@ scan_scheduler::scan_scheduler(broker_context& context, client_table& clients,
       batcher_(batcher),
       meter_(meter),
       partitions_(partitions),
-      reply_bytes_max_(4 * options.output_bytes_max) {}
+      reply_bytes_max_(std::min(4 * options.output_bytes_max, options.buffer_bytes_max / 2)) {}
 
 void scan_scheduler::create(redis_client& client, std::uint32_t slot,
                             std::span<const std::string_view> arguments) {
@@ -73,6 +73,7 @@ void scan_scheduler::on_outcome(client_id id, const understudy::outcome& outcome
   auto* client = clients_.find(id);
   if (client == nullptr) return;
   record_scan_outcome(*client, outcome);
+  clients_.mark_dirty(*client);  // The keys count against the budget for buffers.
   if (!client->scan->is_done()) return enqueue(*client);
   meter_.record(client->scan_command, client->scan_result,
                 context_.local_node()->ports.clock->now() - client->scan_started_at);

@@ -52,6 +52,8 @@ class resp_parser {
   /// Returns the error text after next() has returned `failed`.
   const std::string& error() const { return error_; }
 
+  /// Returns the memory for the positions of the arguments.
+  std::size_t allocated_bytes() const { return arguments_.capacity() * sizeof(slice); }
   /// Frees the memory that a large command has used. Has no effect in the middle of a command.
   void shrink() {
     if (state_ != state::start) return;

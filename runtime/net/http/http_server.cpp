@@ -1,13 +1,16 @@
 #include "runtime/net/http/http_server.hpp"
 
+#include "runtime/net/connection_limits.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_exchange.hpp"
 #include "runtime/net/http/kj_support.hpp"
 #include "runtime/net/http/origin_check.hpp"
 #include "runtime/net/http/request_filter.hpp"
 #include "runtime/net/http/tls_stream.hpp"
+#include "runtime/net/log_limiter.hpp"
 #include "runtime/net/tls/tls_acceptor.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/memory_limit.hpp"
 #include "runtime/users/user_directory.hpp"
 
 #include <kj/async-unix.h>
@@ -45,8 +48,13 @@ kj::Duration to_kj_duration(std::chrono::milliseconds time) {
 /// a request_filter and enforces the deadlines for slow clients.
 class http_channel final : public kj::AsyncIoStream {
  public:
-  http_channel(kj::Own<kj::AsyncIoStream> socket, kj::Timer& timer, const http_timeouts& timeouts)
-      : socket_(kj::mv(socket)), timer_(timer), timeouts_(timeouts) {}
+  /// `on_input` receives the size of each piece of a request.
+  http_channel(kj::Own<kj::AsyncIoStream> socket, kj::Timer& timer, const http_timeouts& timeouts,
+               std::function<void(std::size_t)> on_input)
+      : socket_(kj::mv(socket)),
+        timer_(timer),
+        timeouts_(timeouts),
+        on_input_(std::move(on_input)) {}
 
   const request_filter& filter() const { return filter_; }
   /// Makes the current request the last request of the connection.
@@ -92,6 +100,7 @@ class http_channel final : public kj::AsyncIoStream {
     }
     return receive().then([this, into, size](std::size_t count) -> kj::Promise<std::size_t> {
       if (count == 0) return count;
+      on_input_(count);
       filter_.feed({buffer_.begin(), count});
       return tryRead(into, 1, size);
     });
@@ -156,6 +165,7 @@ class http_channel final : public kj::AsyncIoStream {
   kj::Own<kj::AsyncIoStream> socket_;
   kj::Timer& timer_;
   const http_timeouts& timeouts_;
+  std::function<void(std::size_t)> on_input_;
   kj::Array<char> buffer_ = kj::heapArray<char>(16u << 10);
   request_filter filter_;
   std::optional<kj::TimePoint> header_deadline_;
@@ -178,13 +188,46 @@ class http_connection_table {
     kj::Own<kj::PromiseFulfiller<void>> closer;  ///< Closes the connection when fulfilled.
     phase state = reading;
     std::size_t bytes = 0;
+    std::size_t bytes_before_login = 0;  ///< The estimated memory, while `unauthenticated`.
+    user_shares::ticket share = {};      ///< Null before a login, and if the node has no users.
   };
   using handle = std::list<entry>::iterator;
+
+  explicit http_connection_table(const http_settings& settings)
+      : node_(settings.node.get()),
+        idle_bytes_((32u << 10) +
+                    (settings.uses_tls() ? (16u << 10) + tls_channel::open_memory_bytes : 0)) {}
 
   handle add(kj::Own<kj::PromiseFulfiller<void>> closer, phase state) {
     const auto added = entries_[reading].insert(entries_[reading].end(), {kj::mv(closer)});
     update(added, state, 0);
+    count_input(added, 0);
     return added;
+  }
+
+  /// Counts the memory for `bytes` of input if `connection` has no login. Beyond the budget, closes
+  /// the least recently active connections without a login.
+  void count_input(handle connection, std::size_t bytes) {
+    if (connection->state != unauthenticated) return;
+    // The filter and KJ each copy the headers, of at most 16 KiB, into a buffer that doubles.
+    auto& held = connection->bytes_before_login;
+    const auto grown = std::min(std::max(held, idle_bytes_) + 4 * bytes, idle_bytes_ + (64u << 10));
+    bytes_before_login_ += grown - std::exchange(held, grown);
+    while (bytes_before_login_ > budget_.before_login_bytes)
+      evict(entries_[unauthenticated].begin(), "the connections without a login",
+            budget_.before_login_bytes);
+  }
+
+  /// Counts `connection` against the share of the user `name`: of the streams if `is_stream` is
+  /// true, and otherwise of the connections. Returns the response if the share is used up.
+  std::optional<http_response> claim_share(handle connection, const std::string& name,
+                                           user_role role, bool is_stream) {
+    auto acquired = (is_stream ? stream_shares_ : connection_shares_).acquire(name, role);
+    if (!acquired)
+      return http_response{503, R"({"outcome":"rejected","reason":"overloaded","text":")" +
+                                    acquired.error().text + "\"}"};
+    connection->share = std::move(*acquired);
+    return std::nullopt;
   }
 
   void remove(handle connection) {
@@ -194,14 +237,16 @@ class http_connection_table {
 
   /// Records the activity of `connection`, and closes other connections if a limit is exceeded.
   void update(handle connection, phase state, std::size_t bytes) {
-    move(connection, state, bytes);
+    const bool is_output = state == responding || state == streaming;
+    // One response of any size fits, because the handler has already allocated the memory.
+    move(connection, state, is_output ? std::min(bytes, budget_.buffer_bytes / 4 * 3) : bytes);
+    if (bytes_[responding] + bytes_[streaming] > budget_.buffer_bytes) evict_largest_outputs();
     if (size() > connections_max_ && count(unauthenticated) > connections_max_ / 4)
       close(entries_[unauthenticated].begin());
-    for (const auto candidates : {reading, unauthenticated, responding, streaming})
+    for (const auto candidates : {reading, unauthenticated, responding})
       for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
-        const bool too_many = candidates != streaming && size() > connections_max_;
-        if (!too_many &&
-            bytes_[reading] + bytes_[responding] + bytes_[waiting] + bytes_[streaming] <= bytes_max)
+        const bool too_many = size() > connections_max_;
+        if (!too_many && (candidates != reading || bytes_[reading] + bytes_[waiting] <= bytes_max))
           return;
         const auto oldest = at++;
         if (oldest != connection && (too_many || oldest->bytes > 0)) close(oldest);
@@ -222,7 +267,7 @@ class http_connection_table {
            bytes_[waiting] + request.body.size() < bytes_max / 2;
   }
 
-  bool admits_stream() const { return count(streaming) < streams_max_; }
+  std::size_t streams_max() const { return streams_max_; }
 
   std::size_t count(phase state) const { return entries_[state].size(); }
   /// Returns the number of open connections, without the streams.
@@ -236,6 +281,8 @@ class http_connection_table {
 
   void move(handle connection, phase state, std::size_t bytes) {
     if (connection->state == closed) return;
+    if (state != unauthenticated)
+      bytes_before_login_ -= std::exchange(connection->bytes_before_login, 0);
     bytes_[connection->state] -= std::exchange(connection->bytes, bytes);
     bytes_[state] += bytes;
     auto& previous = entries_[std::exchange(connection->state, state)];
@@ -247,8 +294,40 @@ class http_connection_table {
     connection->closer->fulfill();
   }
 
+  /// Closes `connection`, because `holders` have exceeded `limit` bytes.
+  void evict(handle connection, const char* holders, std::size_t limit) {
+    close(connection);
+    if (node_ == nullptr) return;
+    const auto user = connection->share ? *connection->share : std::string{};
+    if (!logged_.should_log(user + holders, std::chrono::steady_clock::now())) return;
+    const auto reason = std::string{holders} + " exceed " + mebibytes_text(limit) +
+                        "; look for slow clients or a flood, or raise memory_max";
+    node_->ports.log->write(severity::warning, "http_client_evicted",
+                            {{"user", user}, {"reason", reason}});
+  }
+
+  void evict_largest_outputs() {
+    std::vector<handle> connections;
+    std::vector<memory_holder> holders;
+    for (const auto state : {responding, streaming})
+      for (auto at = entries_[state].begin(); at != entries_[state].end(); ++at) {
+        connections.push_back(at);
+        holders.push_back({at->share ? std::string_view{*at->share} : "", at->bytes});
+      }
+    for (const auto position : select_largest_holders(holders, budget_.buffer_bytes))
+      evict(connections[position], "the unsent responses", budget_.buffer_bytes);
+  }
+
+  const node_context* const node_;  ///< May be null.
+  const connection_budget budget_ = connection_budget_of(node_);
+  const std::size_t idle_bytes_;  ///< The memory of one connection without input and output.
   const std::size_t connections_max_ = process_descriptor_budget().http_connections;
-  const std::size_t streams_max_ = process_descriptor_budget().http_streams;
+  const std::size_t streams_max_ =
+      std::min(process_descriptor_budget().http_streams, budget_.idle_bytes / idle_bytes_);
+  user_shares connection_shares_{connections_max_, "HTTP connections"};
+  user_shares stream_shares_{streams_max_, "watches"};
+  std::size_t bytes_before_login_ = 0;
+  log_limiter logged_;
   std::array<std::list<entry>, 6> entries_;  ///< By phase, the least recently active first.
   std::array<std::size_t, 6> bytes_{};       ///< By phase.
 };
@@ -279,7 +358,13 @@ bool decode_target(kj::StringPtr target, http_request& request) {
   KJ_IF_MAYBE (url, kj::Url::tryParse(target, context)) {
     const auto copy = [](const kj::String& text) { return std::string{text.cStr(), text.size()}; };
     if (is_absolute) request.headers.insert_or_assign("Host", copy(url->host));
-    for (const auto& segment : url->path) request.path.append("/").append(copy(segment));
+    for (const auto& segment : url->path) {
+      request.path += '/';
+      for (const char c : segment) {
+        if (c == '/') request.encoded_slashes.push_back(request.path.size());
+        request.path += c;
+      }
+    }
     if (url->hasTrailingSlash || url->path.empty()) request.path += '/';
     for (const auto& each : url->query) request.query.emplace(copy(each.name), copy(each.value));
     return true;
@@ -293,13 +378,18 @@ struct http_client_identity {
   login certificate = {};
 };
 
-/// Sets `request.client` from the Authorization header, which takes precedence over a certificate.
-/// Returns the response if the credentials are invalid, or if the client must log in.
+/// Returns the login from the Authorization header, which takes precedence over a certificate.
+/// Returns nullopt if the header is invalid.
+std::optional<login> login_of(const user_table& table, const http_request& request) {
+  const auto header = request.headers.find("Authorization");
+  return header == request.headers.end() ? request.client : table.log_in_by_header(header->second);
+}
+
+/// Sets `request.client`. Returns the response if the credentials are invalid, or if the client
+/// must log in.
 std::optional<http_response> authenticate(const user_directory& users, http_request& request) {
   const auto table = users.current();
-  const auto header = request.headers.find("Authorization");
-  const auto client =
-      header == request.headers.end() ? request.client : table->log_in_by_header(header->second);
+  const auto client = login_of(*table, request);
   const auto* rights = client ? table->find(*client) : nullptr;
   if (rights != nullptr && rights->role != user_role::none) {
     request.client = *client;
@@ -328,12 +418,14 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
         timer_(timer),
         table_(table),
         entry_(entry),
-        channel_(kj::mv(socket), timer, settings.timeouts),
+        channel_(kj::mv(socket), timer, settings.timeouts,
+                 [this](std::size_t bytes) { table_.count_input(entry_, bytes); }),
         server_(timer, kj_header_table(), *this, server_settings()) {}
   ~http_connection() { table_.remove(entry_); }
 
   kj::Promise<void> run() {
     return server_.listenHttpCleanDrain(channel_).then([this](bool) {
+      std::exchange(request_, {});
       table_.update(entry_, reading_, 0);
       return channel_.close();
     });
@@ -365,10 +457,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
       return channel_.fail(http_error(400, "the URL is malformed"));
     request_.peer = identity_.peer;
     request_.client = identity_.certificate;
-    if (const auto* users = settings_.users(); users != nullptr && !is_open_to_all(request_)) {
-      if (auto refusal = authenticate(*users, request_)) return channel_.fail(std::move(refusal));
-      reading_ = table_.reading;
-    }
+    if (const auto* users = settings_.users())
+      if (auto refusal = log_in(*users)) return channel_.fail(std::move(refusal));
     if (!has_logged_in()) channel_.end_after_request();
     request_.headers.erase("Authorization");
     if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
@@ -382,6 +472,25 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
       std::string{}.swap(outgoing_);
       table_.update(entry_, reading_, 0);
     }));
+  }
+
+  /// Sets the client of `request_`, and counts the connection against the user's share. Returns the
+  /// response if the request is refused. A probe is never refused, and counts against no share.
+  std::optional<http_response> log_in(const user_directory& users) {
+    if (is_open_to_all(request_)) {
+      request_.client = login_of(*users.current(), request_).value_or(login{});
+      return std::nullopt;
+    }
+    if (auto refusal = authenticate(users, request_)) return refusal;
+    if (!entry_->share || *entry_->share != request_.client.user) {
+      const auto table = users.current();
+      const auto* rights = table->find(request_.client);
+      role_ = rights != nullptr ? rights->role : user_role::none;
+      if (auto refusal = table_.claim_share(entry_, request_.client.user, role_, false))
+        return refusal;
+    }
+    reading_ = table_.reading;
+    return std::nullopt;
   }
 
   /// Returns false if the node has users and the client has sent only a probe so far.
@@ -433,8 +542,21 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   kj::Promise<void> next_change() {
     auto change = kj::newPromiseAndFulfiller<void>();
     on_change_ = kj::mv(change.fulfiller);
-    exchange_->on_change = [this] { on_change_->fulfill(); };
+    exchange_->on_change = [this] { on_exchange_changed(); };
     return kj::mv(change.promise);
+  }
+
+  void on_exchange_changed() {
+    if (on_change_.get() != nullptr) on_change_->fulfill();
+    if (entry_->state == table_.streaming) count_stream_bytes();
+  }
+
+  /// Counts the chunks that wait, and the chunks that are being sent with the channel's copy.
+  void count_stream_bytes() {
+    std::unique_lock lock{exchange_->mutex};
+    const auto waiting = exchange_->chunks.size();
+    lock.unlock();
+    table_.update(entry_, table_.streaming, waiting + 2 * outgoing_.size());
   }
 
   /// Makes the fallback the response, unless the handler has responded.
@@ -455,7 +577,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     const bool is_complete = exchange_->state == phase::responded;
     auto response = std::move(exchange_->response);
     lock.unlock();
-    enter(table_.responding, response.body.size());
+    enter(table_.responding, 2 * response.body.size());  // The channel copies the body.
     return is_complete ? send_response(std::move(response), out) : send_stream(response, out);
   }
 
@@ -469,29 +591,44 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     auto body = send_head(response, out, response.body.size());
     if (is_head_ || response.body.empty()) return kj::READY_NOW;
     channel_.cork();
-    auto sent = send_data(*body, std::move(response.body));
+    outgoing_ = std::move(response.body);
+    auto sent = body->write(outgoing_.data(), outgoing_.size());
     return sent.attach(kj::mv(body));
-  }
-
-  kj::Promise<void> send_data(kj::AsyncOutputStream& body, std::string data) {
-    outgoing_ = std::move(data);
-    return body.write(outgoing_.data(), outgoing_.size());
   }
 
   kj::Promise<void> send_stream(const http_response& head, Response& out) {
-    if (channel_.filter().is_http_1_0())
-      return channel_.fail(http_error(505, "a streamed response requires HTTP/1.1"));
-    if (!table_.admits_stream())
-      return channel_.fail(http_error(503, "too many streams are open at this node"));
+    if (table_.count(table_.streaming) >= table_.streams_max())
+      return channel_.fail(http_error(503, "this node has reached its limit of " +
+                                               std::to_string(table_.streams_max()) + " watches"));
+    if (const auto user = entry_->share)
+      if (auto refusal = table_.claim_share(entry_, *user, role_, true))
+        return channel_.fail(std::move(refusal));
     table_.update(entry_, table_.streaming, 0);
+    exchange_->on_change = [this] { on_exchange_changed(); };
     channel_.end_after_request();
+    // Only a read detects that the client has left while the stream has nothing to send.
+    const auto until_client_leaves = [this](kj::Promise<void> sent) {
+      return sent.exclusiveJoin(
+          channel_.discard_input().then([this] { return kj::Promise<void>{channel_.fail()}; }));
+    };
+    if (channel_.filter().is_http_1_0()) return until_client_leaves(send_without_chunks(head));
     auto body = send_head(head, out, nullptr);
     if (is_head_) return kj::READY_NOW;
-    // Only a read detects that the client has left while the stream has nothing to send.
-    auto left =
-        channel_.discard_input().then([this] { return kj::Promise<void>{channel_.fail()}; });
-    auto sent = send_chunks(*body).exclusiveJoin(kj::mv(left));
+    auto sent = until_client_leaves(send_chunks(*body));
     return sent.attach(kj::mv(body));
+  }
+
+  /// Sends a stream whose end is the end of the connection (RFC 9112, 6.3). The bytes bypass KJ's
+  /// server, which knows only the chunked encoding.
+  kj::Promise<void> send_without_chunks(const http_response& head) {
+    auto headers = kj_headers_of(head);
+    headers.set(kj::HttpHeaderId::CONNECTION, "close");
+    const auto text =
+        headers.serializeResponse(static_cast<unsigned>(head.status), reason_phrase(head.status));
+    return channel_.write(text.begin(), text.size())
+        .then(
+            [this] { return is_head_ ? kj::Promise<void>{kj::READY_NOW} : send_chunks(channel_); })
+        .then([this] { return kj::Promise<void>{channel_.fail()}; });
   }
 
   // Destroying `body` writes the last chunk, which marks the response as complete. The channel
@@ -503,21 +640,24 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     lock.unlock();
     // then() would keep a reference to a named lambda, so the lambda is moved.
     auto send_more = [this, &body] { return send_chunks(body); };
-    if (chunks.empty() && state == phase::streaming) return next_change().then(kj::mv(send_more));
-    if (chunks.empty())
+    outgoing_.swap(chunks);
+    count_stream_bytes();
+    if (outgoing_.empty() && state == phase::streaming)
+      return next_change().then(kj::mv(send_more));
+    if (outgoing_.empty())
       return state == phase::finished ? kj::Promise<void>{kj::READY_NOW} : channel_.fail();
     // The callback is set before the stream starts, and is reset only on this thread.
-    if (state == phase::streaming && chunks.size() >= http_reply::stream_buffer_bytes &&
+    if (state == phase::streaming && outgoing_.size() >= http_reply::stream_buffer_bytes &&
         exchange_->on_stream_state)
       exchange_->on_stream_state(http_stream_state::open);
-    table_.update(entry_, table_.streaming, chunks.size());
-    return send_data(body, std::move(chunks)).then(kj::mv(send_more));
+    return body.write(outgoing_.data(), outgoing_.size()).then(kj::mv(send_more));
   }
 
   const http_settings& settings_;
   const http_client_identity identity_;
   /// The connection's phase between responses: `unauthenticated` until a login, then `reading`.
   http_connection_table::phase reading_;
+  user_role role_ = user_role::none;  ///< The role of the user whose share the connection uses.
   kj::Timer& timer_;
   http_connection_table& table_;
   http_connection_table::handle entry_;
@@ -629,7 +769,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
   kj::AsyncIoContext io_ = start_kj_event_loop();
   kj::Timer& timer_ = io_.provider->getTimer();
   std::vector<kj::Own<kj::ConnectionReceiver>> listeners_;  ///< Empty with TLS.
-  http_connection_table table_;
+  http_connection_table table_{settings_};
   kj::TaskSet connections_{*this};
   std::optional<tls_acceptor> tls_;
 };

@@ -10,8 +10,11 @@
 ///   and at most 128 MiB of bodies. Beyond a limit, the server closes the least recently active
 ///   connection. Connections that are sending a response are closed last, and connections that wait
 ///   for a handler are never closed.
-/// - Streamed responses do not count as connections. The server keeps at most 10,000 of them, or
-///   their share of the descriptors. Further streams get status 503.
+/// - Streamed responses do not count as connections. The server keeps at most 10,000 of them, or as
+///   many as fit into their share of the descriptors and the memory. Further streams get status
+///   503.
+/// - Unsent responses and streams share connection_budget::buffer_bytes. Beyond that budget, the
+///   server closes the largest holders.
 /// - While half of either limit is used by requests that wait for a handler, further POST requests
 ///   get status 503.
 ///
@@ -19,7 +22,8 @@
 /// users, the server authenticates each request before reading the body, and responds with status
 /// 401 if the client has no rights at all. The handler authorizes the request. At the limit on
 /// connections, connections without a login can displace other connections only up to a quarter of
-/// the limit.
+/// the limit, and they share connection_budget::before_login_bytes. Each user has a share of the
+/// connections and of the streams (user_shares), and gets status 503 beyond that share.
 ///
 /// To block requests that another web site sends through an operator's browser, the server responds
 /// with status 403 in two cases. In the first, the Origin header differs from the Host header. In
@@ -73,8 +77,8 @@ class http_reply {
   ///
   /// `on_state` receives `open` whenever a full buffer has drained, and `closed` if the stream ends
   /// before finish(). If the last copy of this reply is destroyed before finish(), the client sees
-  /// a truncated response. The connection closes after the stream. An HTTP/1.0 client could not
-  /// detect a truncation, and gets status 505.
+  /// a truncated response. The connection closes after the stream. An HTTP/1.0 client, such as
+  /// nginx by default, gets no chunked encoding, and therefore cannot detect a truncation.
   bool start_stream(http_response head, stream_callback on_state) const;
   /// Appends `chunk` to the stream and returns `open`. Any other result means that the chunk was
   /// not accepted. After `full`, repeat the call when the stream's callback receives `open`.

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace understudy {
 
@@ -32,6 +33,9 @@ struct http_request {
   /// The identity that the server has verified. The server removes the Authorization header.
   login client = {};
   std::string peer = {};  ///< The client's address, which the server sets.
+  /// The ascending positions in `path` of the slashes that were sent as %2F, which belong to a
+  /// segment and separate nothing. The server sets the positions.
+  std::vector<std::size_t> encoded_slashes = {};
 };
 
 struct http_response {

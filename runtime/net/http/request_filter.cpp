@@ -13,6 +13,8 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t head_max = 16u << 10;
+/// A parsed header takes more than 100 bytes, however short its line is.
+constexpr unsigned headers_max = 100;
 /// KJ copies the joined values whenever one of its own headers is repeated, and frees the copies
 /// only with the connection. A request with repeated headers is therefore the connection's last.
 constexpr unsigned repeated_headers_max = 4;
@@ -119,6 +121,7 @@ void request_filter::check_request_line(std::string_view line) {
 }
 
 void request_filter::check_header(std::string_view line) {
+  if (++request_.headers > headers_max) return reject(431, "the request has more than 100 headers");
   line = line.substr(0, line.find_last_not_of(" \t") + 1);
   const std::string name{line.substr(0, line.find(':'))};
   if (name.size() == line.size() || name.find_first_of(" \t") != name.npos ||

@@ -5,8 +5,8 @@
 /// KJ's parser ignores the HTTP version, and accepts input that enables request smuggling (RFC
 /// 9112, 11.2): folded headers, Content-Length together with Transfer-Encoding, signed lengths, and
 /// chunk sizes that overflow. The filter rejects such a request as early as possible, and also
-/// enforces the size limits: 16 KiB for the request line and the headers, and http_body_max for the
-/// body. The filter removes chunk extensions and trailers, which KJ does not support.
+/// enforces the size limits: 16 KiB for the request line and at most 100 headers, and http_body_max
+/// for the body. The filter removes chunk extensions and trailers, which KJ does not support.
 ///
 /// The filter passes on one request at a time. Pipelined input waits for start_next_request().
 
@@ -48,6 +48,7 @@ class request_filter {
     bool is_chunked = false;
     std::optional<std::size_t> content_length;
     unsigned seen_headers = 0;  ///< A bit for each header in kj_header_table() that has occurred.
+    unsigned headers = 0;
     unsigned repeated_headers = 0;
     std::size_t lines_size = 0;  ///< The total size of the lines since the last body data.
     std::size_t body_size = 0;

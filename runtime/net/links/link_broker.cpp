@@ -4,6 +4,7 @@
 
 #include "runtime/cluster/controller_client.hpp"
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/net/connection_limits.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 
 #include <sys/socket.h>
@@ -26,6 +27,15 @@ connection_handle handle_of(const link_connection& connection) {
   return connection_handle::from_int(connection.descriptor);
 }
 
+/// Returns the number of connections before their Hello that fit into the descriptors and the
+/// memory. Each connection has a read buffer, and as much input may wait for the handshake budget.
+std::size_t unauthenticated_links_max(const node_context& node) {
+  const auto bytes_each =
+      2 * read_bytes_max + (node.certificates ? tls_channel::handshake_memory_bytes : 0);
+  return std::min(process_descriptor_budget().unauthenticated_links,
+                  connection_budget_of(&node).before_login_bytes / bytes_each);
+}
+
 /// Returns the name of the dialed peer, or an empty name for an inbound connection.
 std::string_view dialed_name(const link_connection& connection) {
   return connection.dialed != nullptr ? connection.dialed->name() : std::string_view{};
@@ -40,7 +50,8 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
       directory_(setup_->cluster, node_->id),
       joins_(std::in_place, node_, setup_->cluster, *setup_->threads),
       seeds_(setup_->cluster.seeds, setup_->address, *setup_->threads),
-      admission_(std::in_place, node_, directory_) {
+      admission_(std::in_place, node_, directory_),
+      unauthenticated_(unauthenticated_links_max(*node_)) {
   limits_.bytes_max = setup_->cluster.link.max_frame;
 }
 

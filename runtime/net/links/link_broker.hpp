@@ -139,7 +139,7 @@ class link_broker final : public caf::io::broker {
   /// The open TCP connections, by the id of their CAF connection handle.
   std::unordered_map<std::int64_t, link_connection_ptr> connections_;
   /// The inbound connections that have not yet sent a valid handshake (Hello).
-  unauthenticated_connections unauthenticated_{process_descriptor_budget().unauthenticated_links};
+  unauthenticated_connections unauthenticated_;
   handshake_budget budget_;
   bool waits_for_budget_ = false;
   std::string plaintext_;  ///< The buffer of decrypt(), which keeps its capacity.

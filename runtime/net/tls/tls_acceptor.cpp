@@ -1,5 +1,6 @@
 #include "runtime/net/tls/tls_acceptor.hpp"
 
+#include "runtime/net/connection_limits.hpp"
 #include "runtime/net/log_limiter.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/net/tls/handshake_budget.hpp"
@@ -50,7 +51,6 @@ class tls_acceptor::worker {
   using queue = std::map<std::uint64_t, pending>;
 
   static constexpr std::uint64_t stop_serial = 0, listener_serial = 1;
-  static constexpr std::size_t begun_max = 1024;
   static constexpr std::size_t discarded_bytes_max = 64u << 10;
   static constexpr milliseconds client_timeout{5000}, turn_timeout{60'000};
   /// The time for which a connection is safe from being closed in favor of a new connection.
@@ -88,7 +88,7 @@ class tls_acceptor::worker {
   }
 
   int wait_ms() const {
-    if (resumable_.empty() && (waiting_.empty() || begun_.size() >= begun_max)) {
+    if (resumable_.empty() && (waiting_.empty() || begun_.size() >= begun_max_)) {
       if (has_backlog_ || !waiting_.empty()) return static_cast<int>(retry_interval.count());
       return size() > 0 ? 250 : -1;
     }
@@ -163,7 +163,7 @@ class tls_acceptor::worker {
         const int descriptor = found->second.connection.socket.get();
         if (!advance(found->second) || !watch(descriptor, found->first, EPOLLIN))
           begun_.erase(found);
-      } else if (const bool had_room = begun_.size() < begun_max;
+      } else if (const bool had_room = begun_.size() < begun_max_;
                  !waiting_.empty() && (had_room || displace_begun())) {
         auto client = std::move(waiting_.extract(std::prev(waiting_.end())).mapped());
         if (advance(client)) enter(begun_, std::move(client), EPOLLIN);
@@ -277,6 +277,9 @@ class tls_acceptor::worker {
   const node_ptr node_;
   const std::vector<owned_socket> listeners_;
   const options options_;
+  const std::size_t begun_max_ =
+      std::min<std::size_t>(1024, connection_budget_of(node_.get()).before_login_bytes /
+                                      tls_channel::handshake_memory_bytes);
   const owned_socket epoll_{::epoll_create1(EPOLL_CLOEXEC)};
   const owned_socket stop_{::eventfd(0, EFD_CLOEXEC)};
   queue silent_;   ///< The connections that have sent nothing yet, and the rejected connections.

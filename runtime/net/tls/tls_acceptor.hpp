@@ -7,13 +7,13 @@
 /// - Handshakes take at most a quarter of one core (handshake_budget.hpp). Begun handshakes go
 ///   first. New handshakes are served newest first (LIFO), because under overload the
 ///   clients of the oldest handshakes are about to give up. A client that has left costs nothing.
-/// - A client has 5 s for its first bytes and 5 s for the rest, and waits at most 60 s for its
-/// turn.
-/// - At most 1,024 begun handshakes hold OpenSSL's state. At this limit, up to 100 new clients per
-///   second displace the oldest handshakes, and the other clients wait.
+/// - A client has 5 s for its first bytes and 5 s for the rest. The client waits at most 60 s for
+///   its turn, and meanwhile holds no memory of the process.
+/// - Only begun handshakes hold OpenSSL's state: as many as fit into
+///   connection_budget::before_login_bytes, and at most 1,024. At this limit, up to 100 new clients
+///   per second displace the oldest handshakes, and the other clients wait.
 /// - At `connections_max`, a new connection displaces the connection that has waited longest for
-/// its
-///   client.
+///   its client.
 
 #include "runtime/net/socket.hpp"
 #include "runtime/net/tls/tls_channel.hpp"

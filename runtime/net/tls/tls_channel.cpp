@@ -11,10 +11,13 @@ namespace understudy {
 
 namespace {
 
-/// The size of a full TLS record. A memory BIO never shrinks, so bytes pass through the BIOs in
-/// pieces of this size.
+/// The size of a full TLS record.
 constexpr std::size_t tls_record_bytes = 16u << 10;
 constexpr std::size_t tls_handshake_bytes_max = 64u << 10;
+/// OpenSSL allocates for the announced size of a chain. This size fits into its initial buffer.
+constexpr long tls_client_chain_bytes_max = 16 << 10;
+/// A cleartext record with the fatal alert illegal_parameter, as OpenSSL sends for a large message.
+constexpr std::string_view tls_illegal_parameter_alert{"\x15\x03\x03\x00\x02\x02\x2f", 7};
 /// One AES-GCM key may protect about 2^24 records (RFC 8446, section 5.5). A link outlives that
 /// limit, and OpenSSL does not change the key by itself.
 constexpr std::uint64_t tls_records_per_key = 1u << 18;
@@ -32,6 +35,9 @@ const char* advice_for(int reason) {
       return "the peer sent no certificate; only nodes may connect to this port";
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
       return "the peer requires a certificate; check that the port is meant for clients";
+    case SSL_R_EXCESSIVE_MESSAGE_SIZE:
+      return "a message of the peer's TLS handshake is too large; shorten the peer's certificate "
+             "chain to 16 KiB";
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
       return "the peer does not support TLS 1.3; enable TLS 1.3 on the peer";
@@ -57,7 +63,8 @@ tls_channel::tls_channel(tls_credentials_ptr credentials, client_certificate dem
       demand_(demand),
       purpose_(demand == client_certificate::required_unless_joining ? tls_purpose::link
                                                                      : tls_purpose::request),
-      connection_(nullptr, SSL_free) {}
+      connection_(nullptr, SSL_free),
+      is_server_(true) {}
 
 tls_channel::tls_channel(tls_credentials_ptr credentials, std::string server_name,
                          std::string& outgoing, tls_purpose purpose)
@@ -81,15 +88,46 @@ tls_channel::tls_channel(tls_credentials_ptr credentials, std::string server_nam
     return;
   }
   std::string none;
+  output_ = &outgoing;
   advance(none);
-  take_output(outgoing);
+}
+
+/// Returns the BIO type that connects OpenSSL to `input_` and `output_`. OpenSSL's memory BIOs
+/// would copy every byte, and never shrink, so that each connection would keep another 44 KiB.
+const BIO_METHOD* tls_channel::transport() {
+  static const BIO_METHOD* const method = [] {
+    auto* made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "tls_channel");
+    ensure(made != nullptr, "OpenSSL allocates a BIO type");
+    BIO_meth_set_read(made, [](BIO* bio, char* into, int size) {
+      auto& input = static_cast<tls_channel*>(BIO_get_data(bio))->input_;
+      const auto count = input.copy(into, static_cast<std::size_t>(size));
+      input.remove_prefix(count);
+      BIO_clear_retry_flags(bio);
+      if (count > 0) return static_cast<int>(count);
+      BIO_set_retry_read(bio);
+      return -1;
+    });
+    BIO_meth_set_write(made, [](BIO* bio, const char* bytes, int size) {
+      auto& self = *static_cast<tls_channel*>(BIO_get_data(bio));
+      self.output_->append(bytes, static_cast<std::size_t>(size));
+      return size;
+    });
+    BIO_meth_set_ctrl(
+        made, [](BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1L : 0L; });
+    return made;
+  }();
+  return method;
 }
 
 void tls_channel::create_connection() {
   connection_.reset(SSL_new(credentials_->context()));
   auto* ssl = connection_.get();
-  ensure(ssl != nullptr, "OpenSSL allocates a connection");
-  SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+  auto* bio = BIO_new(transport());
+  ensure(ssl != nullptr && bio != nullptr, "OpenSSL allocates a connection");
+  BIO_set_data(bio, this);
+  BIO_set_init(bio, 1);
+  SSL_set_bio(ssl, bio, bio);
+  if (is_server_) SSL_set_max_cert_list(ssl, tls_client_chain_bytes_max);
   SSL_set_app_data(ssl, this);
   SSL_set_msg_callback(ssl, on_message);
   SSL_set_verify(
@@ -145,29 +183,38 @@ void tls_channel::on_message(int is_sent, int, int content_type, const void* byt
     return;
   self.fail("the peer sent too many TLS key updates; look for a flood");
   // SSL_read() would otherwise process all remaining records before returning.
-  (void)BIO_reset(SSL_get_rbio(ssl));
+  self.input_ = {};
 }
 
 tls_state tls_channel::receive(std::string_view bytes, std::string& plaintext,
                                std::string& outgoing) {
-  if (handshake_bytes_ == 0 && !bytes.empty() && state_ == tls_state::handshaking) {
-    peer_sent_cleartext_ = bytes.front() != SSL3_RT_HANDSHAKE && bytes.front() != SSL3_RT_ALERT;
-    if (peer_sent_cleartext_)
-      fail("the peer sent cleartext, but this side uses TLS; enable TLS on the peer");
-    else if (!connection_)
-      create_connection();
-  }
+  output_ = &outgoing;
   while (!bytes.empty() && (state_ == tls_state::handshaking || state_ == tls_state::open)) {
     const auto piece = bytes.substr(0, tls_record_bytes);
     bytes.remove_prefix(piece.size());
-    if (state_ == tls_state::handshaking) handshake_bytes_ += piece.size();
-    BIO_write(SSL_get_rbio(connection_.get()), piece.data(), static_cast<int>(piece.size()));
+    if (state_ == tls_state::handshaking && !admits_handshake_bytes(piece)) break;
+    if (!connection_) create_connection();
+    input_ = piece;
     advance(plaintext);
-    take_output(outgoing);
+    input_ = {};
     if (state_ == tls_state::handshaking && handshake_bytes_ > tls_handshake_bytes_max)
       fail("the peer's TLS handshake exceeds 64 KiB; shorten the peer's certificate chain");
   }
   return state_;
+}
+
+/// Applies the checks that must precede OpenSSL's allocations. Returns false after a failure.
+bool tls_channel::admits_handshake_bytes(std::string_view bytes) {
+  peer_sent_cleartext_ =
+      handshake_bytes_ == 0 && bytes.front() != SSL3_RT_HANDSHAKE && bytes.front() != SSL3_RT_ALERT;
+  handshake_bytes_ += bytes.size();
+  if (peer_sent_cleartext_) {
+    fail("the peer sent cleartext, but this side uses TLS; enable TLS on the peer");
+  } else if (is_server_ && !hello_limit_.admits(bytes)) {
+    fail("the peer's ClientHello exceeds 8 KiB; check what connects to this port");
+    output_->append(tls_illegal_parameter_alert);
+  }
+  return state_ != tls_state::failed;
 }
 
 /// Lets OpenSSL consume all received bytes.
@@ -186,7 +233,7 @@ void tls_channel::advance(std::string& plaintext) {
   }
   std::array<char, tls_record_bytes> record;
   // Each call returns one whole record, and OpenSSL does not read ahead.
-  while (BIO_ctrl_pending(SSL_get_rbio(ssl)) > 0) {
+  while (!input_.empty()) {
     const int size = SSL_read(ssl, record.data(), static_cast<int>(record.size()));
     if (size <= 0) return on_interrupted(size);
     plaintext.append(record.data(), static_cast<std::size_t>(size));
@@ -213,6 +260,7 @@ void tls_channel::fail(std::string reason) {
 }
 
 void tls_channel::seal(std::string_view plaintext, std::string& outgoing) {
+  output_ = &outgoing;
   while (!plaintext.empty() && (state_ == tls_state::open || state_ == tls_state::closed)) {
     const auto piece = plaintext.substr(0, tls_record_bytes);
     plaintext.remove_prefix(piece.size());
@@ -222,7 +270,6 @@ void tls_channel::seal(std::string_view plaintext, std::string& outgoing) {
       SSL_key_update(connection_.get(), SSL_KEY_UPDATE_NOT_REQUESTED);
     if (SSL_write(connection_.get(), piece.data(), static_cast<int>(piece.size())) <= 0)
       fail("cannot encrypt (" + take_openssl_error() + "); connect again");
-    take_output(outgoing);
   }
 }
 
@@ -230,16 +277,8 @@ void tls_channel::close(std::string& outgoing) {
   if (state_ != tls_state::open && state_ != tls_state::closed) return;
   if ((SSL_get_shutdown(connection_.get()) & SSL_SENT_SHUTDOWN) != 0) return;
   ERR_clear_error();
+  output_ = &outgoing;
   SSL_shutdown(connection_.get());
-  take_output(outgoing);
-}
-
-void tls_channel::take_output(std::string& outgoing) {
-  auto* output = SSL_get_wbio(connection_.get());
-  const auto size = BIO_ctrl_pending(output);
-  if (size == 0) return;
-  outgoing.resize(outgoing.size() + size);
-  BIO_read(output, outgoing.data() + outgoing.size() - size, static_cast<int>(size));
 }
 
 bool tls_channel::peer_has_name(std::string_view name) const {

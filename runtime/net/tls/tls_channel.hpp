@@ -1,5 +1,5 @@
 #pragma once
-/// One TLS 1.3 connection without a socket, over OpenSSL's memory BIOs. The owner passes received
+/// One TLS 1.3 connection without a socket, on top of OpenSSL. The owner passes received
 /// bytes in and sends the bytes that come out, so every server keeps its own event loop.
 ///
 /// Each function appends the bytes for the socket to `outgoing`. The owner must send these bytes
@@ -9,10 +9,12 @@
 /// In TLS 1.3, a client finishes its handshake before the server has judged the client's
 /// certificate. A client's channel can therefore be open, and fail with the next received bytes.
 ///
-/// Bounds: a handshake may receive 64 KiB. A server allocates OpenSSL's state only when the first
-/// bytes arrive. The peer may send 8 KeyUpdate messages, and one more for each KiB of data in
-/// either direction. The owner limits the duration and the number of handshakes. Not thread-safe.
+/// Bounds: a handshake may receive 64 KiB. A server accepts a ClientHello of 8 KiB and a
+/// certificate chain of 16 KiB, and allocates OpenSSL's state only when the first bytes arrive. The
+/// peer may send 8 KeyUpdate messages, and one more for each KiB of data in either direction. The
+/// owner limits the duration and the number of handshakes. Not thread-safe.
 
+#include "runtime/net/tls/client_hello_limit.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 
 #include <array>
@@ -21,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+struct bio_method_st;
 struct ssl_st;
 
 namespace understudy {
@@ -55,6 +58,10 @@ using exported_key = std::array<unsigned char, 32>;
 /// Encrypts and decrypts the bytes of one connection.
 class tls_channel {
  public:
+  /// The most memory that a server's channel holds during the handshake, and afterwards. Both sizes
+  /// include an incomplete record.
+  static constexpr std::size_t handshake_memory_bytes = 96u << 10, open_memory_bytes = 40u << 10;
+
   /// Creates the server side of a connection.
   tls_channel(tls_credentials_ptr credentials, client_certificate demand);
   /// Creates the client side, and appends the first handshake message to `outgoing`. The server's
@@ -102,10 +109,11 @@ class tls_channel {
   friend class tls_credentials;  // Installs on_protocols_offered().
 
   void create_connection();
+  bool admits_handshake_bytes(std::string_view bytes);
   void advance(std::string& plaintext);
   void on_interrupted(int outcome);
   void fail(std::string reason);
-  void take_output(std::string& outgoing);
+  static const bio_method_st* transport();
   static int on_certificate_checked(int is_valid, x509_store_ctx_st* context);
   static int on_protocols_offered(ssl_st* ssl, const unsigned char** chosen,
                                   unsigned char* chosen_size, const unsigned char* offered,
@@ -118,7 +126,12 @@ class tls_channel {
   tls_purpose purpose_ = tls_purpose::request;
   std::string server_name_;  ///< Empty on the server side.
   openssl_ptr<ssl_st> connection_;
+  /// The bytes that OpenSSL reads, and the buffer to which OpenSSL writes. Valid during one call.
+  std::string_view input_;
+  std::string* output_ = nullptr;
   tls_state state_ = tls_state::handshaking;
+  client_hello_limit hello_limit_;
+  bool is_server_ = false;
   std::size_t handshake_bytes_ = 0;
   std::uint64_t sealed_records_ = 0;
   std::uint64_t data_bytes_ = 0;  ///< The plaintext of both directions.

@@ -13,8 +13,18 @@ bool is_printable(std::string_view word) {
   return std::ranges::all_of(word, [](char x) { return x >= '!' && x <= '~'; });
 }
 
+/// Returns false after replying with an error if `name` is too long. CLIENT LIST repeats the names
+/// of all connections.
+bool check_name_length(local_call& c, std::string_view name) {
+  constexpr std::size_t name_bytes_max = 256;
+  if (name.size() <= name_bytes_max) return true;
+  c.writer.error("ERR a name is limited to " + std::to_string(name_bytes_max) + " bytes");
+  return false;
+}
+
 /// Returns false after replying with an error.
 bool set_client_name(local_call& c, std::string_view name) {
+  if (!check_name_length(c, name)) return false;
   if (!is_printable(name)) {
     c.writer.error("ERR Client names cannot contain spaces, newlines or special characters.");
     return false;
@@ -96,6 +106,7 @@ void client_setinfo(local_call& c) {
   const bool name = equals_ignore_case(c.arguments[2], "LIB-NAME");
   if (!name && !equals_ignore_case(c.arguments[2], "LIB-VER"))
     return c.writer.error("ERR Unrecognized option '" + std::string{c.arguments[2]} + "'");
+  if (!check_name_length(c, value)) return;
   if (!is_printable(value))
     return c.writer.error("ERR " + std::string{name ? "lib-name" : "lib-ver"} +
                           " cannot contain spaces, newlines or special characters.");

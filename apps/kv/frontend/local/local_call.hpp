@@ -31,13 +31,15 @@ void run_subcommand(local_call& c, std::string_view parent, std::span<const subc
 void write_help(local_call& c, std::span<const std::string_view> lines);
 
 /// Logs the client in. Returns false after replying with an error, and the previous login then
-/// stays in effect.
+/// stays in effect. Closes the connection if the user's share of the connections is used up.
 bool log_in(local_call& c, std::string_view name, std::string_view secret);
 
 namespace local_commands {
 // client_commands.cpp
 void hello(local_call& c);
 void client(local_call& c);
+// info_command.cpp
+void info(local_call& c);
 // introspection_commands.cpp
 void command(local_call& c);
 // login_commands.cpp
@@ -46,7 +48,6 @@ void acl(local_call& c);
 // script_commands.cpp
 void script(local_call& c);
 // server_commands.cpp
-void info(local_call& c);
 void config(local_call& c);
 }  // namespace local_commands
 

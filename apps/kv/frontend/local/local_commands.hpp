@@ -28,6 +28,14 @@ struct server_info {
   std::size_t clients = 0;
   std::uint64_t connections_total = 0;
   std::uint64_t commands_total = 0;
+  std::uint64_t commands_per_second = 0;
+  std::uint64_t rejected_connections = 0;  ///< At the limit on clients, or beyond a user's share.
+  std::uint64_t evicted_clients = 0;       ///< The clients that were closed to free memory.
+  std::size_t buffer_bytes = 0;            ///< See redis_options::buffer_bytes_max.
+  /// The highest memory use so far, which is sampled every second and by INFO.
+  mutable std::uint64_t memory_peak = 0;
+  /// The expected size of the replies at which a batch of one client's commands ends.
+  std::size_t batch_reply_bytes_max = 8u << 20;
   understudy::time_point started_at{};
   /// The read policy of new connections and of connections after RESET.
   understudy::read_policy default_reads;
@@ -41,6 +49,10 @@ struct server_info {
   std::function<void(const std::function<void(const session&)>&)> for_each_session;
   /// The current users, or null if every client has all rights.
   std::shared_ptr<const understudy::user_table> users;
+  /// Counts the connection against the share of the user of `login`, and sets session::share.
+  /// Returns the error reply if the share is used up, and otherwise an empty string.
+  std::function<std::string(session&, const understudy::login&)> claim_share =
+      [](session&, const understudy::login&) { return std::string{}; };
   /// Counts and logs a refused command.
   std::function<void(understudy::denial, const session&)> report_denial = [](understudy::denial,
                                                                              const session&) {};
@@ -69,5 +81,15 @@ enum class after_reply { keep_open, close };
 /// reply. `spec.run` must be null, and the caller must have checked the argument count.
 after_reply execute_local_command(const command& spec, std::span<const std::string_view> arguments,
                                   session& client, const server_info& server, resp_writer& writer);
+
+/// Returns the reply to the INFO command `arguments`, without the section Keyspace.
+std::string local_info_text(std::span<const std::string_view> arguments, const session& client,
+                            const server_info& server);
+/// Returns true if the reply to the INFO command `arguments` has the section Keyspace, for which
+/// the caller must send the request Keyspace to the service.
+bool info_needs_keyspace(std::span<const std::string_view> arguments, const session& client,
+                         const server_info& server);
+/// Returns `text` with the section Keyspace, or unchanged unless `reply` holds the counts.
+std::string with_keyspace(std::string text, Reply::Reader reply);
 
 }  // namespace kv

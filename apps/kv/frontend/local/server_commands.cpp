@@ -1,4 +1,4 @@
-// INFO and CONFIG: report on this node's frontend. The node's HTTP API reports on the cluster.
+// CONFIG: reports the settings of this node's frontend.
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/frontend/local/local_call.hpp"
 #include "apps/kv/scans/glob.hpp"
@@ -12,52 +12,6 @@ namespace kv {
 namespace {
 
 using key_value_list = std::vector<std::pair<std::string, std::string>>;
-
-struct info_section {
-  std::string_view name;
-  key_value_list lines;
-};
-
-std::vector<info_section> info_sections(const server_info& server) {
-  const auto uptime = (server.now() - server.started_at) / std::chrono::seconds{1};
-  const auto memory = server.memory();
-  return {
-      {"Server",
-       {{"redis_version", "7.0.15"},
-        {"redis_mode", "standalone"},
-        {"understudy_node", server.node},
-        {"understudy_cluster", server.cluster},
-        {"tcp_port", std::to_string(server.port)},
-        {"uptime_in_seconds", std::to_string(uptime)},
-        {"uptime_in_days", std::to_string(uptime / 86'400)}}},
-      {"Clients",
-       {{"connected_clients", std::to_string(server.clients)},
-        {"maxclients", std::to_string(server.clients_max)}}},
-      {"Memory",
-       {{"used_memory", std::to_string(memory.used)},
-        {"used_memory_rss", std::to_string(memory.resident)},
-        {"used_memory_dataset", std::to_string(memory.records)},
-        {"maxmemory", std::to_string(memory.limit)},
-        {"maxmemory_policy", "noeviction"}}},
-      {"Persistence", {{"loading", server.loading ? "1" : "0"}}},
-      {"Stats",
-       {{"total_connections_received", std::to_string(server.connections_total)},
-        {"total_commands_processed", std::to_string(server.commands_total)}}},
-      {"Replication", {{"role", "master"}, {"connected_slaves", "0"}}},
-      {"Cluster", {{"cluster_enabled", "0"}}},
-  };
-}
-
-bool is_section_requested(std::span<const std::string_view> names, std::string_view section_name) {
-  if (names.empty()) return true;
-  std::string upper{section_name};
-  for (auto& c : upper)
-    if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-  return std::any_of(names.begin(), names.end(), [&](std::string_view name) {
-    return equals_ignore_case(name, upper) || equals_ignore_case(name, "ALL") ||
-           equals_ignore_case(name, "DEFAULT") || equals_ignore_case(name, "EVERYTHING");
-  });
-}
 
 /// Returns the parameters that clients and tools commonly query. All parameters are read-only.
 key_value_list config_values(const server_info& server) {
@@ -132,18 +86,6 @@ constexpr subcommand config_commands[] = {
 };
 
 }  // namespace
-
-void local_commands::info(local_call& c) {
-  std::string text;
-  for (const auto& [name, lines] : info_sections(c.server)) {
-    if (!is_section_requested(c.arguments.subspan(1), name)) continue;
-    if (!text.empty()) text += "\r\n";
-    text.append("# ").append(name).append("\r\n");
-    for (const auto& [key, value] : lines)
-      text.append(key).append(":").append(value).append("\r\n");
-  }
-  c.writer.verbatim(text);
-}
 
 void local_commands::config(local_call& c) {
   run_subcommand(c, "CONFIG", config_commands);

@@ -1,11 +1,15 @@
 #include "apps/kv/frontend/protocol/command_reader.hpp"
 
+#include <algorithm>
+
 namespace kv {
 
 namespace {
 
 /// The capacity that an active connection keeps between commands.
 constexpr std::size_t retained_input_bytes = 64u << 10;
+/// The capacity that a connection keeps in the middle of a pipeline.
+constexpr std::size_t retained_pipeline_bytes = 1u << 20;
 
 }  // namespace
 
@@ -34,6 +38,7 @@ void command_reader::release_parsed() {
     if (parsed_ > unparsed_bytes()) {
       input_.erase(0, parsed_);
       parsed_ = 0;
+      if (input_.capacity() > retained_pipeline_bytes) input_.shrink_to_fit();
     }
     return;
   }
@@ -42,10 +47,15 @@ void command_reader::release_parsed() {
   if (input_.capacity() > retained_input_bytes) input_.shrink_to_fit();
 }
 
+std::size_t command_reader::allocated_bytes() const {
+  return std::min(input_.capacity(), input_.size() + retained_pipeline_bytes) +
+         parser_.allocated_bytes() + arguments_.capacity() * sizeof(std::string_view);
+}
+
 void command_reader::shrink() {
   release_parsed();
   parser_.shrink();
-  if (input_.empty()) input_.shrink_to_fit();
+  if (input_.size() < retained_input_bytes) input_.shrink_to_fit();
   arguments_.shrink_to_fit();
 }
 

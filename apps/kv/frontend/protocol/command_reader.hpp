@@ -34,7 +34,8 @@ class command_reader {
   /// Returns false if next() has found the input incomplete and no bytes have arrived since.
   bool may_have_command() const { return may_have_command_; }
   std::size_t unparsed_bytes() const { return input_.size() - parsed_; }
-  std::size_t capacity() const { return input_.capacity(); }
+  /// Returns the memory that the reader holds, without large reserves that were never written.
+  std::size_t allocated_bytes() const;
 
   /// Reserves buffer space for the whole of a large incomplete command, to avoid repeated
   /// reallocation. Reserves nothing until an eighth of the command's expected size has arrived, so

@@ -32,9 +32,9 @@ bool may_have_large_reply(const command& spec) {
 
 }  // namespace
 
-bool connection::batch_full() const {
+bool connection::batch_full(const server_info& server) const {
   return replies_.size() >= batch_commands_max || batch_bytes_ >= batch_bytes_max ||
-         replies_.expected_bytes() >= batch_bytes_max ||
+         replies_.expected_bytes() + replies_.slot_bytes() >= server.batch_reply_bytes_max ||
          replies_.output().size() >= output_pause_bytes;
 }
 
@@ -42,8 +42,9 @@ std::size_t connection::process_input(const server_info& server, const submit_fu
   std::size_t count = 0;
   if (busy()) return count;
   batch_bytes_ = 0;
+  release_watch_keys();
   if (server.is_revoked(session_)) begin_close();
-  while (!closing() && !batch_full()) {
+  while (!closing() && !batch_full(server)) {
     const bool unauthenticated = server.requires_login(session_);
     const auto result = reader_.next(unauthenticated);
     batch_bytes_ += reader_.consumed_bytes();
@@ -86,10 +87,22 @@ void connection::demand_login(const server_info& server) {
   reject(server, "NOAUTH Authentication required.");
 }
 
+/// Counts the connection against its user's share, unless AUTH has done so. Returns false after
+/// refusing the connection.
+bool connection::claim_share(const server_info& server) {
+  if (session_.has_share_of(session_.login.user)) return true;
+  const auto error = server.claim_share(session_, session_.login);
+  if (error.empty()) return true;
+  state_ = state::refused;
+  reply_error(error);
+  return false;
+}
+
 /// Returns false after rejecting a command that the client's rights do not cover.
 bool connection::authorize(const command& spec, const server_info& server) {
   const auto arguments = reader_.arguments();
   if (server.users) {
+    if (!needs_no_login(spec) && !claim_share(server)) return false;
     const auto error = permission_error(*server.users->find(session_.login), spec, arguments);
     if (!error.empty()) {
       server.report_denial(understudy::denial::not_permitted, session_);
@@ -144,6 +157,8 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
     if ((spec.flags & (command::full_scan | command::partial_scan)) != 0) return false;
   } else if (spec.name == "exec") {
     execute_transaction(server, submit);
+  } else if (spec.name == "info" && info_needs_keyspace(reader_.arguments(), session_, server)) {
+    return dispatch_info(server, submit);
   } else {
     return dispatch_local(spec, server);
   }
@@ -176,13 +191,24 @@ bool connection::dispatch_watch(const submit_function& submit) {
     return true;
   }
   const auto keys = reader_.arguments().subspan(1);
-  pending_watch_keys_.assign(keys.begin(), keys.end());
-  for (const auto& key : pending_watch_keys_)
+  for (const auto key : keys)
     if (!session_.watched.add(key)) {
       reply_error("ERR too many keys are watched");
       return true;
     }
+  pending_watch_keys_.assign(keys.begin(), keys.end());
+  pending_watch_bytes_ = reader_.consumed_bytes() + keys.size() * sizeof(std::string);
   return !submit_command({.is_watch = true}, submit);
+}
+
+void connection::release_watch_keys() {
+  if (std::exchange(pending_watch_bytes_, 0) > 0) std::exchange(pending_watch_keys_, {});
+}
+
+/// A submitted INFO ends the batch, because the connection keeps the text of only one INFO.
+bool connection::dispatch_info(const server_info& server, const submit_function& submit) {
+  pending_info_ = local_info_text(reader_.arguments(), session_, server);
+  return !submit_command({.is_info = true, .read_only = true}, submit);
 }
 
 /// Rewrites EVAL and EVALSHA to EVALSHA with the canonical digest, which every node knows.
@@ -220,6 +246,8 @@ void connection::complete(std::uint32_t index, Reply::Reader reply) {
       const auto& context = replies_.context(index);
       if (context.is_watch)
         record_watch_revisions(reply, writer);
+      else if (context.is_info)
+        writer.verbatim(with_keyspace(std::exchange(pending_info_, {}), reply));
       else if (context.executed)
         context.executed->write_reply(reply, writer);
       else
@@ -309,7 +337,22 @@ bool connection::replies_suppressed() const {
   return session_.replies == reply_mode::none || session_.replies == reply_mode::skip;
 }
 
+void connection::refuse(std::string_view error) {
+  if (!closing()) reply_error(error);
+  state_ = state::refused;
+  std::exchange(reader_, {});
+  session_.open_transaction.reset();
+  session_.watched = {};
+}
+
+std::size_t connection::allocated_bytes() const {
+  const auto& queued = session_.open_transaction;
+  return reader_.allocated_bytes() + replies_.allocated_bytes() + pending_watch_bytes_ +
+         session_.watched.bytes() + (queued ? queued->bytes() : 0);
+}
+
 void connection::shrink() {
+  if (!busy()) release_watch_keys();
   reader_.shrink();
   replies_.shrink();
 }

@@ -10,8 +10,8 @@
 /// Each command is authorized against the current users, and a transaction is authorized again at
 /// EXEC. Until a required login, the connection takes 16 KiB of input and sends 1 KiB of replies.
 ///
-/// After QUIT, a protocol error or the removal of the user, closing() is true: the caller writes
-/// the output and then closes the socket.
+/// After QUIT, a protocol error, a refusal or the removal of the user, closing() is true: the
+/// caller writes the output and then closes the socket.
 
 #include "apps/kv/frontend/local/local_commands.hpp"
 #include "apps/kv/frontend/protocol/command_reader.hpp"
@@ -28,8 +28,8 @@ namespace kv {
 
 class connection {
  public:
-  /// The limits of one batch. The byte limit applies to the commands and, separately, to the
-  /// expected size of the replies. A batch always has room for one command.
+  /// The limits of one batch. The byte limit applies to the commands, and
+  /// server_info::batch_reply_bytes_max to the replies. A batch always has room for one command.
   static constexpr std::size_t batch_commands_max = 1024;
   static constexpr std::size_t batch_bytes_max = 8u << 20;
   /// The connection processes no command while this many reply bytes are unsent.
@@ -40,7 +40,8 @@ class connection {
   /// A callback that submits one command to the kv service. `index` is the position of the
   /// command's reply in the reply queue. `executed` is the transaction if the command is EXEC, and
   /// otherwise null. `arguments` and `executed` stay valid until release_input(). The callback
-  /// returns null on success, or an error text that becomes the reply.
+  /// returns null on success, or an error text that becomes the reply. For INFO, the callback must
+  /// submit the request Keyspace, and may pass a nil reply to complete() if that request fails.
   using submit_function =
       std::function<const char*(std::uint32_t index, std::span<const std::string_view> arguments,
                                 const transaction* executed)>;
@@ -82,15 +83,20 @@ class connection {
   void begin_close() {
     if (state_ == state::open) state_ = state::closing;
   }
+  /// Closes the connection because of a limit. `error` becomes the last reply. Frees the input and
+  /// the transaction, and therefore invalidates the arguments of submitted commands.
+  void refuse(std::string_view error);
   bool closing() const { return state_ != state::open; }
+  bool is_refused() const { return state_ == state::refused; }
   bool has_protocol_error() const { return state_ == state::protocol_error; }
 
   /// Frees unused memory.
   void shrink();
-  std::size_t allocated_bytes() const { return reader_.capacity() + replies_.output().capacity(); }
+  /// Returns the memory for the input, the replies, the transaction and the watched keys.
+  std::size_t allocated_bytes() const;
 
  private:
-  enum class state : std::uint8_t { open, closing, protocol_error };
+  enum class state : std::uint8_t { open, closing, protocol_error, refused };
 
   // The functions that dispatch a command return false if the command ends the batch.
   bool dispatch(const server_info& server, const submit_function& submit);
@@ -98,13 +104,16 @@ class connection {
                       const submit_function& submit);
   bool dispatch_local(const command& spec, const server_info& server);
   bool dispatch_watch(const submit_function& submit);
+  bool dispatch_info(const server_info& server, const submit_function& submit);
 
-  bool batch_full() const;
+  bool batch_full(const server_info& server) const;
+  bool claim_share(const server_info& server);
   void demand_login(const server_info& server);
   bool authorize(const command& spec, const server_info& server);
   void limit_unauthenticated(const server_info& server, std::size_t reply_bytes);
   bool resolve_script(const command& spec, const server_info& server);
   bool submit_command(reply_context context, const submit_function& submit);
+  void release_watch_keys();
   void record_watch_revisions(Reply::Reader reply, resp_writer& writer);
   void add_to_transaction(const command& spec, const server_info& server);
   void execute_transaction(const server_info& server, const submit_function& submit);
@@ -118,8 +127,11 @@ class connection {
   command_reader reader_;
   reply_queue replies_;
   const command* current_command_ = nullptr;
-  std::size_t batch_bytes_ = 0;                  ///< The size of the commands in this batch.
-  std::vector<std::string> pending_watch_keys_;  ///< The keys of the WATCH in flight.
+  std::size_t batch_bytes_ = 0;  ///< The size of the commands in this batch.
+  /// The keys of the WATCH in flight, and the memory that they take.
+  std::vector<std::string> pending_watch_keys_;
+  std::size_t pending_watch_bytes_ = 0;
+  std::string pending_info_;  ///< The other sections of an INFO that waits for the key counts.
   /// The totals since the connection last had a login.
   std::size_t unauthenticated_input_bytes_ = 0;
   std::size_t unauthenticated_output_bytes_ = 0;

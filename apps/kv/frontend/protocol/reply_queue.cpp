@@ -7,12 +7,18 @@ namespace kv {
 
 void reply_queue::add_pending(reply_context context) {
   large_reply_count_ += context.may_be_large;
-  slots_.push_back({std::move(context)});
+  if (context.executed) slot_bytes_ += context.executed->bytes();
+  add_slot({std::move(context)});
+}
+
+void reply_queue::add_slot(slot added) {
+  if (!slots_.empty()) slot_bytes_ += slots_.back().reply.size();
+  slots_.push_back(std::move(added));
 }
 
 std::string& reply_queue::buffer_for_immediate_reply() {
   if (!has_pending()) return output_;
-  slots_.push_back({.context = {}, .complete = true});
+  add_slot({.context = {}, .complete = true});
   return slots_.back().reply;
 }
 
@@ -53,6 +59,7 @@ std::size_t reply_queue::write_slot(std::uint32_t index,
   target.complete = true;
   const auto length = buffer.size() - size_before;
   if (target.context.suppressed) buffer.resize(size_before);
+  if (index + 1 < size()) slot_bytes_ += target.reply.size();
   return length;
 }
 
@@ -62,11 +69,16 @@ void reply_queue::flush_completed() {
     output_.append(slots_[oldest_pending_].reply);
   if (has_pending()) return;
   slots_.clear();
-  oldest_pending_ = 0;
+  oldest_pending_ = slot_bytes_ = 0;
   // A batch in which all commands failed leaves the estimate unchanged.
   if (std::exchange(large_reply_count_, 0) > 0 && largest_reply_bytes_ > 0)
     large_reply_estimate_ =
         std::max(std::exchange(largest_reply_bytes_, 0), large_reply_estimate_ / 4);
+}
+
+std::size_t reply_queue::allocated_bytes() const {
+  return std::min(output_.capacity(), output_.size() + (1u << 20)) +
+         slots_.capacity() * sizeof(slot) + slot_bytes();
 }
 
 void reply_queue::shrink() {

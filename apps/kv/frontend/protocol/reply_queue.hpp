@@ -26,6 +26,7 @@ struct reply_context {
   bool may_be_large = false;
   bool suppressed = false;  ///< True if CLIENT REPLY OFF or SKIP suppresses the command's reply.
   bool is_watch = false;
+  bool is_info = false;
   bool read_only = false;
   std::unique_ptr<transaction> executed = {};  ///< The transaction, if the command is EXEC.
 };
@@ -42,6 +43,14 @@ class reply_queue {
 
   /// Estimates the total size of the batch's large replies from the sizes in earlier batches.
   std::size_t expected_bytes() const { return large_reply_count_ * large_reply_estimate_; }
+
+  /// Returns the bytes of the replies that wait for an earlier reply, and of the transactions in
+  /// flight.
+  std::size_t slot_bytes() const {
+    return slots_.empty() ? 0 : slot_bytes_ + slots_.back().reply.size();
+  }
+  /// Returns the memory that the queue holds, without large reserves that were never written.
+  std::size_t allocated_bytes() const;
 
   /// Reserves the next position in the queue for the reply to a submitted command.
   void add_pending(reply_context context);
@@ -74,11 +83,14 @@ class reply_queue {
     std::string reply = {};  ///< Holds a reply that completed before an earlier reply.
   };
 
+  void add_slot(slot added);
   std::size_t write_slot(std::uint32_t index, const std::function<void(resp_writer&)>& write);
   void flush_completed();
 
   std::vector<slot> slots_;
   std::size_t oldest_pending_ = 0;
+  /// Like slot_bytes(), without the reply in the last slot, to which the caller may still append.
+  std::size_t slot_bytes_ = 0;
   std::string output_;
   /// The expected size in bytes of one large reply: a decaying maximum over earlier batches.
   std::size_t large_reply_estimate_ = 128u << 10;

@@ -51,6 +51,9 @@ struct session : session_settings {
   understudy::time_point connected_at{};
   /// The login that the client's certificate proves, if any. RESET returns to this login.
   understudy::login certificate_login;
+  /// The connection's slot in the share of a user. Null if the node has no users, and until the
+  /// client has logged in or has sent a command as the anonymous user.
+  understudy::user_shares::ticket share;
   std::string name;     ///< The connection name, as set by CLIENT SETNAME.
   std::string library;  ///< The name of the client library, as set by CLIENT SETINFO.
   std::string library_version;
@@ -63,6 +66,9 @@ struct session : session_settings {
 
   /// Returns the user's name. Redis calls the anonymous user "default".
   std::string user_name() const { return login.user.empty() ? "default" : login.user; }
+
+  /// Returns true if the connection counts against the share of `user`.
+  bool has_share_of(const std::string& user) const { return share && *share == user; }
 
   /// Records that the client has seen the data version of `reply`, so that later reads return no
   /// older data (read-your-writes and monotonic reads).

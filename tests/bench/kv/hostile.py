@@ -1,0 +1,449 @@
+#!/usr/bin/env python3
+"""Checks that a kv cluster serves a light client beside each of several hostile inputs.
+
+Usage: tests/bench/kv/hostile.py BUILD_DIRECTORY [CASE]... [options]
+
+Each case starts three node processes with memory_max = "256MiB", the profile lan, TLS and users.
+The offender talks to one follower. The light client is a separate process. It reads and writes its
+own keys through the Redis port of every node and the HTTP port of that follower, and connects anew
+every second. A latency counts from the time at which the request was due.
+
+Exits with 1 unless, in every case, the light client gets every answer, its p99 is under 250 ms, no
+election starts, and each node's peak (VmHWM) is below the limit. Needs the ports 7761 to 7783.
+"""
+import argparse, collections, concurrent.futures, contextlib, http.client, itertools, json
+import multiprocessing, os, re, resource, shutil, socket, ssl, subprocess, sys, tempfile, threading, time
+
+NODES = {"a": 1, "b": 2, "c": 3}
+ADDRESS, ADMIN, REDIS = 7760, 7770, 7780
+USERS = {"ann": "operate", "writer": "write", "reader": "read", "shop": "write --prefix shop:",
+         "bank": "write --prefix bank:", "peek": "read --prefix shop:"}
+LIMIT_MIB, P99_MS_MAX = 256, 250
+TIMEOUT = 6  # For one request, and for the offender's whole input.
+HOLD = 1.5  # The offender's connections stay open for this long after the input.
+PERIOD = 0.01  # Between two requests on one connection of the light client.
+ROW = "{:18} {:>9} {:>7} {:>9}  {:14} {:5} {}"
+
+
+def encode(*words):
+    words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+
+
+class Redis:
+    def __init__(self, cluster, node, user):
+        self.socket = cluster.connect(REDIS, node)
+        self.replies = self.socket.makefile("rb")
+        self.login = self.run("AUTH", cluster.secrets[user]) if user else None
+
+    def read(self):
+        """Reads one reply, and returns its first line, or the first error inside the reply."""
+        line = self.replies.readline().decode("latin-1").rstrip()
+        if not line:
+            raise ConnectionError("closed")
+        if line[0] == "$" and line != "$-1":
+            self.replies.read(int(line[1:]) + 2)
+        inner = [self.read() for _ in range(int(line[1:]))] if line[0] == "*" else []
+        return next((each for each in inner if each[0] == "-"), line)
+
+    def run(self, *words):
+        return self.pipeline([words])[0]
+
+    def pipeline(self, commands):
+        self.socket.sendall(b"".join(encode(*words) for words in commands))
+        return [self.read() for _ in commands]
+
+    def close(self):
+        self.replies.close()
+        self.socket.close()
+
+
+class Http(http.client.HTTPSConnection):
+    def __init__(self, cluster, node, user):
+        super().__init__("127.0.0.1", ADMIN + NODES[node], timeout=TIMEOUT, context=cluster.tls)
+        self.login = {"Authorization": "Bearer " + cluster.secrets[user]}
+
+    def start(self, path, body=None, headers={}):
+        self.request("GET" if body is None else "POST", path, body, self.login | headers)
+        return self
+
+    def read(self):
+        """Returns the body after the status 200, and otherwise an error in the form of Redis."""
+        response = self.getresponse()
+        body = response.read().decode()
+        return body if response.status == 200 else f"-{response.status} {body}"
+
+    def run(self, *words, headers={}):
+        return self.start("/api/v1/services/kv/Command", json.dumps({"arguments": words}), headers).read()
+
+
+def attempt(action, *arguments):
+    """Returns the result of `action`, or its exception as an error in the form of Redis."""
+    try:
+        return action(*arguments)
+    except (OSError, http.client.HTTPException) as error:
+        return f"-({error})"
+
+
+class Cluster:
+    def __init__(self, options, directory):
+        self.options, self.directory, self.held = options, directory, []
+        self.kv("certs init --dir certs")
+        for node in NODES:
+            self.kv(f"certs node {node} --dir certs --host 127.0.0.1")
+        self.secrets = {user: self.kv(f"users add {user} --role {role} --file users.toml").split()[-1]
+                        for user, role in USERS.items()}
+        self.tls = ssl.create_default_context(cafile=f"{directory}/certs/ca.crt")
+
+    def kv(self, words):
+        return subprocess.run([f"{self.options.build}/bin/kv", *words.split()], cwd=self.directory,
+                              check=True, capture_output=True, text=True).stdout
+
+    @contextlib.contextmanager
+    def running(self):
+        data, self.processes = f"{self.directory}/data", {}
+        os.mkdir(data)
+        try:
+            self.start(data)
+            yield
+        finally:
+            for process in self.processes.values():
+                process.kill()
+                process.wait()
+            shutil.rmtree(data)
+
+    def start(self, data):
+        for node in NODES:
+            with open(f"{data}/{node}.log", "w") as log:
+                self.processes[node] = subprocess.Popen(
+                    [f"{self.options.build}/bin/kv", "run", "--config", "kv.toml", "--node", node],
+                    cwd=self.directory, stdout=log, stderr=log)
+        deadline = time.monotonic() + 60
+        while not all(self.get(node, "/readyz").startswith("{") for node in NODES):
+            if time.monotonic() > deadline:
+                sys.exit("the cluster does not start:\n" + open(f"{data}/a.log").read())
+            time.sleep(0.05)
+        self.target = next(node for node in NODES
+                           if json.loads(self.get(node, "/api/v1/status"))["services"][0]["role"] != "leader")
+
+    def get(self, node, path):
+        with contextlib.closing(Http(self, node, "ann")) as client:
+            return attempt(lambda: client.start(path).read())
+
+    def connect(self, port, node, uses_tls=True):
+        plain = socket.create_connection(("127.0.0.1", port + NODES[node]), timeout=TIMEOUT)
+        plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return self.tls.wrap_socket(plain, server_hostname="127.0.0.1") if uses_tls else plain
+
+    def hold(self, connection):
+        """Keeps a connection of the offender open until the end of the case."""
+        self.held.append(connection)
+        return connection
+
+    def redis(self, user):
+        return self.hold(Redis(self, self.target, user))
+
+    def http(self, user):
+        return self.hold(Http(self, self.target, user))
+
+    def elections(self):
+        """Returns the number of elections that the nodes have started, or None if one is silent."""
+        pages = [self.get(node, "/metrics") for node in NODES]
+        counts = re.findall(r"^understudy_elections_started_total\S* (\d+)", "".join(pages), re.M)
+        return None if any(page.startswith("-") for page in pages) else sum(map(int, counts))
+
+    def peak_mib(self, node):
+        """Returns the peak resident size, or None if the node has died."""
+        with open(f"/proc/{self.processes[node].pid}/status") as status:
+            peak = re.search(r"VmHWM:\s*(\d+)", status.read())
+        return peak and int(peak[1]) >> 10
+
+
+def light_client(cluster, stop, results):
+    """Sends one (latency, is_answered) for each request that was due to `results`."""
+    def run(kind, node):
+        samples, client, due = [], None, time.monotonic()
+        for count in itertools.count():
+            time.sleep(max(0, due - time.monotonic()))
+            if stop.is_set():  # The requests that are still due have waited until now.
+                late = time.monotonic() - due
+                return samples + [(late - i * PERIOD, True) for i in range(int(late / PERIOD))]
+            client = client or attempt(kind, cluster, node, "bank")
+            key = f"bank:{kind.__name__}:{node}"
+            words = ("GET", key) if count % 2 else ("SET", key, "x" * 100)
+            reply = client if isinstance(client, str) else attempt(client.run, *words)
+            samples.append((time.monotonic() - due, not reply.startswith(("-", '{"error"'))))
+            if not samples[-1][1] or count % 100 == 99:
+                if not isinstance(client, str):
+                    client.close()
+                client = None
+            due += PERIOD
+
+    paths = [(Redis, node) for node in NODES] + [(Http, cluster.target)]
+    with concurrent.futures.ThreadPoolExecutor(len(paths)) as pool:
+        results.send([sample for samples in pool.map(run, *zip(*paths)) for sample in samples])
+
+
+# A case is a generator. The code before the first `yield` prepares the data. The rest is the hostile
+# input, and yields lists of the replies that the offender gets.
+CASES = {}
+
+
+def case(function):
+    CASES[function.__name__.replace("_", "-")] = function
+
+
+def in_parallel(count, action):
+    with concurrent.futures.ThreadPoolExecutor(min(count, 50)) as pool:
+        return list(pool.map(lambda _: attempt(action), range(count)))
+
+
+def unasked_reply(client):
+    """Returns what the node has sent to a Redis client that waits for nothing."""
+    client.socket.settimeout(0.01)
+    reply = attempt(client.read)
+    return "+open" if "timed out" in reply else reply
+
+
+def hold_input(cluster, count, user, data):
+    """Sends `data` on each of `count` Redis connections, and returns what the node says."""
+    def send():
+        client = cluster.redis(user)
+        attempt(client.socket.sendall, data)
+        return client
+    return [each if isinstance(each, str) else unasked_reply(each) for each in in_parallel(count, send)]
+
+
+def store_mebibyte(cluster):
+    assert cluster.redis("shop").run("SET", "shop:1", b"v" * (1 << 20)) == "+OK"
+
+
+def huge_changes():
+    return [["SETRANGE", f"shop:{i}", "16777000", "x"] for i in range(40)]
+
+
+@case
+def read_only_changes(cluster):
+    yield
+    body = json.dumps({"commands": [{"arguments": words} for words in huge_changes()]})
+    yield [cluster.http("peek").start("/api/v1/services/kv/Transaction", body).read()]
+
+
+@case
+def multi_changes(cluster):
+    yield
+    yield cluster.redis("shop").pipeline([["MULTI"], *huge_changes(), ["EXEC"]])
+
+
+@case
+def multi_replies(cluster):
+    yield store_mebibyte(cluster)
+    yield cluster.redis("peek").pipeline([["MULTI"], *[["GET", "shop:1"]] * 600, ["EXEC"]])
+
+
+def flood_handshakes(cluster, hello):
+    """Sends `hello` on 1,024 connections to each client port, and returns the sockets."""
+    sockets = []
+    for port in [REDIS, ADMIN] * 1024:
+        sockets.append(cluster.hold(cluster.connect(port, cluster.target, uses_tls=False)))
+        sockets[-1].sendall(hello)
+    return sockets
+
+
+@case
+def large_hellos(cluster):
+    yield
+    first = flood_handshakes(cluster, bytes.fromhex("16 03 01 3e 84 01 02 00 00") + bytes(16000))[0]
+    yield ["-TLS alert" if first.recv(1) == b"\x15" else "-(closed)"]
+
+
+@case
+def stalled_hellos(cluster):
+    hello = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        cluster.tls.wrap_bio(ssl.MemoryBIO(), hello, server_hostname="127.0.0.1").do_handshake()
+    yield
+    flood_handshakes(cluster, hello.read())
+
+
+@case
+def no_login(cluster):
+    yield
+    yield hold_input(cluster, 300, None, encode("AUTH", b"x" * 16000)[:-100])
+
+
+@case
+def long_names(cluster):
+    yield
+    yield in_parallel(12, lambda: cluster.redis("peek").run("CLIENT", "SETNAME", b"n" * 16_000_000))
+
+
+@case
+def open_commands(cluster):
+    yield
+    yield hold_input(cluster, 24, "peek", encode("GET", b"shop:" + b"k" * 16_000_000)[:-100])
+
+
+@case
+def unread_replies(cluster):
+    yield store_mebibyte(cluster)
+    clients = [cluster.redis("peek") for _ in range(8)]
+    for client in clients:
+        client.socket.sendall(encode("GET", "shop:1") * 1000)
+    time.sleep(HOLD)
+    yield [attempt(client.read) for client in clients for _ in range(20)]
+
+
+@case
+def unread_responses(cluster):
+    assert cluster.redis("shop").run("SET", "shop:1", b"v" * (4 << 20)) == "+OK"
+    yield
+    body = json.dumps({"arguments": ["GET", "shop:1"]})
+    clients = [cluster.http("peek").start("/api/v1/services/kv/Command", body) for _ in range(50)]
+    time.sleep(HOLD)
+    yield [attempt(client.read)[:200] for client in clients]
+
+
+@case
+def long_patterns(cluster):
+    keys = [b"key:%016d" % i for i in range(1000)] + [b"a" * 60_000]
+    cluster.redis("writer").pipeline([["SET", key, "v"] for key in keys])
+    yield
+    for pattern in b"*[" + b"x" * 400_000 + b"]", b"*" + b"a" * 30_000 + b"b":
+        yield [cluster.redis("reader").run("KEYS", pattern)]
+
+
+@case
+def colliding_keys(cluster):
+    keys = [b"shop:xxxxxxxxxxx" + bytes.fromhex("de d4 6d e9 83 90 97 db") + b"%08d" % i for i in range(50_000)]
+    yield
+    client = cluster.redis("shop")
+    for first in range(0, 30_000, 1000):
+        yield client.pipeline([["SET", key, "v"] for key in keys[first:first + 1000]])
+    yield [client.run("EXISTS", *keys[30_000:])]
+
+
+@case
+def invalid_bodies(cluster):
+    body = '{"arguments":[' + "0," * 500_000 + "0]}"
+    yield
+    yield in_parallel(50, lambda: cluster.http("peek").start("/api/v1/services/kv/Command", body).read())
+
+
+@case
+def reply_cache(cluster):
+    def pay():
+        return cluster.http("bank").run("INCRBY", "bank:paid", "100", headers={"Idempotency-Key": "order-1"})
+    first = pay()
+    yield
+    shop = cluster.http("shop")
+    yield [shop.run("SETRANGE", "shop:1", "9000000", "x")]
+    yield [attempt(lambda: shop.run("GETDEL", "shop:1", headers={"Idempotency-Key": "1"})[:200])]
+    assert pay() == first, "the retry of another user was executed again"
+
+
+@case
+def reserved_key(cluster):
+    yield
+    yield [cluster.redis("writer").run("SET", b"\0.restore\0", "x")]
+
+
+def connect_until_refused(cluster, connect, operator):
+    def run():
+        while not (reply := connect()).startswith("-"):
+            pass
+        return reply
+    yield in_parallel(4, run)
+    assert not attempt(operator).startswith("-"), "the operator is locked out"
+
+
+@case
+def redis_connections(cluster):
+    yield
+    yield from connect_until_refused(cluster, lambda: cluster.redis("peek").login,
+                                     lambda: cluster.redis("ann").login)
+
+
+@case
+def http_connections(cluster):
+    yield
+    yield from connect_until_refused(cluster, lambda: cluster.http("peek").start("/api/v1/services").read(),
+                                     lambda: cluster.get(cluster.target, "/api/v1/status"))
+
+
+def measure(cluster, name):
+    """Prints the row of one case. Returns whether the case meets the targets, and the offender's thread."""
+    errors, violations = collections.Counter(), []
+    steps = CASES[name](cluster)
+    next(steps)
+
+    def offend():
+        try:
+            for replies in steps:
+                errors.update(reply[1:] for reply in replies if reply.startswith("-"))
+        except AssertionError as violation:
+            violations.append(str(violation))
+
+    elections = cluster.elections()
+    forked = multiprocessing.get_context("fork")
+    stop, (results, results_input) = forked.Event(), forked.Pipe(duplex=False)
+    light = forked.Process(target=light_client, args=(cluster, stop, results_input), daemon=True)
+    light.start()
+    results_input.close()
+    offender = threading.Thread(target=lambda: errors.update([(attempt(offend) or "-")[1:]]), daemon=True)
+    offender.start()
+    offender.join(TIMEOUT)
+    is_unfinished = offender.is_alive()
+    time.sleep(HOLD)
+    stop.set()
+    samples = sorted(results.recv())
+    light.join()
+    peaks = {node: cluster.peak_mib(node) for node in NODES}
+    after = cluster.elections()
+    elections = "unknown" if None in (elections, after) else after - elections
+    failed = sum(not is_answered for _, is_answered in samples)
+    p99_ms = samples[len(samples) * 99 // 100][0] * 1000
+    is_met = (failed == 0 and p99_ms < P99_MS_MAX and elections == 0 and not violations
+              and all(peak is not None and peak < LIMIT_MIB for peak in peaks.values()))
+    # The node's own words say more than a broken connection.
+    error = min(filter(None, list(errors)), key=lambda text: (text[0] == "(", -errors[text]), default="none")
+    print(ROW.format(name, f"{failed}/{len(samples)}", f"{p99_ms:.0f}", elections,
+                     " ".join(f"{peak or 'dead':>4}" for peak in peaks.values()), "ok" if is_met else "MISS",
+                     "; ".join(violations + ["(unfinished)"] * is_unfinished + [error[:160]])), flush=True)
+    return is_met, offender
+
+
+def write_configuration(options, directory):
+    with open(f"{directory}/kv.toml", "w") as file:
+        file.write(f'[cluster]\nname = "hostile"\nprofile = "lan"\nusers = "users.toml"\n[service.kv]\n'
+                   f'failover = "active-active"\nreplication = "{options.replication}"\n')
+        for node, number in NODES.items():
+            file.write(f'[[node]]\nname = "{node}"\naddress = "127.0.0.1:{ADDRESS + number}"\n'
+                       f'admin = "127.0.0.1:{ADMIN + number}"\nredis = "127.0.0.1:{REDIS + number}"\n'
+                       f'data = "data/{node}"\ntls = "certs/{node}"\nmemory_max = "{LIMIT_MIB}MiB"\n')
+
+
+def run_case(cluster, name):
+    with cluster.running():
+        is_met, offender = measure(cluster, name)
+    offender.join()  # The end of the nodes ends an unfinished input.
+    while cluster.held:
+        cluster.held.pop().close()
+    return is_met
+
+
+parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+parser.add_argument("build", type=os.path.abspath)
+parser.add_argument("cases", nargs="*", metavar="CASE", help="one of: " + ", ".join(CASES))
+parser.add_argument("--replication", default="leader-follower",
+                    choices=["leader-follower", "leader-leader", "leaderless"])
+arguments = parser.parse_args()
+for unknown in set(arguments.cases) - set(CASES):
+    parser.error(f"there is no case {unknown}; see --help")
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+with tempfile.TemporaryDirectory() as directory:
+    write_configuration(arguments, directory)
+    cluster = Cluster(arguments, directory)
+    print(ROW.format("case", "failed", "p99 ms", "elections", "peak MiB a b c", "", "the offender's error"))
+    if not all([run_case(cluster, name) for name in arguments.cases or CASES]):
+        sys.exit("a case has missed a target")

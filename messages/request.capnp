@@ -101,6 +101,21 @@ struct Request {
   idempotencyUser @7 :UInt32;
   # A hash of the name of the user whose share of the cache holds the idempotency key. 0 for the
   # program's own actors.
+  flow @8 :UInt32;
+  lane @9 :UInt16;
+  # While requests wait for a busy node, flows take turns, and so do the lanes of a flow. Only the
+  # requests of one lane keep their order. Clients with different addresses have different lanes.
+  caller @10 :UInt64;
+  # Identifies a client outside the cluster among the callers at the sending node; see
+  # CancelRequests. 0 for a request of an actor.
+  joinsPrevious @11 :Bool;
+  # If true, nothing is executed between the preceding request of the same lane and this request.
+}
+
+struct CancelRequests {
+  # Tells the gateway of a node that a caller at the sending node has disconnected. The node rejects
+  # the caller's requests that still wait for their turn.
+  caller @0 :UInt64;
 }
 
 enum Outcome {
@@ -145,6 +160,9 @@ struct ReplyBatch {
   # entry (entryOrigin, entryNumber) with WriteAck. If 0, the replies are final now.
   entryOrigin @7 :UInt64;
   entryNumber @8 :UInt64;
+  waiting @9 :List(UInt64);
+  # The last sequence number of each batch that has arrived and waits for its turn. The client
+  # postpones the retries of these batches.
 }
 
 struct Reply {

@@ -27,6 +27,9 @@ class attempt_history {
     if (succeeded) ++sent_;
   }
 
+  /// Restarts the retry interval, because a replica has reported that the batch waits there.
+  void postpone_retry(time_point now) { last_send_ = now; }
+
   /// Records that the replica on the client's own node redirected one attempt to send the batch.
   /// That attempt was certainly not executed.
   void record_redirect() {

@@ -2,6 +2,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "actors/replica/scheduling/request_queue.hpp"
 #include "runtime/node/memory_limit.hpp"
 #include "runtime/service/request_budget.hpp"
 #include "runtime/telemetry/telemetry.hpp"
@@ -43,8 +44,13 @@ class gateway final : public node_actor {
                                          on_outcome(sequence, o);
                                          quit_if_drained();
                                        });
-    return serve(dispatch_table{client_->handlers()},
-                 {[this](const execute_batch& batch) { execute(batch); }});
+    dispatch_table table{client_->handlers()};
+    table.add(on<message::CancelRequests>([this](auto request, const understudy::sender& from) {
+      cancel_waiting_requests(node(), from.node, request.getCaller());
+    }));
+    return serve(std::move(table),
+                 {[this](const execute_batch& batch) { execute(batch); },
+                  [this](const cancel_call& call) { client_->cancel(call.caller); }});
   }
 
   // Destroys the client, which holds a strong handle to this actor, and the callbacks, so that no
@@ -128,6 +134,7 @@ class gateway final : public node_actor {
         requests.size(),
         [&](std::size_t i, message::Request::Builder request) {
           request.setType(requests[i]->type);
+          requests[i]->flow.write_to(request);
           request.getBody().set(body_of(*requests[i]));
         },
         [&](std::size_t i) { return partitions_.route(requests[i]->type, body_of(*requests[i])); },
@@ -148,9 +155,12 @@ class gateway final : public node_actor {
   void send_next_pages(const std::shared_ptr<paginated_call>& call) {
     for (;;) {
       const execute_request page{
-          call->request.type, std::make_shared<capnp::MallocMessageBuilder>(),
+          call->request.type,
+          std::make_shared<capnp::MallocMessageBuilder>(),
           [this, call](call_outcome o) { on_page_outcome(call, std::move(o)); },
-          call->request.options};
+          call->request.options,
+          std::nullopt,
+          call->request.flow};
       if (!call->request.callback ||
           !call->series->next_request(page.body->getRoot<capnp::AnyPointer>()))
         break;

@@ -8,6 +8,8 @@
 /// the gateway exits first, the callback is destroyed without being called, and the outcome is
 /// unknown. On a graceful shutdown, the gateway rejects new requests, and waits up to one second
 /// for the outcomes of the submitted requests.
+///
+/// The gateway also receives CancelRequests from all nodes, on behalf of the node's replicas.
 
 #include <understudy/service.hpp>
 
@@ -33,6 +35,12 @@ struct execute_request {
   /// The type under which the metrics count a client's request: `type` itself, or
   /// entity_call_type(). nullopt for an internal request, which is not counted.
   std::optional<std::uint64_t> counted_as = {};
+  request_flow flow = {};
+};
+
+/// Tells a gateway that the client with this request_flow::caller has disconnected.
+struct cancel_call {
+  std::uint64_t caller = 0;
 };
 
 /// Returns the id under which the metrics count the calls of the entity type `entity` with the

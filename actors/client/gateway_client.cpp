@@ -42,6 +42,9 @@ void gateway_client::submit(const std::string& name, execute_request request) {
     waiting.deadline = host_.now() + host_.node().timing.request_timeout;
     host_.defer([this, name] { flush(name); });
   }
+  // Each actor has a flow of its own, so that one actor's backlog does not hold up another actor.
+  request.flow.flow =
+      static_cast<std::uint32_t>(actor_key_of(host_.name()).value ^ host_.key().value);
   waiting.requests.push_back(std::move(request));
 }
 

@@ -30,6 +30,10 @@ class gateway_client {
   /// execute in order if they address one partition. Waits up to the request timeout for a gateway
   /// that is not running.
   void submit(const std::string& name, execute_request request);
+  /// Lets no other request run between the two requests that were just submitted to `name`.
+  void join_last_two(const std::string& name) {
+    queues_.at(name).requests.back().flow.joins_previous = true;
+  }
 
  private:
   struct queue {

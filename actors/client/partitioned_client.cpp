@@ -1,5 +1,6 @@
 #include "actors/client/partitioned_client.hpp"
 
+#include "actors/client/gateway.hpp"
 #include "actors/client/request_meter.hpp"
 #include "runtime/crdt/version_vector.hpp"
 #include "runtime/mutants.hpp"
@@ -141,6 +142,15 @@ request_sequence partitioned_client::submit(std::size_t count, const fill_functi
     meter_->set_type({first.value + i}, request.getType());
   };
   return route_and_submit(count, fill_and_label, route, words_hint, request_options);
+}
+
+/// Only proxies and routers know where a request has gone, so every node gets the message.
+void partitioned_client::cancel(std::uint64_t caller) const {
+  const auto cancellation = make_frame<message::CancelRequests>(
+      {0, {node_->id, key_}, gateway_key(options_.service), {}, true},
+      [caller](message::CancelRequests::Builder out) { out.setCaller(caller); }, 8);
+  const auto view = node_->view();
+  for (const auto& each : view->nodes) (void)node_->send(each.id, cancellation);
 }
 
 request_series partitioned_client::series_of_type(std::uint64_t type_id) {

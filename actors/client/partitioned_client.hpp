@@ -37,6 +37,24 @@ std::string merge_session_tokens(std::string_view first, std::string_view second
 /// Returns the log index in outcome::index of a service with several partitions.
 log_index index_of_token(log_index tagged);
 
+/// Tells a busy node whose request this is, so that the node can let its clients take turns. The
+/// members set the fields of the same names in message::Request.
+struct request_flow {
+  std::uint32_t flow = 0;  ///< Usually a hash of the user and the request type.
+  std::uint16_t lane = 0;  ///< The connection or the key. Only a lane keeps its order.
+  bool joins_previous =
+      false;                 ///< If true, no other request runs between the previous and this one.
+  std::uint64_t caller = 0;  ///< The id for partitioned_client::cancel(), or 0 for an actor.
+
+  /// Sets the fields of `request`.
+  void write_to(message::Request::Builder request) const {
+    request.setFlow(flow);
+    request.setLane(lane);
+    request.setJoinsPrevious(joins_previous);
+    request.setCaller(caller);
+  }
+};
+
 /// Submits requests to a service with any number of partitions.
 class partitioned_client : public std::enable_shared_from_this<partitioned_client> {
  public:
@@ -77,6 +95,10 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   request_sequence submit(std::size_t count, const fill_function& fill, const route_function& route,
                           std::size_t words_hint = 128, const submit_options& request_options = {},
                           std::span<const request_series> series = {});
+
+  /// Makes all nodes reject the requests of `caller` that wait long for their turn. Each request
+  /// still gets an outcome. The frontends of a node must use different values for `caller`.
+  void cancel(std::uint64_t caller) const;
 
   /// Returns the series under which the metrics count requests of the type `type_id`.
   request_series series_of_type(std::uint64_t type_id);

@@ -27,14 +27,19 @@ pending_batch& pending_batches::add(pending_batch&& batch) {
   return batches_.emplace_back(std::move(batch));
 }
 
-pending_batch* pending_batches::find_pending(request_sequence request) {
+pending_batch* pending_batches::find(request_sequence request) {
   const auto after = std::upper_bound(batches_.begin(), batches_.end(), request,
                                       [](request_sequence sequence, const pending_batch& batch) {
                                         return sequence < batch.first();
                                       });
   if (after == batches_.begin()) return nullptr;
   auto& batch = *std::prev(after);
-  return request < batch.end() && batch.is_pending(request) ? &batch : nullptr;
+  return request < batch.end() ? &batch : nullptr;
+}
+
+pending_batch* pending_batches::find_pending(request_sequence request) {
+  auto* batch = find(request);
+  return batch != nullptr && batch->is_pending(request) ? batch : nullptr;
 }
 
 void pending_batches::complete(pending_batch& batch, request_sequence request) {

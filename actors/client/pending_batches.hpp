@@ -70,6 +70,8 @@ class pending_batches {
   /// Appends `batch`, whose sequence numbers must be higher than all numbers in the table.
   pending_batch& add(pending_batch&& batch);
 
+  /// Returns the batch of `request`, or null if the request is unknown.
+  pending_batch* find(request_sequence request);
   /// Returns the batch of `request`, or null if the request is unknown or already has an outcome.
   pending_batch* find_pending(request_sequence request);
 

@@ -246,6 +246,10 @@ void service_client::restart_in_current_session(pending_batch& batch) {
 void service_client::on_reply_frame(const frame& replies, const sender& from) {
   opened_frame opened{replies};
   const auto header = opened.body<message::ReplyBatch>();
+  for (const auto sequence : header.getWaiting())
+    if (auto* batch = batches_.find({sequence});
+        batch && batch->session.value == header.getSession())
+      batch->attempts.postpone_retry(channel_.now());
   if (header.getAcksRequired() == 0) return on_replies(header, from.node);
   coordinator_.hold(replies, header);
   release_acknowledged();

@@ -18,7 +18,7 @@ void outbox_client::submit(std::uint32_t partition, const request_filler& fill,
 void outbox_client::fetch(std::uint32_t partition, const request_filler& fill,
                           reply_handler on_reply) {
   if (!owner_.is_multi_writer) return submit(partition, fill, std::move(on_reply));
-  // The replies of one batch arrive in order. A missing barrier counts as a failure.
+  // The replies of one slice arrive in order. A missing barrier counts as a failure.
   const auto is_durable = std::make_shared<bool>(false);
   submit(
       partition, [](auto request) { request.setBarrier(); },
@@ -26,6 +26,7 @@ void outbox_client::fetch(std::uint32_t partition, const request_filler& fill,
   submit(partition, fill, [is_durable, on_reply = std::move(on_reply)](const outbox_reply* reply) {
     on_reply(*is_durable ? reply : nullptr);
   });
+  gateways_.join_last_two(owner_.name());
 }
 
 void outbox_client::submit_to(const std::string& service, std::uint32_t partition,

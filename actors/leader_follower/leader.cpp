@@ -27,7 +27,9 @@ using namespace std::chrono_literals;
 /// that state is recent enough. All other reads are served linearizably, which satisfies every
 /// staleness bound. The committed state alone would not suffice, because a new leader's commit
 /// index may lag behind the commit index of its followers.
-void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const sender& from) {
+void handle_reads(leader_actor* self, request_slice& slice) {
+  const auto batch = slice.batch();
+  const auto& from = slice.client();
   auto& s = self->state;
   const auto& store = self->store();
   const bool has_applied =
@@ -39,12 +41,12 @@ void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const 
         {{},
          0,
          from.reply_address(),
-         follower_reads::execute_reads(self, batch, from, age, self->group_time_ms())});
+         follower_reads::execute_reads(self, slice, age, self->group_time_ms())});
   }
   const auto last = self->log().last_index();
   const auto index = s.batch->empty() ? last : last.next();
   s.pipeline.enqueue_reply({index, 0, from.reply_address(),
-                            follower_reads::execute_reads(self, *s.uncommitted, batch, from, index),
+                            follower_reads::execute_reads(self, *s.uncommitted, slice, index),
                             acknowledgement::quorum});
 }
 
@@ -67,18 +69,37 @@ void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, c
       {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
 }
 
-void handle_submit_batch(leader_actor* self, message::SubmitBatch::Reader batch,
-                         const sender& from) {
-  if (batch.getReads() != message::ReadMode::LEADER) return handle_reads(self, batch, from);
+void execute_slice(leader_actor* self, request_slice& slice) {
+  if (slice.batch().getReads() != message::ReadMode::LEADER) return handle_reads(self, slice);
   auto& s = self->state;
   const auto flush_entry = [&] {
     coverage_mark(coverage_point::batch_split);
     s.pipeline.append_batch();
     return self->log().last_index().next();
   };
-  s.pipeline.enqueue_reply(s.batch->execute(batch, from, self->epoch(),
-                                            self->log().last_index().next(),
+  s.pipeline.enqueue_reply(s.batch->execute(slice, self->epoch(), self->log().last_index().next(),
                                             s.pipeline.current_limits(), flush_entry));
+}
+
+/// Returns true if a leadership transfer makes the leader redirect `batch`.
+bool redirects(leader_actor* self, message::SubmitBatch::Reader batch) {
+  return self->state.transfer.is_active() && batch.getReads() == message::ReadMode::LEADER;
+}
+
+/// A redirect tells the client that no request of the attempt was executed, so the leader never
+/// redirects a slice. The leader drops the rest of a batch instead, and the client resends the rest
+/// to the next leader.
+void handle_submit_batch(leader_actor* self, const frame& encoded, const sender& from) {
+  opened_frame opened{encoded};
+  if (const auto batch = opened.body<message::SubmitBatch>(); redirects(self, batch)) {
+    whole_batch slice{batch, from};
+    return execute_slice(self, slice);
+  }
+  self->state.requests.submit(*self, encoded, from, [self](request_slice& slice) {
+    if (self->is_ending() || redirects(self, slice.batch())) return;
+    self->state.quiescence.unquiesce();
+    execute_slice(self, slice);
+  });
 }
 
 void handle_open_session(leader_actor* self, message::OpenSession::Reader request,
@@ -193,7 +214,7 @@ void on_view_changed(leader_actor* self) {
 
 std::vector<typed_handler> leader_handlers(leader_actor* self) {
   std::vector<typed_handler> handlers{
-      on<message::SubmitBatch>(std::bind_front(handle_submit_batch, self)),
+      on_frame<message::SubmitBatch>(std::bind_front(handle_submit_batch, self)),
       on<message::ReadIndex>(std::bind_front(handle_read_index, self)),
       on_frame<message::ConfChangeRequest>([self](const frame& f, const sender& from) {
         self->state.conf_changes.handle_request(f, from);

@@ -36,6 +36,7 @@
 #include "actors/leader_follower/replication/tracked_follower.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
+#include "actors/replica/scheduling/request_queue.hpp"
 
 #include <optional>
 
@@ -60,6 +61,7 @@ struct leader_state {
   std::optional<uncommitted_state> uncommitted;
   std::optional<understudy::request_batch> batch;
   commit_pipeline pipeline;
+  request_queue requests;
 
   std::vector<outgoing_snapshot> snapshot_transfers;
   conf_changer conf_changes;

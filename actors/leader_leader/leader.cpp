@@ -6,6 +6,7 @@
 #include "actors/multi_writer/routing/request_router.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/periodic_tasks.hpp"
+#include "actors/replica/scheduling/request_queue.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -37,6 +38,7 @@ class leader final : public node_actor {
     if (router_) router_->on_exit();
     node_actor::on_exit();
     if (core_ && core_->is_open()) stop_inspection(core_->inspection());
+    requests_.clear();
     barrier_.reset();
     core_.reset();
   }
@@ -81,6 +83,7 @@ class leader final : public node_actor {
     check_for_foreign_nodes();
     if (core_->phase() == replica_phase::catching_up) try_start_serving();
     update_routing();
+    if (!core_->is_serving()) requests_.flush();
     barrier_->release_ready();
     if (!write_quorum_.empty()) write_quorum_.release(core_->replication().progress(), now());
     if (core_->is_drained()) quit();
@@ -126,6 +129,19 @@ class leader final : public node_actor {
                std::optional<rejection> reason) {
     opened_frame opened{request};
     const auto batch = opened.body<message::SubmitBatch>();
+    const auto deadline = multi_writer::reply_deadline(node(), batch, request.size());
+    if (reason || !core_->is_serving()) {
+      whole_batch slice{batch, from};
+      return execute_slice(slice, deadline, std::move(reason));
+    }
+    requests_.submit(*this, request, from, [this, deadline](request_slice& slice) {
+      execute_slice(slice, deadline,
+                    core_->is_merging() ? std::optional{merging_rejection()} : std::nullopt);
+    });
+  }
+
+  void execute_slice(request_slice& slice, time_point deadline, std::optional<rejection> reason) {
+    const auto batch = slice.batch();
     if (!core_->is_serving()) {
       if (batch.getReadOnly()) return;  // The client retries a read by itself.
       reason = multi_writer::rerouted_rejection();
@@ -136,14 +152,14 @@ class leader final : public node_actor {
     multi_writer::execute_options options{
         .required = {.level = level == acknowledgement::all ? acknowledgement::quorum : level,
                      .all_reachable = level == acknowledgement::all,
-                     .deadline = multi_writer::reply_deadline(node(), batch, request.size())},
+                     .deadline = deadline},
         .read_only = weak_read || batch.getReadOnly(),
         .reject_all = std::move(reason),
         .released_reply_bytes = write_quorum_.released_bytes()};
     if (weak_read)
       if (const auto synchronized_at = core_->replication().peers().synchronized_at())
         options.staleness = now() - *synchronized_at;
-    write_quorum_.add(core_->execute(request, from, options));
+    write_quorum_.add(core_->execute(slice, options));
   }
 
   /// Runs a task on the first reachable leader only, because all leaders would do the same work.
@@ -204,6 +220,7 @@ class leader final : public node_actor {
   multi_writer::group group_;
   std::optional<multi_writer::replica_core> core_;
   std::optional<session_barrier> barrier_;
+  request_queue requests_;
   multi_writer::write_quorum write_quorum_{
       [this](node_id client, const frame& reply) { (void)node().send(client, reply); },
       commit_histogram(node().metrics.get(), group_.service.name())};

@@ -5,9 +5,7 @@
 namespace understudy::leader_leader {
 
 std::optional<rejection> session_barrier::check(const held_request& held) const {
-  if (core_.is_merging())
-    return rejection{message::Reason::UNREACHABLE,
-                     "this replica is installing a snapshot from another replica"};
+  if (core_.is_merging()) return merging_rejection();
   if (!core_.local_store().records().applied().covers(held.client_vector))
     return rejection{message::Reason::UNREACHABLE,
                      "this replica has not yet received the writes that the client saw at another "

@@ -15,6 +15,12 @@
 
 namespace understudy::leader_leader {
 
+/// Returns the rejection of a request that finds the replica in the middle of a snapshot.
+inline rejection merging_rejection() {
+  return {message::Reason::UNREACHABLE,
+          "this replica is installing a snapshot from another replica"};
+}
+
 class session_barrier {
  public:
   /// Executes a batch, or rejects the batch for the given reason.

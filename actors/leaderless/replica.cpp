@@ -3,10 +3,12 @@
 #include "actors/multi_writer/replica_core.hpp"
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/multi_writer/routing/request_router.hpp"
+#include "actors/replica/scheduling/request_queue.hpp"
 #include "runtime/mutants.hpp"
 
 #include <caf/actor_system.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace understudy::leaderless {
@@ -30,6 +32,7 @@ class replica final : public node_actor {
   void on_exit() override {
     node_actor::on_exit();
     if (core_ && core_->is_open()) stop_inspection(core_->inspection());
+    requests_.clear();
     core_.reset();
     coordinator_ = nullptr;
   }
@@ -62,16 +65,28 @@ class replica final : public node_actor {
 
   bool can_execute() const { return core_->is_serving() && !core_->is_merging(); }
 
-  void execute(execute_batch command) {
-    if (!can_execute()) {
-      if (command.options.read_only) return;  // The client retries a read by itself.
-      command.options.reject_all = multi_writer::rerouted_rejection();
-    }
+  void execute(const execute_batch& command) {
     try {
-      post(coordinator_, core_->execute(command.batch, command.client, command.options));
+      if (can_execute() && !command.options.reject_all)
+        return requests_.submit(*this, command.batch, command.client,
+                                std::bind_front(&replica::execute_slice, this, command.options));
+      opened_frame opened{command.batch};
+      whole_batch slice{opened.body<message::SubmitBatch>(), command.client};
+      execute_slice(command.options, slice);
     } catch (const kj::Exception&) {
       report_dropped(node(), command.batch, "malformed");
     }
+  }
+
+  void execute_slice(multi_writer::execute_options options, request_slice& slice) {
+    if (!can_execute()) {
+      if (options.read_only) return;  // The client retries a read by itself.
+      options.reject_all = multi_writer::rerouted_rejection();
+    }
+    // The replies that were released while the batch was waiting no longer count as pending.
+    released_reply_bytes_ = std::max(released_reply_bytes_, options.released_reply_bytes);
+    options.released_reply_bytes = released_reply_bytes_;
+    post(coordinator_, core_->execute(slice, options));
   }
 
   void run(std::size_t task) {
@@ -98,6 +113,7 @@ class replica final : public node_actor {
 
   void advance() {
     if (core_->phase() != replica_phase::stopping) update_phase();
+    if (!can_execute()) requests_.flush();
     if (core_->is_drained()) {
       publish();
       return quit();
@@ -180,6 +196,8 @@ class replica final : public node_actor {
   multi_writer::group group_;
   caf::actor coordinator_;
   std::optional<multi_writer::replica_core> core_;
+  request_queue requests_;
+  std::uint64_t released_reply_bytes_ = 0;  ///< The highest value that a slice has carried.
   std::string waiting_reason_;
   bool publish_scheduled_ = false;
 };

@@ -341,14 +341,11 @@ void replica_core::open_session(message::OpenSession::Reader request, const send
                   make_frame<message::SessionOpened>({0, source, from.actor, {}}, fill, 8));
 }
 
-executed_batch replica_core::execute(const frame& batch, const sender& from,
-                                     const execute_options& options) {
+executed_batch replica_core::execute(request_slice& slice, const execute_options& options) {
   auto& replication = open_->replication;
   schedule_flush();
   replication.record_activity();
-  opened_frame opened{batch};
-  auto result = open_->executor.execute(opened.body<message::SubmitBatch>(), from, options,
-                                        replication.stable_vector());
+  auto result = open_->executor.execute(slice, options, replication.stable_vector());
   replication.allow_on_full_disks(open_->executor.last_delete_index());
   open_->move.record_request();
   if (options.required.level != acknowledgement::async)

@@ -89,9 +89,9 @@ class replica_core {
 
   /// Sends SessionOpened to the client.
   void open_session(message::OpenSession::Reader request, const sender& from);
-  /// Executes a SubmitBatch frame. The new entries are logged and replicated after the messages
+  /// Executes a slice of a batch. The new entries are logged and replicated after the messages
   /// that are now in the actor's mailbox (group commit).
-  executed_batch execute(const frame& batch, const sender& from, const execute_options& options);
+  executed_batch execute(request_slice& slice, const execute_options& options);
   /// See request_executor::run_periodic_task().
   bool run_periodic_task(const service::periodic_task& task);
   /// Leaves quiescence, because a client is active.

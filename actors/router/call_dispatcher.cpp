@@ -14,6 +14,11 @@ void number_for_target(message::SubmitBatch::Builder batch, const target& receiv
   batch.getRequests()[0].setSequence(receiver.next_sequence.value);
 }
 
+/// Returns the current time in the format of SubmitBatch.firstSentAt.
+std::uint64_t timestamp_of(const node_context& node) {
+  return static_cast<std::uint64_t>(node.ports.clock->wall_ms()) << 16;
+}
+
 }  // namespace
 
 call_dispatcher::call_dispatcher(client_channel channel, target_table& targets,
@@ -35,6 +40,7 @@ call& call_dispatcher::start(request_sequence id, const fill_request& fill,
   const auto index = targets_.choose(affinity, created.submitted_at, *channel_.node().ports.random);
   const auto build = [&](message::SubmitBatch::Builder batch) {
     batch.setTimeoutMillis(static_cast<std::uint32_t>(timeout.count()));
+    batch.setFirstSentAt(timestamp_of(channel_.node()));
     auto request = batch.initRequests(1)[0];
     fill(request);
     created.idempotent = idempotent_types_.contains(request.getType());
@@ -127,6 +133,7 @@ frame call_dispatcher::reencode(const call& pending, const target& receiver) con
   const auto build = [&](message::SubmitBatch::Builder batch) {
     batch.setTimeoutMillis(
         static_cast<std::uint32_t>(std::max<std::int64_t>(remaining.count(), 1)));
+    batch.setFirstSentAt(timestamp_of(channel_.node()));
     batch.initRequests(1).setWithCaveats(0, previous.getRequests()[0]);
     number_for_target(batch, receiver);
   };

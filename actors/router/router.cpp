@@ -126,6 +126,10 @@ request_sequence router::submit(const fill_function& fill, const request_options
 void router::on_replies(message::ReplyBatch::Reader replies, node_id from) {
   const auto target_index = targets_.find(from);
   if (!target_index) return;
+  // An attempt that waits for its turn at a live worker has not timed out.
+  for (const auto sequence : replies.getWaiting())
+    if (const auto found = calls_.find_attempt(*target_index, {sequence}))
+      found->replied.sent_at = now();
   for (auto reply : replies.getReplies())
     if (const auto found = calls_.find_attempt(*target_index, {reply.getSequence()}))
       on_reply(*found, reply);
@@ -142,7 +146,12 @@ void router::on_reply(const call_dispatcher::match& found, message::Reply::Reade
       if (reply.getReason() == message::Reason::SESSION_EXPIRED) return on_session_expired(found);
       if (is_final_rejection(reply.getReason()))
         return complete(id, routed_outcome(outcome_kind::rejected, reply));
-      return on_attempt_rejected(found, reply.getReason());
+      if (reply.getReason() != message::Reason::OVERLOADED)
+        return on_attempt_rejected(found, reply.getReason());
+      // The load is balanced, so a retry or an ejection would only move the overload.
+      calls_.mark_rejected(replied);
+      if (!pending.is_in_doubt()) complete(id, routed_outcome(outcome_kind::rejected, reply));
+      return;
     case message::Outcome::REDIRECTED: return on_attempt_rejected(found, reply.getReason());
     case message::Outcome::UNKNOWN:
       if (!pending.idempotent) return complete(id, routed_outcome(outcome_kind::unknown, reply));

@@ -46,6 +46,9 @@ class router_actor final : public node_actor {
     router_->submit(
         [&](message::Request::Builder to) {
           to.setType(body.getType());
+          to.setFlow(body.getFlow());
+          to.setLane(body.getLane());
+          to.setCaller(body.getCaller());
           to.getBody().set(body.getBody());
         },
         {.key = {}, .timeout = timeout}, words_hint);

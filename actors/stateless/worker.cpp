@@ -59,6 +59,7 @@ stateless_worker::stateless_worker(caf::actor_config& config, node_ptr node, ser
 
 void stateless_worker::on_exit() {
   node_actor::on_exit();
+  requests_.clear();
   routers_.clear();
 }
 
@@ -72,7 +73,8 @@ caf::behavior stateless_worker::make_behavior() {
       });
   return serve(
       dispatch_table{
-          {on<message::SubmitBatch>(std::bind_front(&stateless_worker::handle_submit_batch, this)),
+          {on_frame<message::SubmitBatch>(
+               std::bind_front(&stateless_worker::handle_submit_batch, this)),
            on<message::HealthCheck>(std::bind_front(&stateless_worker::handle_health_check, this)),
            on<message::OpenSession>([this](auto request, const understudy::sender& from) {
              if (!is_stopping()) open_session(*this, replies_, request, from);
@@ -95,17 +97,24 @@ caf::behavior stateless_worker::make_behavior() {
        }});
 }
 
-void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch,
-                                           const understudy::sender& from) {
+void stateless_worker::handle_submit_batch(const frame& batch, const understudy::sender& from) {
+  requests_.submit(*this, batch, from, [this](request_slice& slice) { execute_slice(slice); });
+  if (stopped_) requests_.flush();
+}
+
+void stateless_worker::execute_slice(request_slice& slice) {
+  const auto batch = slice.batch();
+  const auto requests = batch.getRequests();
+  const auto& from = slice.client();
   const session_id session{batch.getSession()};
   replies_.advance(session, {batch.getFirstPending()});
   std::vector<request_reply> replies;
-  replies.reserve(batch.getRequests().size());
+  replies.reserve(requests.size());
   std::size_t bytes = 0;
-  for (auto request : batch.getRequests())
-    if (auto result = execute_one(session, request, bytes)) {
+  while (const auto next = slice.next())
+    if (auto result = execute_one(session, requests[next->position], next->refusal, bytes)) {
       bytes += result->body.size();
-      replies.push_back({{request.getSequence()},
+      replies.push_back({{requests[next->position].getSequence()},
                          result->outcome,
                          result->reason,
                          std::move(result->text),
@@ -119,13 +128,14 @@ void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch,
 }
 
 std::optional<reply_cache::cached_reply> stateless_worker::execute_one(
-    session_id session, message::Request::Reader request, std::size_t batch_reply_bytes) {
+    session_id session, message::Request::Reader request, const rejection* refusal, std::size_t batch_reply_bytes) {
   const request_sequence sequence{request.getSequence()};
   const auto [is_new, cached] = replies_.check(session, sequence);
   if (cached != nullptr) return *cached;
   if (!is_new) return std::nullopt;
-  auto result = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node is shutting down")
-                         : run_handler(request, batch_reply_bytes);
+  auto result = stopped_  ? rejected_reply(message::Reason::STOPPING, "this node is shutting down")
+                : refusal ? rejected_reply(refusal->reason, refusal->text)
+                          : run_handler(request, batch_reply_bytes);
   // Cache rejections too, so that a delayed duplicate of a rejected request is never executed.
   const auto* type = service_.find(request.getType());
   if (type != nullptr && !type->idempotent) replies_.complete(session, sequence, result);
@@ -183,9 +193,10 @@ void stateless_worker::start_drain() {
   after(drain_timeout, [this] { finish_drain(); });
 }
 
-/// Rejects the requests that are already in the mailbox, and then exits.
+/// Rejects the requests that wait for their turn or are already in the mailbox, and then exits.
 void stateless_worker::finish_drain() {
   if (std::exchange(stopped_, true)) return;
+  requests_.flush();
   defer([this] { quit(); });
 }
 

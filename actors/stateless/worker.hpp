@@ -20,6 +20,7 @@
 
 #include "actors/replica/replies.hpp"
 #include "actors/replica/reply_cache.hpp"
+#include "actors/replica/scheduling/request_queue.hpp"
 #include "runtime/telemetry/handler_timer.hpp"
 
 #include <map>
@@ -51,12 +52,13 @@ class stateless_worker final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  void handle_submit_batch(message::SubmitBatch::Reader batch, const understudy::sender& from);
+  void handle_submit_batch(const frame& batch, const understudy::sender& from);
+  void execute_slice(request_slice& slice);
   /// Executes a request, or returns the cached reply if the request is a duplicate. Returns nullopt
   /// for an old duplicate whose reply the client no longer needs.
   std::optional<reply_cache::cached_reply> execute_one(session_id session,
                                                        message::Request::Reader request,
-                                                       std::size_t batch_reply_bytes);
+                                                       const rejection* refusal, std::size_t batch_reply_bytes);
   reply_cache::cached_reply run_handler(message::Request::Reader request,
                                         std::size_t batch_reply_bytes);
   void handle_health_check(message::HealthCheck::Reader check, const understudy::sender& from);
@@ -70,6 +72,7 @@ class stateless_worker final : public node_actor {
   std::size_t frame_bytes_;
   std::size_t request_bytes_;  ///< See request_limits::bytes_max.
   reply_cache replies_;
+  request_queue requests_;
   /// The time of each router's last HealthCheck.
   std::map<understudy::address, time_point> routers_;
   /// The routers that have not yet acknowledged this worker's shutdown notice (Draining).

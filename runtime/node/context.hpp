@@ -32,6 +32,7 @@ namespace understudy {
 
 class certificate_store;
 class memory_limit;
+class request_scheduler;
 class sync_journal;
 class telemetry;
 class transfer_budget;
@@ -115,6 +116,9 @@ struct node_context {
   mutable std::shared_ptr<transfer_budget> move_budget;
   /// Counts and logs the bugs in the application's handlers.
   std::shared_ptr<handler_error_log> handler_errors = std::make_shared<handler_error_log>();
+  /// Shares the event loop among the client requests of all replicas. Null until the first request.
+  /// Only the event loop accesses this member.
+  mutable std::shared_ptr<request_scheduler> scheduler;
 
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }

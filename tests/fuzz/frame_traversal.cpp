@@ -25,9 +25,9 @@ const std::vector<capnp::StructSchema>& known_schemas() {
   using namespace understudy::message;
   static const auto known =
       schemas_of<Hello, HelloRejected, Heartbeat, Leave, OpenSession, SessionOpened, SubmitBatch,
-                 ReplyBatch, LeaderChanged, WatchLeader, VoteRequest, VoteReply, AppendRequest,
-                 AppendReply, TimeoutNow, LogEntry, NodeStatus, ServiceStatus, StatusRequest,
-                 SnapshotChunk, SnapshotReply, SnapshotRequest>();
+                 ReplyBatch, LeaderChanged, WatchLeader, CancelRequests, VoteRequest, VoteReply,
+                 AppendRequest, AppendReply, TimeoutNow, LogEntry, NodeStatus, ServiceStatus,
+                 StatusRequest, SnapshotChunk, SnapshotReply, SnapshotRequest>();
   return known;
 }
 

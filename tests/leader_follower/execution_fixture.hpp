@@ -98,8 +98,8 @@ class Execution : public ::testing::Test {
       fill(r.getBody().template initAs<Body>());
     });
     opened_frame opened{f};
-    return batch->execute(opened.body<message::SubmitBatch>(), requester, {1}, next(), limits,
-                          entry_sealer());
+    whole_batch slice{opened.body<message::SubmitBatch>(), requester};
+    return batch->execute(slice, {1}, next(), limits, entry_sealer());
   }
   pending_reply write(session_id session, std::uint64_t sequence, std::uint64_t value,
                       std::uint64_t first_pending = 1, batch_limits limits = {}) {

@@ -26,8 +26,8 @@ class LargeBatches : public Execution {
       }
     });
     opened_frame opened{f};
-    return batch->execute(opened.body<message::SubmitBatch>(), requester, {1}, next(), limits,
-                          entry_sealer());
+    whole_batch slice{opened.body<message::SubmitBatch>(), requester};
+    return batch->execute(slice, {1}, next(), limits, entry_sealer());
   }
   static std::vector<message::Outcome> outcomes(const pending_reply& pending) {
     std::vector<message::Outcome> all;
@@ -115,8 +115,8 @@ TEST_F(LargeBatches, RequestExceedingTraversalLimitChangesNothing) {
     uncommitted.emplace(store);
     batch.emplace(node, replica_group, *uncommitted);
     opened_frame opened{over_a_link};
-    const auto pending = batch->execute(opened.body<message::SubmitBatch>(), requester, {1}, next(),
-                                        {}, entry_sealer());
+    whole_batch slice{opened.body<message::SubmitBatch>(), requester};
+    const auto pending = batch->execute(slice, {1}, next(), {}, entry_sealer());
     was_rejected = outcomes(pending).at(0) != message::Outcome::DONE;
     EXPECT_EQ(batch->empty(), was_rejected) << walks;
   }

@@ -51,7 +51,7 @@ struct HttpServer : testing::Test {
         pending_replies.push_back(reply);
         return reply.set_fallback(milliseconds{1}, {504, "late"});
       }
-      if (request.path == "/later") {
+      if (request.path.ends_with("/later")) {
         const std::lock_guard lock{mutex};
         return pending_replies.push_back(reply);
       }
@@ -152,14 +152,77 @@ TEST_F(HttpServer, RejectsRequestsWhenOverloadedButStillServesStatus) {
   if (!allow_many_files()) GTEST_SKIP() << "too few open files are allowed";
   serve();
   std::vector<std::unique_ptr<raw_http>> others;
-  for (int i = 0; i < 512; ++i) {
+  for (int i = 0; i < 1008; ++i) {
     others.push_back(std::make_unique<raw_http>(where.port));
-    others.back()->send("POST /later HTTP/1.1\r\n\r\n");
+    others.back()->send("POST /api/v1/services/s/later HTTP/1.1\r\n\r\n");
   }
-  while (waiting() < 512) std::this_thread::yield();
-  EXPECT_EQ(call("POST", "/other")->status, 503);
+  while (waiting() < 1008) std::this_thread::yield();
+  EXPECT_EQ(call("POST", "/api/v1/services/s/Add")->status, 503);
+  EXPECT_EQ(status("/api/v1/services/s/entity/key"), 503);
   EXPECT_EQ(status("/healthz"), 200);
   EXPECT_EQ(status("/api/v1/status"), 200);
+  EXPECT_EQ(call("POST", "/api/v1/leaders/s")->status, 200);
+}
+
+TEST_F(HttpServer, BoundsWaitingBodiesAndKeepsRoomForSmallerOnesAndForOperators) {
+  serve();
+  const std::string large(http_body_max, 'x');
+  std::vector<std::unique_ptr<raw_http>> others;
+  while (others.size() < 63) {
+    others.push_back(std::make_unique<raw_http>(where.port));
+    others.back()->send("POST /api/v1/services/s/later HTTP/1.1\r\nContent-Length: " +
+                        std::to_string(large.size()) + "\r\n\r\n" + large);
+    while (waiting() < others.size()) std::this_thread::yield();
+  }
+  const auto refused = call("POST", "/api/v1/services/s/Add", large);
+  EXPECT_EQ(refused->status, 503);
+  EXPECT_NE(refused->body.find("limit of 64 MiB"), std::string::npos);
+  EXPECT_EQ(call("POST", "/api/v1/services/s/Add", large.substr(0, 100'000))->status, 200);
+  EXPECT_EQ(call("POST", "/api/v1/backup", large)->status, 200);
+}
+
+TEST_F(HttpServer, RunsProbesAndSmallConversionsBeforeLargeConversions) {
+  std::string order;
+  std::atomic<bool> is_queued{false};
+  server->serve([&](const http_request&, const http_reply& reply) {
+    reply.run_on_worker([&] { is_queued.wait(false); });
+    for (int i = 0; i < 3; ++i) reply.convert_on_worker(1u << 20, [&] { order += "large "; });
+    reply.convert_on_worker(2u << 20, [&, reply] { reply.send({200, order}); });
+    reply.convert_on_worker(5000, [&] { order += "small "; });
+    reply.run_on_worker([&] { order += "probe "; });
+    is_queued = true;
+    is_queued.notify_one();
+  });
+  EXPECT_EQ(call("GET", "/")->body, "probe small large large large ");
+  server.reset();
+}
+
+TEST_F(HttpServer, TellsTheHandlerOfADisconnectAndStillResponds) {
+  server->serve([this](const http_request&, const http_reply& reply) {
+    pending_replies.push_back(reply);
+    reply.set_fallback(long_timeout, {504, "late"});
+    reply.on_disconnect([this] {
+      for (const auto& each : take_pending_replies())
+        each.send({200, each.is_abandoned() ? "abandoned" : "awaited"});
+    });
+  });
+  const raw_http client{where.port};
+  client.send("GET / HTTP/1.1\r\n\r\n");
+  EXPECT_TRUE(client.read_last_responses().ends_with("abandoned"));
+}
+
+TEST_F(HttpServer, KeepsTheConnectionAfterWatchingForADisconnect) {
+  server->serve([this](const http_request& request, const http_reply& reply) {
+    if (request.path == "/next") return reply.send({200, "next"});
+    pending_replies.push_back(reply);
+    reply.set_fallback(milliseconds{110}, {504, "late"});
+    reply.on_disconnect([] { ADD_FAILURE(); });
+  });
+  const raw_http client{where.port};
+  client.send("GET / HTTP/1.1\r\n\r\n");
+  EXPECT_TRUE(client.read_until("late").ends_with("late"));
+  client.send("GET /next HTTP/1.1\r\n\r\n");
+  EXPECT_TRUE(client.read_until("next").ends_with("next"));
 }
 
 // The client is still sending when the server rejects the request. The client must receive the

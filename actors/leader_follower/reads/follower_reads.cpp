@@ -74,16 +74,18 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
 }
 
 template <class Base>
-std::vector<frame> execute_all(role_base* self, const Base& base,
-                               message::SubmitBatch::Reader batch, const sender& from,
+std::vector<frame> execute_all(role_base* self, const Base& base, request_slice& slice,
                                const reply_batch_header& header, std::int64_t now_ms) {
   std::vector<request_reply> replies;
-  replies.reserve(batch.getRequests().size());
+  const auto requests = slice.batch().getRequests();
+  replies.reserve(requests.size());
   const auto bytes_max = 2 * self->group().limits.frame_bytes;
-  std::size_t bytes = 0;
+  auto& bytes = slice.progress.reply_bytes;
   const bool is_restoring = is_restore_marker(base.get(restore_marker_key));
-  for (auto request : batch.getRequests()) {
+  while (const auto next = slice.next()) {
+    const auto request = requests[next->position];
     auto refusal = is_restoring ? reject_during_restore(request) : std::nullopt;
+    if (next->refusal != nullptr) refusal = *next->refusal;
     if (bytes >= bytes_max) refusal = {message::Reason::OVERLOADED, replies_too_large_text};
     replies.push_back(
         refusal ? rejected_read({request.getSequence()}, refusal->reason, std::move(refusal->text))
@@ -91,7 +93,7 @@ std::vector<frame> execute_all(role_base* self, const Base& base,
     bytes += replies.back().body.size();
   }
   return track_replies(self->node(),
-                       encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
+                       encode_replies({self->node().id, self->group().replica}, slice.client(), self->epoch(),
                                       header, replies, self->group().limits.entry_bytes));
 }
 
@@ -126,13 +128,13 @@ std::int64_t read_time_ms(role_base* self, const pending_reads::pending_read& re
   return leader_time_ms != 0 ? leader_time_ms : self->group_time_ms();
 }
 
-void serve_read(role_base* self, const pending_reads::pending_read& read) {
-  opened_frame opened{read.batch};
+void serve_read(role_base* self, const pending_reads::pending_read& read, request_slice& slice) {
+  // The replica may have started to load a snapshot while the batch was waiting for its turn.
+  if (self->is_ending() || !is_ready(self, read)) return;
   const auto as_of = self->store().staleness.as_of();
   const auto age = as_of ? std::optional{read.arrived_at - *as_of} : std::nullopt;
-  auto batch = opened.body<message::SubmitBatch>();
   send_frames(self, read.from,
-              follower_reads::execute_reads(self, batch, read.from, age, read_time_ms(self, read)));
+              follower_reads::execute_reads(self, slice, age, read_time_ms(self, read)));
 }
 
 /// Returns the error text that explains which condition an expired read was waiting for.
@@ -219,6 +221,7 @@ bool try_proxy(role_base& self, const frame& msg, const sender& from) {
 void pending_reads::drain(std::vector<frame>& out) {
   for (auto& read : batches) out.push_back(std::move(read.batch));
   batches.clear();
+  ready.clear();
 }
 
 namespace follower_reads {
@@ -264,7 +267,7 @@ void serve_ready(role_base* self, pending_reads& reads) {
   self->store().staleness.on_applied(consistent_applied_index(self));
   std::erase_if(reads.batches, [&](const pending_reads::pending_read& read) {
     if (!is_ready(self, read)) return false;
-    serve_read(self, read);
+    reads.ready.submit(*self, read.batch, read.from, std::bind_front(serve_read, self, read));
     return true;
   });
   if (reads.batches.empty()) return;
@@ -280,18 +283,16 @@ void handle_read_index_reply(role_base* self, pending_reads& reads,
   serve_ready(self, reads);
 }
 
-std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch,
-                                 const sender& from, std::optional<duration> age,
+std::vector<frame> execute_reads(role_base* self, request_slice& slice, std::optional<duration> age,
                                  std::int64_t now_ms) {
   const auto applied = mutant(bug::stale_index_dropped) ? log_index{} : self->store().applied;
-  return execute_all(self, *self->store().state, batch, from, {{batch.getSession()}, applied, age},
-                     now_ms);
+  return execute_all(self, *self->store().state, slice,
+                     {{slice.batch().getSession()}, applied, age}, now_ms);
 }
 
 std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncommitted,
-                                 message::SubmitBatch::Reader batch, const sender& from,
-                                 log_index index) {
-  return execute_all(self, uncommitted, batch, from, {{batch.getSession()}, index, duration{0}},
+                                 request_slice& slice, log_index index) {
+  return execute_all(self, uncommitted, slice, {{slice.batch().getSession()}, index, duration{0}},
                      self->group_time_ms());
 }
 

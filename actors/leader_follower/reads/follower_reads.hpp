@@ -13,6 +13,7 @@
 #include "actors/leader_follower/requests/uncommitted_state.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 #include "actors/replica/replies.hpp"
+#include "actors/replica/scheduling/request_queue.hpp"
 
 #include <deque>
 #include <vector>
@@ -48,12 +49,13 @@ struct pending_reads {
   };
 
   std::deque<pending_read> batches;
+  request_queue ready;  ///< The batches that now wait only for their turn on the event loop.
   /// The nonce of the outstanding ReadIndex request, or 0 if none.
   std::uint64_t read_index_nonce = 0;
   time_point read_index_sent_at;
   bool timer_armed = false;
 
-  /// Moves all waiting batches to `out`.
+  /// Moves `batches` to `out`, and drops the `ready` batches, which the clients resend.
   void drain(std::vector<frame>& out);
 };
 
@@ -75,17 +77,15 @@ void serve_ready(role_base* self, pending_reads& reads);
 void handle_read_index_reply(role_base* self, pending_reads& reads,
                              message::ReadIndexReply::Reader reply);
 
-/// Executes a batch of reads against the local committed state and returns the reply messages.
+/// Executes a slice of reads against the local committed state and returns the reply messages.
 /// `now_ms` is the time on the Raft group's replicated clock. `age` is the staleness to report to
 /// the client, or nullopt if unknown.
-std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch,
-                                 const sender& from, std::optional<duration> age,
+std::vector<frame> execute_reads(role_base* self, request_slice& slice, std::optional<duration> age,
                                  std::int64_t now_ms);
-/// Executes a batch of reads against the leader's uncommitted state. The caller must hold the
+/// Executes a slice of reads against the leader's uncommitted state. The caller must hold the
 /// returned reply frames until `index` is committed.
 std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncommitted,
-                                 message::SubmitBatch::Reader batch, const sender& from,
-                                 log_index index);
+                                 request_slice& slice, log_index index);
 
 }  // namespace follower_reads
 }  // namespace understudy

@@ -43,10 +43,11 @@ auto stores_records(const batch_limits& limits) {
 
 }  // namespace
 
-pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, const sender& from,
-                                     understudy::epoch epoch, log_index next_index,
-                                     batch_limits limits,
+pending_reply request_batch::execute(request_slice& slice, understudy::epoch epoch,
+                                     log_index next_index, batch_limits limits,
                                      const std::function<log_index()>& flush_entry) {
+  const auto submitted = slice.batch();
+  const auto& from = slice.client();
   const session_id session{submitted.getSession()};
   const request_sequence first_open{submitted.getFirstPending()};
   auto requests = submitted.getRequests();
@@ -58,19 +59,25 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
   limits.is_restoring = is_restore_marker(uncommitted_.get(restore_marker_key));
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
-  for (auto request : requests) {
+  limits.replied_bytes = slice.progress.reply_bytes;
+  // A rejection would make the client repeat the whole batch in a new session, including the
+  // requests of earlier slices whose replies have not arrived yet.
+  const auto outcome_of_expiry =
+      slice.progress.is_continued ? message::Outcome::UNKNOWN : message::Outcome::REJECTED;
+  while (const auto next = slice.next()) {
+    const auto request = requests[next->position];
     const request_sequence sequence{request.getSequence()};
     if (!session_known)
-      replies.push_back(
-          {sequence, message::Outcome::REJECTED, message::Reason::SESSION_EXPIRED, {}, {}});
+      replies.push_back({sequence, outcome_of_expiry, message::Reason::SESSION_EXPIRED, {}, {}});
     else if (sequence < replied_below && !mutant(bug::late_request_executed))
       coverage_mark(coverage_point::late_request_dropped);  // The client already has the reply.
     else {
       const auto bytes_before = bytes_;
-      replies.push_back(execute_one(session, request, next_index, limits, mode));
+      replies.push_back(execute_one(session, request, next->refusal, next_index, limits, mode));
       limits.available_bytes -= std::min(limits.available_bytes, bytes_ - bytes_before);
       limits.reserve_bytes -= std::min(limits.reserve_bytes, bytes_ - bytes_before);
       limits.replied_bytes += replies.back().bytes().size();
+      slice.progress.reply_bytes = limits.replied_bytes;
       if (bytes_ >= limits.entry_bytes) next_index = flush_entry();
     }
   }
@@ -107,7 +114,7 @@ log_index request_batch::required_commit_of(const std::vector<reply_type>& repli
 
 request_batch::reply_type request_batch::execute_one(session_id session,
                                                      message::Request::Reader request,
-                                                     log_index next_index,
+                                                     const rejection* refusal, log_index next_index,
                                                      const batch_limits& limits,
                                                      acknowledgement mode) {
   const request_sequence sequence{request.getSequence()};
@@ -129,8 +136,9 @@ request_batch::reply_type request_batch::execute_one(session_id session,
     if (auto cached = find_idempotent_reply(session, key, request)) return *cached;
   if (limits.stopping)
     return {sequence, message::Outcome::REDIRECTED, message::Reason::STOPPING, {}, {}};
-  if (auto refusal = limits.is_restoring ? reject_during_restore(request) : std::nullopt)
-    return reject(session, sequence, std::move(*refusal));
+  if (refusal != nullptr) return reject(session, sequence, *refusal);
+  if (auto cause = limits.is_restoring ? reject_during_restore(request) : std::nullopt)
+    return reject(session, sequence, std::move(*cause));
   if (limits.is_overloaded())
     return reject(
         session, sequence,

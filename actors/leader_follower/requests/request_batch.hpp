@@ -8,6 +8,7 @@
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/requests/uncommitted_state.hpp"
 #include "actors/replica/replies.hpp"
+#include "actors/replica/scheduling/request_slice.hpp"
 #include "messages/frame.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/service/execute.hpp"
@@ -54,13 +55,12 @@ class request_batch {
                 uncommitted_state& uncommitted)
       : node_(node), group_(group), uncommitted_(uncommitted) {}
 
-  /// Executes a client's batch of requests and returns the reply. The caller must set the reply's
+  /// Executes a slice of a client's batch and returns the reply. The caller must set the reply's
   /// heartbeat number, `round`. `next_index` is the index that the log entry being built will have.
   /// When that entry is full, calls `flush_entry`, which must append the result of seal() to the
   /// log and return the index of the following entry.
-  pending_reply execute(message::SubmitBatch::Reader submitted, const sender& from,
-                        understudy::epoch epoch, log_index next_index, batch_limits limits,
-                        const std::function<log_index()>& flush_entry);
+  pending_reply execute(request_slice& slice, understudy::epoch epoch, log_index next_index,
+                        batch_limits limits, const std::function<log_index()>& flush_entry);
   /// Adds a new client session to the log entry being built and returns the reply. If that entry
   /// cannot hold another session, the reply contains no message, and the client retries.
   pending_reply open_session(message::OpenSession::Reader request, const sender& from,
@@ -83,8 +83,9 @@ class request_batch {
   /// the entries that wrote the records read. Unrelated writes, which can stall on a full disk,
   /// thus do not delay the read.
   log_index required_commit_of(const std::vector<reply_type>& replies, log_index next_index) const;
-  reply_type execute_one(session_id session, message::Request::Reader request, log_index next_index,
-                         const batch_limits& limits, acknowledgement mode);
+  reply_type execute_one(session_id session, message::Request::Reader request,
+                         const rejection* refusal, log_index next_index, const batch_limits& limits,
+                         acknowledgement mode);
   /// Returns the stored reply for the scoped idempotency key `key`, or a rejection if the key was
   /// used for a different request. Returns nullopt if the key is unknown.
   std::optional<reply_type> find_idempotent_reply(session_id session, std::uint64_t key,

@@ -107,8 +107,9 @@ struct request_executor::batch_context {
   crdt::version_vector token;
   executed_batch result;
   std::optional<rejection> reject_all = {};
-  bool repeated = false;          ///< True if a reply was taken from an earlier attempt.
-  bool is_restoring = false;      ///< If true, only the steps of a restore are executed.
+  const rejection* refusal = nullptr;  ///< The reason to reject the current request, if fresh.
+  bool repeated = false;               ///< True if a reply was taken from an earlier attempt.
+  bool is_restoring = false;           ///< If true, only the steps of a restore are executed.
   std::size_t replied_bytes = 0;  ///< The size of the replies so far.
 
   session_id session() const { return {requests.getSession()}; }
@@ -121,10 +122,11 @@ void request_executor::advance_time() {
   if (now_ms_ <= wall_ms || now_ms_ - wall_ms > clock_skew_max_ms) now_ms_ = wall_ms;
 }
 
-executed_batch request_executor::execute(message::SubmitBatch::Reader requests, const sender& from,
-                                         const execute_options& options,
+executed_batch request_executor::execute(request_slice& slice, const execute_options& options,
                                          const crdt::version_vector& stable) {
   advance_time();
+  const auto requests = slice.batch();
+  const auto& from = slice.client();
   auto client_vector = text_of(requests.getMinVector());
   batch_context batch{requests,
                       options,
@@ -141,7 +143,9 @@ executed_batch request_executor::execute(message::SubmitBatch::Reader requests, 
   const auto list = requests.getRequests();
   std::vector<request_reply> replies;
   replies.reserve(list.size());
-  for (unsigned i = 0; i < list.size(); ++i) {
+  while (const auto next = slice.next()) {
+    const auto i = next->position;
+    batch.refusal = batch.reject_all ? &*batch.reject_all : next->refusal;
     if (i % prefetch_window == 0) prefetch_records(group_.service, store_, list, i);
     auto& reply = replies.emplace_back();
     reply.sequence = {list[i].getSequence()};
@@ -198,7 +202,7 @@ std::optional<rejection> request_executor::check_batch(const batch_context& batc
 crdt::dot request_executor::execute_once(batch_context& batch, const request_reader& request,
                                          request_reply& reply) {
   if (batch.options.read_only) {
-    const auto entry = batch.reject_all ? reject(reply, *batch.reject_all)
+    const auto entry = batch.refusal ? reject(reply, *batch.refusal)
                                         : run_handler(batch, request, {}, reply);
     reply.is_final = reply.outcome != message::Outcome::DONE;  // No attempt can have an effect.
     return entry;
@@ -238,7 +242,7 @@ crdt::dot request_executor::execute_fresh(batch_context& batch, const request_re
                  ? repeat_reply(batch, *before, reply)
                  : reject(reply, {message::Reason::MALFORMED, idempotency_conflict_text});
   }
-  if (batch.reject_all) return reject(reply, *batch.reject_all);
+  if (batch.refusal) return reject(reply, *batch.refusal);
   return run_handler(batch, request, idempotency, reply);
 }
 

@@ -10,6 +10,7 @@
 #include "actors/multi_writer/requests/executed_batch.hpp"
 #include "actors/multi_writer/storage/store.hpp"
 #include "actors/replica/replies.hpp"
+#include "actors/replica/scheduling/request_slice.hpp"
 #include "runtime/crdt/renewal.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/telemetry/handler_timer.hpp"
@@ -53,10 +54,10 @@ class request_executor {
   request_executor(const node_context& node, const group& replica_group, store& local_store)
       : node_(node), group_(replica_group), store_(local_store) {}
 
-  /// Executes the requests of `batch` in order. `stable` is omitted from the session token, because
+  /// Executes the requests of `slice` in order. `stable` is omitted from the session token, because
   /// all replicas have these entries. Throws kj::Exception if the batch itself is malformed.
-  executed_batch execute(message::SubmitBatch::Reader batch, const sender& from,
-                         const execute_options& options, const crdt::version_vector& stable);
+  executed_batch execute(request_slice& slice, const execute_options& options,
+                         const crdt::version_vector& stable);
   /// Runs one periodic task. Returns true if the task has more work to do immediately.
   ///
   /// Periodic tasks erase expired records, so a task sees only the time that the clocks of a

@@ -114,15 +114,6 @@ void adapt_to_leaderless(submit_options& options, const read_policy& configured)
   options.reads.staleness = configured.staleness;
 }
 
-/// Returns true for a call, read or watch below /api/v1/services/SERVICE/. These requests are
-/// authorized by their keys.
-bool is_service_request(const http_request& request) {
-  const auto& path = request.path;
-  if (!path.starts_with(services_path)) return false;
-  const auto slash = path.find('/', services_path.size());
-  return slash != std::string::npos && path.substr(slash) != "/members";
-}
-
 /// Returns true if the path has an encoded slash outside the key of an entity. No name contains a
 /// slash, and a proxy that filters by path does not take %2F for a separator either.
 bool has_slash_in_name(const http_request& request) {

@@ -95,11 +95,46 @@ std::uint64_t counted_type_of(const call_target& target) {
   return entity_call_type(entity->entity->name, entity->handler ? entity->handler->type() : 0);
 }
 
+/// Returns true if the keys of a call are known only once its body has been parsed.
+bool has_keys_in_body(const call_target& target) {
+  return target.index() == 0 && std::get<0>(target)->keys_of;
+}
+
 /// Returns the records that a call accesses, or an empty set if the request type does not say.
-key_set declared_keys(const call_target& target, capnp::MessageBuilder& body) {
+/// `body` may be null unless has_keys_in_body().
+key_set declared_keys(const call_target& target, capnp::MessageBuilder* body) {
   if (const auto* entity = std::get_if<entity_target>(&target)) return {.keys = {entity->key}};
   const auto& keys_of = std::get<0>(target)->keys_of;
-  return keys_of ? keys_of(body.getRoot<capnp::AnyPointer>().asReader()) : key_set{};
+  return keys_of ? keys_of(body->getRoot<capnp::AnyPointer>().asReader()) : key_set{};
+}
+
+/// Returns the refusal of a call whose keys the client may not access. See declared_keys().
+std::optional<http_response> check_keys(const call_target& target, capnp::MessageBuilder* body,
+                                        const submit_options& options, const http_access& access) {
+  const auto rights = access.rights();
+  const auto needed = options.read_only ? user_role::read : user_role::write;
+  if (rights->allows(needed) || rights->allows(needed, declared_keys(target, body)))
+    return std::nullopt;
+  return access.refuse("access to all keys that the request may touch");
+}
+
+/// Returns a flow for each pair of a user and a request type, with a lane for each key.
+request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
+                     const http_access& access, std::uint64_t caller) {
+  std::uint64_t lane = 0;
+  if (const auto* entity = std::get_if<entity_target>(&target)) {
+    lane = actor_key_of(entity->key).value;
+  } else {
+    try {
+      const auto declared = declared_keys(target, &body);
+      if (!declared.keys.empty()) lane = actor_key_of(declared.keys.front()).value;
+    } catch (...) {  // The handler reports the invalid request.
+    }
+  }
+  return {.flow = static_cast<std::uint32_t>(actor_key_of(access.user_name()).value ^
+                                             counted_type_of(target)),
+          .lane = static_cast<std::uint16_t>(lane),
+          .caller = caller};
 }
 
 /// Returns the response for a request whose outcome never arrives.
@@ -122,7 +157,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
 
   /// Adds a request, or responds with an error if `json` is invalid or `access` is insufficient.
   void add(const call_target& target, std::string_view json, const submit_options& options,
-           const http_access& access, const http_reply& reply) {
+           const http_access& access, const http_reply& reply, std::uint64_t caller) {
     auto parsed = std::visit([json](const auto& each) { return parse_call(each, json); }, target);
     const auto counted_as = counted_type_of(target);
     const auto reject = [&](const http_response& response) {
@@ -130,19 +165,29 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       reply.send(response);
     };
     if (!parsed) return reject(error_response(400, parsed.error().text));
-    const auto rights = access.rights();
-    const auto needed = options.read_only ? user_role::read : user_role::write;
-    if (!rights->allows(needed) && !rights->allows(needed, declared_keys(target, *parsed->body)))
-      return reject(access.refuse("access to all keys that the request may touch"));
+    if (has_keys_in_body(target))
+      if (const auto refusal = check_keys(target, parsed->body.get(), options, access))
+        return reject(*refusal);
     reply.set_fallback(node_->timing.request_timeout + event_loop_grace,
                        fallback_response(options));
-    requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as});
+    const auto flow = flow_of(target, *parsed->body, access, caller);
+    requests_.push_back(
+        {parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow});
     calls_.push_back({reply, parsed->reply, {}});
     calls_.back().is_read_only = options.read_only;
-    if (rights->role < user_role::write) calls_.back().reader = access;
+    if (access.rights()->role < user_role::write) calls_.back().reader = access;
+  }
+
+  /// Rejects a request whose client has given up before the body was parsed.
+  void refuse_abandoned(const call_target& target, const http_reply& reply) const {
+    count_request(*node_, service_, counted_type_of(target), request_result::unavailable);
+    reply.send(rejected_response(message::Reason::OVERLOADED,
+                                 "the node is overloaded, and the client closed its connection "
+                                 "while the request was waiting"));
   }
 
   void submit() {
+    if (requests_.empty()) return;
     gateway_ = node_->registry->find(gateway_key(service_));
     if (!gateway_) {
       for (const auto& each : requests_)
@@ -182,8 +227,9 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       done.reservation = node_->memory->reserve_for_conversion(json_bytes_of(done.outcome.reply));
       if (!done.reservation) std::exchange(done.outcome, unconverted_outcome(done.is_read_only));
     }
-    if (done.outcome.reply.size() > small_message_bytes_max)
-      return http_reply{done.reply}.run_on_worker([large = std::move(done)] { large.respond(); });
+    if (const auto bytes = done.outcome.reply.size(); bytes > small_message_bytes_max)
+      return http_reply{done.reply}.convert_on_worker(
+          bytes, [large = std::move(done)] { large.respond(); });
     if (completed_.empty())
       understudy::post(gateway_, task{[self = shared_from_this()] { self->send_completed(); }});
     completed_.push_back(std::move(done));
@@ -213,21 +259,37 @@ void call_batcher::refuse(const std::string& service_name, const http_response& 
 void call_batcher::execute(const std::string& service_name, const call_target& target,
                            std::string json, const submit_options& options,
                            const http_access& access, const http_reply& reply) {
-  if (json.size() > small_message_bytes_max)
-    return reply.run_on_worker([alone = std::make_shared<batch>(node_, service_name), target,
-                                json = std::move(json), options, access, reply] {
-      alone->add(target, json, options, access, reply);
-      alone->submit();
-    });
+  if (!has_keys_in_body(target))
+    if (const auto refusal = check_keys(target, nullptr, options, access)) {
+      count_request(*node_, service_name, counted_type_of(target), request_result::rejected);
+      return reply.send(*refusal);
+    }
+  const auto caller = ++last_caller_;
+  reply.on_disconnect([node = node_.get(), service_name, caller] {
+    understudy::post(node->registry->find(gateway_key(service_name)), cancel_call{caller});
+  });
+  if (const auto bytes = json.size(); bytes > small_message_bytes_max) {
+    // Unknown, because the worker may submit the request just as this time ends.
+    reply.set_fallback(node_->timing.request_timeout, fallback_response(options));
+    return reply.convert_on_worker(bytes,
+                                   [alone = std::make_shared<batch>(node_, service_name), target,
+                                    json = std::move(json), options, access, reply, caller] {
+                                     if (reply.is_abandoned())
+                                       return alone->refuse_abandoned(target, reply);
+                                     alone->add(target, json, options, access, reply, caller);
+                                     alone->submit();
+                                   });
+  }
   auto& open = open_batches_[service_name];
-  if (const auto joined = open.lock()) return joined->add(target, json, options, access, reply);
+  if (const auto joined = open.lock())
+    return joined->add(target, json, options, access, reply, caller);
   const auto started = std::make_shared<batch>(node_, service_name);
   open = started;
   reply.run_on_socket_thread([&open, started] {
     open.reset();
     started->submit();
   });
-  started->add(target, json, options, access, reply);
+  started->add(target, json, options, access, reply, caller);
 }
 
 }  // namespace understudy

@@ -6,6 +6,8 @@
 /// return to the socket thread together, which converts the replies to JSON. Each direction
 /// therefore costs one thread wake-up per batch. Large requests and replies are converted on the
 /// worker thread, so that no conversion delays other clients.
+///
+/// When a client disconnects, the batcher withdraws its request from the request_scheduler.
 
 #include <understudy/options.hpp>
 #include <understudy/service.hpp>
@@ -46,6 +48,8 @@ class call_batcher {
   /// The batches that still accept requests, by service. The job that submits a batch owns the
   /// batch.
   std::map<std::string, std::weak_ptr<batch>> open_batches_;
+  /// The last request_flow::caller. The top bit separates HTTP calls from those of other frontends.
+  std::uint64_t last_caller_ = std::uint64_t{1} << 63;
 };
 
 }  // namespace understudy

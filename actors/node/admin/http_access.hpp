@@ -30,6 +30,8 @@ class http_access {
   bool allows(user_role needed, std::string_view key) const {
     return rights()->allows(needed, key);
   }
+  /// Returns the name of the user, or an empty string for an anonymous client.
+  const std::string& user_name() const { return client_.user; }
   /// Returns the client's role and prefixes. Never returns null. A removed user has no role.
   std::shared_ptr<const user> rights() const;
 

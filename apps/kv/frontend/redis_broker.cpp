@@ -98,7 +98,7 @@ caf::behavior redis_broker::make_behavior() {
       },
       [this](const caf::io::data_transferred_msg& m) { io_.on_transferred(m); },
       [this](const caf::io::new_connection_msg& m) { io_.on_accepted(m.handle); },
-      [this](const caf::io::connection_closed_msg& m) { io_.on_closed(m.handle); },
+      [this](const caf::io::connection_closed_msg& m) { on_closed(m.handle); },
       [](const caf::io::acceptor_closed_msg&) {},
       [](const caf::io::connection_passivated_msg&) {},
       [](const caf::io::acceptor_passivated_msg&) {},
@@ -220,6 +220,23 @@ void redis_broker::complete_info(request_origin origin, const understudy::outcom
   else
     client->protocol.complete(slot, {});
   clients_.mark_dirty(*client);
+}
+
+void redis_broker::on_closed(caf::io::connection_handle handle) {
+  if (const auto* client = clients_.find(handle);
+      client != nullptr && (client->protocol.busy() || client->protocol.has_input()))
+    schedule_cancel(client->id);
+  io_.on_closed(handle);
+}
+
+/// Waits briefly, because most clients that shut down their sending side have their replies soon.
+/// Repeats while the client has further batches of commands in its input.
+void redis_broker::schedule_cancel(client_id id) {
+  after(std::chrono::milliseconds{50}, [this, id] {
+    const auto* client = clients_.find(id);
+    if (client == nullptr || client->protocol.busy()) batcher_.cancel(id);
+    if (client != nullptr && client->protocol.has_input()) schedule_cancel(id);
+  });
 }
 
 void redis_broker::on_frame(const understudy::frame& received) {

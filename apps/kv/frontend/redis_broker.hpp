@@ -51,6 +51,8 @@ class redis_broker final : public broker_context {
                              const transaction* executed);
   void request_keyspace(redis_client& client, std::uint32_t slot);
   void complete_info(request_origin origin, const understudy::outcome* outcome);
+  void on_closed(caf::io::connection_handle handle);
+  void schedule_cancel(client_id id);
   void on_frame(const understudy::frame& received);
   void on_outcome(understudy::request_sequence sequence, const understudy::outcome& outcome);
 

@@ -29,6 +29,15 @@ understudy::submit_options submit_options_for(const session& client, bool read_o
   return options;
 }
 
+/// Returns a flow for each pair of a user and a command, with a lane for each connection.
+understudy::request_flow flow_of(client_id id, const session& client,
+                                 understudy::request_series command) {
+  return {.flow = static_cast<std::uint32_t>(understudy::actor_key_of(client.login.user).value +
+                                             command.value),
+          .lane = static_cast<std::uint16_t>(id.serial),
+          .caller = id.serial};
+}
+
 /// Ignores `reads.min_index`, because a batch uses the maximum over its commands.
 bool can_share_batch(const understudy::submit_options& x, const understudy::submit_options& y) {
   return x.acknowledge == y.acknowledge && x.reads.mode == y.reads.mode &&
@@ -71,6 +80,7 @@ std::span<const std::string_view> request_batcher::open_batch::arguments_of(
 void request_batcher::open_batch::clear() {
   origins.clear();
   series.clear();
+  flows.clear();
   arguments.clear();
   argument_ends.clear();
   routes.clear();
@@ -96,6 +106,11 @@ bool request_batcher::add(request_origin origin, connection& source,
     open_.transactions.emplace(open_.origins.size(), executed);
     open_.words += executed->size_in_words();
   }
+  // The commands of a pipeline must keep their order, so all get the flow of the first command.
+  const bool is_pipelined =
+      !open_.origins.empty() && open_.origins.back().client.serial == origin.client.serial;
+  open_.flows.push_back(is_pipelined ? open_.flows.back()
+                                     : flow_of(origin.client, source.client_session(), series));
   open_.origins.push_back(origin);
   open_.series.push_back(series);
   open_.has_writes = open_.has_writes || !read_only;
@@ -163,6 +178,7 @@ void request_batcher::flush() {
       count,
       [this, overwritten = find_overwritten()](std::size_t i, auto request) {
         fill_request(i, request);
+        open_.flows[i].write_to(request);
         request.setCacheReply(i < overwritten.size() && overwritten[i]);
       },
       [&](std::size_t i) { return std::move(open_.routes[i]); }, open_.words + 32, open_.options,

@@ -69,6 +69,9 @@ class request_batcher {
   std::optional<request_origin> resolve(understudy::request_sequence sequence,
                                         const understudy::outcome& outcome);
 
+  /// Withdraws the commands of a disconnected client that wait for their turn at a busy node.
+  void cancel(client_id client) const { service_->cancel(client.serial); }
+
   bool batch_full() const { return open_.words > batch_bytes_target / sizeof(capnp::word); }
   /// Returns the number of commands that have been added but not yet submitted.
   std::size_t unsubmitted() const { return open_.origins.size(); }
@@ -79,6 +82,7 @@ class request_batcher {
   struct open_batch {
     std::vector<request_origin> origins;
     std::vector<understudy::request_series> series;
+    std::vector<understudy::request_flow> flows;
     std::vector<std::string_view> arguments;  ///< The arguments of all commands, concatenated.
     std::vector<std::size_t> argument_ends;   ///< One offset into `arguments` per command.
     /// The destination of each command. Empty if the service has only one partition.

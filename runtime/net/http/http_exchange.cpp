@@ -30,11 +30,24 @@ void http_mailbox::post_to_worker(job next) {
   worker_has_jobs_.notify_one();
 }
 
+void http_mailbox::post_conversion(std::size_t bytes, job next) {
+  const std::lock_guard lock{mutex_};
+  if (closed_) return;
+  conversions_.emplace(converted_bytes_ + bytes, std::pair{bytes, std::move(next)});
+  worker_has_jobs_.notify_one();
+}
+
 void http_mailbox::run_worker() {
   for (;;) {
     std::unique_lock lock{mutex_};
-    worker_has_jobs_.wait(lock, [this] { return closed_ || !worker_jobs_.empty(); });
+    worker_has_jobs_.wait(
+        lock, [this] { return closed_ || !worker_jobs_.empty() || !conversions_.empty(); });
     if (closed_) return;
+    if (worker_jobs_.empty()) {
+      auto [bytes, conversion] = std::move(conversions_.extract(conversions_.begin()).mapped());
+      converted_bytes_ += bytes / (conversions_.size() + 1);
+      worker_jobs_.push_back(std::move(conversion));
+    }
     const auto next = std::move(worker_jobs_.front());
     worker_jobs_.pop_front();
     lock.unlock();
@@ -48,10 +61,21 @@ void http_mailbox::close() {
   socket_thread_ = std::thread::id{};
   worker_has_jobs_.notify_all();
   const std::pair dropped{std::exchange(socket_jobs_, {}), std::exchange(worker_jobs_, {})};
+  const auto dropped_conversions = std::exchange(conversions_, {});
   lock.unlock();  // Destroying a job may destroy a reply, which calls post().
 }
 
+void http_exchange::abandon() {
+  std::unique_lock lock{mutex};
+  is_abandoned = true;
+  const bool is_waiting = state == phase::waiting;
+  lock.unlock();
+  if (const auto callback = std::exchange(on_disconnect, nullptr); callback && is_waiting)
+    callback();
+}
+
 void http_exchange::close() {
+  abandon();
   on_change = nullptr;
   std::unique_lock lock{mutex};
   const bool was_streaming = std::exchange(state, phase::closed) == phase::streaming;
@@ -108,6 +132,15 @@ void http_reply::set_fallback(std::chrono::milliseconds timeout, http_response f
   });
 }
 
+void http_reply::on_disconnect(std::function<void()> callback) const {
+  state_->exchange->on_disconnect = std::move(callback);
+}
+
+bool http_reply::is_abandoned() const {
+  const std::lock_guard lock{state_->exchange->mutex};
+  return state_->exchange->is_abandoned;
+}
+
 bool http_reply::start_stream(http_response head, stream_callback on_state) const {
   return state_->advance(state::phase::waiting, state::phase::streaming, [&] {
     state_->exchange->chunks = std::exchange(head.body, {});
@@ -133,6 +166,11 @@ void http_reply::finish() const {
 
 void http_reply::run_on_worker(std::function<void()> job) const {
   state_->mailbox->post_to_worker([reply = *this, job = std::move(job)] { reply.run(job); });
+}
+
+void http_reply::convert_on_worker(std::size_t bytes, std::function<void()> job) const {
+  state_->mailbox->post_conversion(bytes,
+                                   [reply = *this, job = std::move(job)] { reply.run(job); });
 }
 
 void http_reply::run_on_socket_thread(std::function<void()> job) const {

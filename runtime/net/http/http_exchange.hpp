@@ -8,6 +8,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <deque>
+#include <map>
 #include <mutex>
 #include <thread>
 
@@ -30,6 +31,8 @@ class http_mailbox {
   bool is_socket_thread() const { return socket_thread_ == std::this_thread::get_id(); }
 
   void post_to_worker(job next);
+  /// Queues a job that converts `bytes` bytes. The worker runs such jobs when it has no others.
+  void post_conversion(std::size_t bytes, job next);
   /// Runs the worker's jobs on the calling thread until close() is called.
   void run_worker();
   void close();
@@ -41,6 +44,10 @@ class http_mailbox {
   std::condition_variable worker_has_jobs_;
   std::vector<job> socket_jobs_;
   std::deque<job> worker_jobs_;
+  /// Fair queuing: each job is keyed by the value of `converted_bytes_` at which the job would end
+  /// if the worker served all jobs in parallel. Small jobs go first, and large jobs do not starve.
+  std::multimap<std::uint64_t, std::pair<std::size_t, job>> conversions_;
+  std::uint64_t converted_bytes_ = 0;  ///< The sum of a waiting job's equal shares of the work.
   bool closed_ = false;
 };
 
@@ -58,15 +65,20 @@ struct http_exchange {
 
   /// Marks the exchange as closed, and notifies the handler of an unfinished stream.
   void close();
+  /// Records that the client no longer waits, and calls `on_disconnect` if the handler is at work.
+  void abandon();
 
-  std::mutex mutex;  ///< Guards all members except `on_change`.
+  std::mutex mutex;  ///< Guards all members except `on_change` and `on_disconnect`.
   phase state = phase::waiting;
   http_response response = http_error(500, "internal error");
   std::optional<std::chrono::milliseconds> fallback_timeout;
+  bool is_abandoned = false;
   std::string chunks;
   http_reply::stream_callback on_stream_state;
   /// Wakes the connection. Accessed only on the socket thread.
   std::function<void()> on_change;
+  /// See http_reply::on_disconnect(). Accessed only on the socket thread.
+  std::function<void()> on_disconnect;
 };
 
 }  // namespace understudy

@@ -38,7 +38,17 @@ struct http_settings {
 
   const user_directory* users() const { return node ? node->users.get() : nullptr; }
   bool uses_tls() const { return node && node->certificates; }
+  /// Returns the bound on the request bodies that are being read or wait for a response.
+  std::size_t body_bytes_max() const {
+    constexpr std::size_t usual = 64u << 20;
+    return node && node->memory ? node->memory->buffer_bytes(usual) : usual;
+  }
 };
+
+/// Returns the rejection of a request that exceeds a limit. `text` must need no JSON escapes.
+http_response overloaded_response(const std::string& text) {
+  return {503, R"({"outcome":"rejected","reason":"overloaded","text":")" + text + "\"}"};
+}
 
 kj::Duration to_kj_duration(std::chrono::milliseconds time) {
   return time.count() * kj::MILLISECONDS;
@@ -73,8 +83,17 @@ class http_channel final : public kj::AsyncIoStream {
 
   /// Reads and discards input until the client closes the connection.
   kj::Promise<void> discard_input() {
-    return socket_->tryRead(buffer_.begin(), 1, buffer_.size()).then([this](std::size_t count) {
+    return read_socket().then([this](std::size_t count) {
       return count == 0 ? kj::Promise<void>{kj::READY_NOW} : discard_input();
+    });
+  }
+
+  /// Resolves if the client ends its input before it sends another request. Call between the end of
+  /// a request and the response. Dropping the promise loses no input.
+  kj::Promise<void> when_input_ends() {
+    if (!read_ahead_) read_ahead_ = read_socket().fork();
+    return read_ahead_->addBranch().then([](std::size_t count) {
+      return count == 0 ? kj::Promise<void>{kj::READY_NOW} : kj::Promise<void>{kj::NEVER_DONE};
     });
   }
 
@@ -124,9 +143,15 @@ class http_channel final : public kj::AsyncIoStream {
  private:
   static constexpr std::size_t write_bytes_max = 64u << 10;
 
-  /// Reads from the socket into `buffer_`. KJ's server applies the timeout between requests.
+  /// Reads from the socket into `buffer_`, or continues the read of when_input_ends().
+  kj::Promise<std::size_t> read_socket() {
+    if (read_ahead_) return std::exchange(read_ahead_, std::nullopt)->addBranch();
+    return socket_->tryRead(buffer_.begin(), 1, buffer_.size());
+  }
+
+  /// Reads with the deadlines of a request. KJ's server applies the timeout between requests.
   kj::Promise<std::size_t> receive() {
-    auto received = socket_->tryRead(buffer_.begin(), 1, buffer_.size());
+    auto received = read_socket();
     if (!filter_.has_started()) return received;
     if (!header_deadline_) header_deadline_ = timer_.now() + to_kj_duration(timeouts_.header);
     const auto deadline = filter_.is_in_body() ? timer_.now() + to_kj_duration(timeouts_.progress)
@@ -167,6 +192,7 @@ class http_channel final : public kj::AsyncIoStream {
   const http_timeouts& timeouts_;
   std::function<void(std::size_t)> on_input_;
   kj::Array<char> buffer_ = kj::heapArray<char>(16u << 10);
+  std::optional<kj::ForkedPromise<std::size_t>> read_ahead_;
   request_filter filter_;
   std::optional<kj::TimePoint> header_deadline_;
   std::string output_;
@@ -187,6 +213,7 @@ class http_connection_table {
   struct entry {
     kj::Own<kj::PromiseFulfiller<void>> closer;  ///< Closes the connection when fulfilled.
     phase state = reading;
+    kj::TimePoint request_started_at = kj::origin<kj::TimePoint>();
     std::size_t bytes = 0;
     std::size_t bytes_before_login = 0;  ///< The estimated memory, while `unauthenticated`.
     user_shares::ticket share = {};      ///< Null before a login, and if the node has no users.
@@ -259,12 +286,27 @@ class http_connection_table {
       for (; limit > 0 && count(state) > 0; --limit) close(entries_[state].begin());
   }
 
-  /// Returns true if `request` may wait for a handler. POST requests can take seconds, and must
-  /// leave room for the GET requests with which an operator finds the cause.
-  bool admits(const http_request& request) const {
-    if (request.method != "POST") return count(waiting) < connections_max_;
-    return count(waiting) < connections_max_ / 2 &&
-           bytes_[waiting] + request.body.size() < bytes_max / 2;
+  /// Returns the number of waiting requests at which `request` is rejected. Service requests leave
+  /// room for probes, and for the requests with which an operator finds the cause.
+  std::size_t waiting_max(const http_request& request) const {
+    const auto reserve = std::max<std::size_t>(connections_max_ / 64, 2);
+    return connections_max_ - (is_service_request(request) ? reserve : 0);
+  }
+
+  /// Returns true if `connection` may keep the part of a body that it has read. Each body must
+  /// leave as much of `limit` free as the body takes, so large bodies cannot lock out smaller ones.
+  /// Makes room by closing the connections whose upload has lasted since before `stale_at`.
+  bool make_room_for_body(handle connection, std::size_t limit, kj::TimePoint stale_at) {
+    constexpr std::size_t small_body_bytes_max = 4u << 10;
+    const auto fits = [&] {
+      return bytes_[reading] + bytes_[waiting] + connection->bytes <= limit;
+    };
+    if (connection->bytes <= small_body_bytes_max) return true;
+    for (auto at = entries_[reading].begin(); at != entries_[reading].end() && !fits();)
+      if (const auto other = at++;
+          other != connection && other->bytes > 0 && other->request_started_at < stale_at)
+        close(other);
+    return fits();
   }
 
   std::size_t streams_max() const { return streams_max_; }
@@ -463,6 +505,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     request_.headers.erase("Authorization");
     if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
     exchange_ = std::make_shared<http_exchange>();
+    entry_->request_started_at = timer_.now();
+    is_body_discarded_ = false;
     auto served =
         expects_continue()
             ? send_continue().then([this, &body, &response] { return read_body(body, response); })
@@ -516,12 +560,24 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   kj::Promise<void> read_body(kj::AsyncInputStream& body, Response& out) {
     return body.tryRead(buffer_.begin(), 1, buffer_.size())
         .then([this, &body, &out](std::size_t count) {
-          if (request_.method == "POST") request_.body.append(buffer_.begin(), count);
+          if (request_.method == "POST" && !is_body_discarded_)
+            request_.body.append(buffer_.begin(), count);
           table_.update(entry_, reading_, request_.body.size());
+          if (count > 0) discard_body_if_too_large();
           if (count > 0 && body.tryGetLength().orDefault(1) > 0) return read_body(body, out);
           call_handler();
           return await_response(out);
         });
+  }
+
+  /// Operators may use twice the bound, so that clients cannot hold up a restore.
+  void discard_body_if_too_large() {
+    const auto limit = settings_.body_bytes_max() * (is_service_request(request_) ? 1 : 2);
+    const auto stale_at = timer_.now() - to_kj_duration(settings_.timeouts.progress);
+    if (table_.make_room_for_body(entry_, limit, stale_at)) return;
+    is_body_discarded_ = true;
+    std::string{}.swap(request_.body);
+    table_.update(entry_, reading_, 0);
   }
 
   void call_handler() {
@@ -531,9 +587,15 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     if (reason.empty() && !settings_.uses_tls())
       reason = check_host(request.headers, settings_.names);
     if (!reason.empty() && !is_probe(request.path)) return reply.send(http_error(403, reason));
-    if (!table_.admits(request))
-      return reply.send({503, R"({"outcome":"rejected","reason":"overloaded",)"
-                              R"("text":"too many requests are pending at this node"})"});
+    if (is_body_discarded_)
+      return reply.send(
+          overloaded_response("the request bodies at this node have reached their limit of " +
+                              std::to_string(settings_.body_bytes_max() >> 20) +
+                              " MiB; retry later, or raise memory_max"));
+    if (const auto limit = table_.waiting_max(request); table_.count(table_.waiting) >= limit)
+      return reply.send(overloaded_response("this node has reached its limit of " +
+                                            std::to_string(limit) +
+                                            " pending requests; retry later"));
     enter(table_.waiting, request.body.size());
     reply.run([&] { settings_.on_request(std::move(request), reply); });
   }
@@ -565,13 +627,28 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     if (exchange_->state == phase::waiting) exchange_->state = phase::responded;
   }
 
+  /// Resolves after `timeout`, and meanwhile tells the handler if the client disconnects. The watch
+  /// costs a system call, so it starts only when a request has waited unusually long.
+  kj::Promise<void> watch_client_for(std::chrono::milliseconds timeout) {
+    constexpr std::chrono::milliseconds unwatched{100};
+    if (!exchange_->on_disconnect || timeout <= unwatched)
+      return timer_.afterDelay(to_kj_duration(timeout));
+    return timer_.afterDelay(to_kj_duration(unwatched)).then([this, rest = timeout - unwatched] {
+      auto left = channel_.when_input_ends().then([this] {
+        exchange_->abandon();  // The client may still read, so the response is sent in any case.
+        return kj::Promise<void>{kj::NEVER_DONE};
+      });
+      return timer_.afterDelay(to_kj_duration(rest)).exclusiveJoin(kj::mv(left));
+    });
+  }
+
   kj::Promise<void> await_response(Response& out) {
     std::unique_lock lock{exchange_->mutex};
     if (exchange_->state == phase::waiting) {
       auto changed = next_change();
       if (const auto timeout = exchange_->fallback_timeout)
-        changed = changed.exclusiveJoin(
-            timer_.afterDelay(to_kj_duration(*timeout)).then([this] { use_fallback(); }));
+        changed =
+            changed.exclusiveJoin(watch_client_for(*timeout).then([this] { use_fallback(); }));
       return changed.then([this, &out] { return await_response(out); });
     }
     const bool is_complete = exchange_->state == phase::responded;
@@ -666,7 +743,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   kj::Array<char> buffer_ = kj::heapArray<char>(4u << 10);
   http_request request_;
   bool is_head_ = false;
-  std::string outgoing_;  ///< The part of the response body that is being written.
+  bool is_body_discarded_ = false;  ///< True if the current request's body has found no room.
+  std::string outgoing_;            ///< The part of the response body that is being written.
   std::shared_ptr<http_exchange> exchange_;
   kj::Own<kj::PromiseFulfiller<void>> on_change_;
 };

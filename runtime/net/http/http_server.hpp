@@ -15,8 +15,11 @@
 ///   503.
 /// - Unsent responses and streams share connection_budget::buffer_bytes. Beyond that budget, the
 ///   server closes the largest holders.
-/// - While half of either limit is used by requests that wait for a handler, further POST requests
-///   get status 503.
+/// - Service requests that wait for a handler may use all but a 64th of the connections. Further
+///   service requests get status 503, so that probes and operators always have room.
+/// - Bodies above 4 KiB share 64 MiB, or a sixteenth of the memory limit, from their first byte
+///   until the response. The server discards a body that does not fit, and responds with status
+///   503.
 ///
 /// If the node has certificates, the port speaks only TLS (tls_acceptor.hpp). If the node has
 /// users, the server authenticates each request before reading the body, and responds with status
@@ -71,6 +74,12 @@ class http_reply {
   /// Sets the response that is sent if no response starts within `timeout`, or if the last copy of
   /// this reply is destroyed. The latest fallback applies. The default is status 500.
   void set_fallback(std::chrono::milliseconds timeout, http_response fallback) const;
+  /// Sets a function that the socket thread calls once if the client closes the connection, or its
+  /// sending side, while the request waits. Call in the handler, and set a fallback. The
+  /// function must not block, and must not own a copy of this reply.
+  void on_disconnect(std::function<void()> callback) const;
+  /// Returns true if the server has noticed that the client is gone, or has sent the fallback.
+  bool is_abandoned() const;
 
   /// Starts a response of unknown length, with `head.body` as the first chunk. Returns false if the
   /// request already has a response or the client has disconnected.
@@ -90,6 +99,9 @@ class http_reply {
   void run(const std::function<void()>& job) const;
   /// Queues a call of run(job) for the worker thread, which runs jobs in order.
   void run_on_worker(std::function<void()> job) const;
+  /// Like run_on_worker(), for a job that converts `bytes` of a client's data. Such jobs run after
+  /// all other jobs, and a small job overtakes large jobs.
+  void convert_on_worker(std::size_t bytes, std::function<void()> job) const;
   /// Queues a call of run(job) for the socket thread. The job must be short. The job runs after the
   /// sockets that are ready now have been served, so a handler can collect a batch of requests.
   void run_on_socket_thread(std::function<void()> job) const;

@@ -39,6 +39,14 @@ bool is_open_to_all(const http_request& request) {
   return request.method == "GET" && (request.path == "/healthz" || request.path == "/readyz");
 }
 
+bool is_service_request(const http_request& request) {
+  constexpr std::string_view prefix = "/api/v1/services/";
+  const std::string_view path = request.path;
+  if (!path.starts_with(prefix)) return false;
+  const auto slash = path.find('/', prefix.size());
+  return slash != std::string_view::npos && path.substr(slash) != "/members";
+}
+
 http_headers login_challenge() {
   return {{"WWW-Authenticate", "Basic realm=\"understudy\""}};
 }

@@ -50,6 +50,9 @@ http_response http_error(int status, std::string_view text);
 
 /// Returns true for the health probes, which are the only requests that never need a login.
 bool is_open_to_all(const http_request& request);
+/// Returns true for a call, read or watch below /api/v1/services/SERVICE/. These requests come from
+/// the application's clients, and are authorized by their keys.
+bool is_service_request(const http_request& request);
 /// Returns the headers of a response with status 401, which make a browser ask for a login.
 http_headers login_challenge();
 

@@ -1,0 +1,89 @@
+#pragma once
+/// Orders the requests that wait for the event loop, by round robin on two levels (hierarchical
+/// fair queuing). Pure: no actor, no clock.
+///
+/// Flows take turns, and within a flow, lanes take turns. A lane is first in, first out. For
+/// example, the HTTP calls of one user and one request type form a flow, with one lane per key. A
+/// thousand slow calls then delay a call of another type, or to another key, by only one turn.
+///
+/// The queue also measures how fast each flow advances, and so estimates the wait of a new request.
+
+#include "runtime/ports/clock.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <vector>
+
+namespace understudy {
+
+struct rejection;
+struct scheduled_batch;
+
+/// Consecutive requests of one batch that belong to the same lane and the same caller.
+struct request_run {
+  std::shared_ptr<scheduled_batch> batch;
+  unsigned begin = 0;  ///< The position of the first request that still waits.
+  unsigned end = 0;
+  std::uint64_t caller = 0;            ///< See message::Request::caller.
+  const rejection* refusal = nullptr;  ///< See sliced_request::refusal.
+  /// The time from which the run is refused, because its caller has disconnected.
+  time_point cancelled_at = time_point::max();
+};
+
+struct lane_id {
+  std::uint64_t flow = 0;
+  std::uint64_t lane = 0;
+};
+
+struct wait_estimate {
+  duration wait{0};  ///< The time until the first request of a new run would be executed.
+  /// The time for which the flow has had waiting requests without interruption.
+  duration backlog_age{0};
+};
+
+class fair_queue {
+ public:
+  bool empty() const { return flows_.empty(); }
+  /// Appends `run`, which must not be empty, to a lane.
+  void push(lane_id id, request_run run, time_point now);
+  /// Returns the run whose first request is next. The queue must not be empty.
+  const request_run& front() const { return flows_.front().lanes.front().runs.front(); }
+  /// Removes the first request of front(). At the end of a run, the next lane has its turn.
+  void pop();
+  /// Ends the turns of the flow and the lane that were served last. Call just before the next
+  /// slice, so that the flows that have arrived in the meantime go first.
+  void end_turn();
+  /// Removes and returns the runs for which `matches` returns true. `matches` may change the
+  /// members of a run, except for the positions.
+  std::vector<request_run> extract_if(const std::function<bool(request_run&)>& matches);
+  /// Estimates the wait in the lane `id`. The wait is 0 until the flow has had a turn.
+  wait_estimate estimate(lane_id id, time_point now);
+
+ private:
+  struct lane {
+    std::uint64_t id = 0;
+    std::list<request_run> runs = {};
+    std::size_t size = 0;  ///< The number of requests.
+    bool was_served = false;
+  };
+  struct flow {
+    std::uint64_t id = 0;
+    time_point created_at;
+    /// `served` requests have left the flow since `measured_since`. Older history fades out.
+    time_point measured_since;
+    double served = 0;
+    std::list<lane> lanes = {};  ///< In the order of their turns.
+    std::map<std::uint64_t, std::list<lane>::iterator> lanes_by_id = {};
+    std::size_t size = 0;  ///< The number of requests.
+    bool was_served = false;
+  };
+
+  std::list<flow> flows_;  ///< In the order of their turns. No flow and no lane is empty.
+  std::map<std::uint64_t, std::list<flow>::iterator> flows_by_id_;
+};
+
+}  // namespace understudy

@@ -1,0 +1,36 @@
+#include "actors/replica/scheduling/request_queue.hpp"
+
+#include <understudy/actor.hpp>
+
+#include "actors/replica/scheduling/request_scheduler.hpp"
+
+#include <utility>
+
+namespace understudy {
+
+void request_queue::submit(node_actor& self, const frame& batch, const sender& client,
+                           slice_function execute) {
+  if (actor_ == nullptr) {
+    auto& shared = self.node().scheduler;
+    if (!shared) shared = std::make_shared<request_scheduler>();
+    scheduler_ = shared;
+    actor_ = &self;
+  }
+  scheduler_->submit(*this, batch, client, std::move(execute));
+}
+
+void request_queue::flush() {
+  if (actor_ != nullptr) scheduler_->flush(*this);
+}
+
+void request_queue::clear() {
+  if (actor_ != nullptr) scheduler_->remove(*this);
+  actor_ = nullptr;
+}
+
+void cancel_waiting_requests(const node_context& node, node_id origin, std::uint64_t caller) {
+  if (node.scheduler && caller != 0)
+    node.scheduler->cancel(origin, caller, node.ports.clock->now());
+}
+
+}  // namespace understudy

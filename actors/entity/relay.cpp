@@ -214,7 +214,11 @@ class relay final : public node_actor {
       return (void)send_frame<message::WatchLeader>(
           {node().id, replica_of(partition)}, {}, [](auto) {}, 4);
     for (const auto replica : view->replicas_of(owner_.name(), partition)) {
-      ++partitions_[partition].replicas[replica].unanswered;
+      // A replica that is busy with one handler keeps its part. The handler may never return, and
+      // would then freeze each successor too.
+      const auto busy_at = node().ports.busy_heartbeat->last_busy_at(replica);
+      if (busy_at == time_point{} || now() - busy_at > node().timing.heartbeat_timeout)
+        ++partitions_[partition].replicas[replica].unanswered;
       (void)send_frame<message::StatusRequest>(
           {replica, replica_of(partition)}, {}, [](auto) {}, 4);
       if (replica == node().id) break;
@@ -332,9 +336,7 @@ class relay final : public node_actor {
   void deliver(std::uint32_t partition, const std::string& channel,
                capnp::List<capnp::Data>::Reader messages) {
     const auto to = channel_name::parse(channel);
-    const auto first_number = stored_message {
-      messages[0]
-      } -> getNumber();
+    const auto first_number = stored_message(messages[0])->getNumber();
     const stored_message last{messages[messages.size() - 1]};
     if (mutant(bug::message_erased_undelivered))
       partitions_[partition].channels.at(channel).delivered = {last->getCreatedMillis(),

@@ -222,7 +222,7 @@ std::vector<typed_handler> leader_handlers(leader_actor* self) {
       on<message::AppendReply>(std::bind_front(handle_append_reply, self)),
       on<message::OpenSession>(std::bind_front(handle_open_session, self)),
       on<message::TransferRequest>(std::bind_front(handle_transfer_request, self)),
-      on<message::SnapshotReply>(std::bind_front(snapshot_sender::handle_reply, self)),
+      snapshot_sender::reply_handler(self),
       // Listed here so that a RecoveryStateRequest unquiesces the leader.
       recovery_state_handler(self),
   };

@@ -68,8 +68,8 @@ caf::behavior stateless_worker::make_behavior() {
   start_periodic_tasks(
       *this, service_, service_.name(), [this](const service::periodic_task& periodic) {
         no_records records{node().cluster_time_ms()};
-        return std::optional{understudy::execute(service_, periodic, records,
-                                                 node(), request_bytes_)};
+        return std::optional{
+            understudy::execute(service_, periodic, records, node(), request_bytes_)};
       });
   return serve(
       dispatch_table{
@@ -128,7 +128,8 @@ void stateless_worker::execute_slice(request_slice& slice) {
 }
 
 std::optional<reply_cache::cached_reply> stateless_worker::execute_one(
-    session_id session, message::Request::Reader request, const rejection* refusal, std::size_t batch_reply_bytes) {
+    session_id session, message::Request::Reader request, const rejection* refusal,
+    std::size_t batch_reply_bytes) {
   const request_sequence sequence{request.getSequence()};
   const auto [is_new, cached] = replies_.check(session, sequence);
   if (cached != nullptr) return *cached;

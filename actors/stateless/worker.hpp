@@ -58,7 +58,8 @@ class stateless_worker final : public node_actor {
   /// for an old duplicate whose reply the client no longer needs.
   std::optional<reply_cache::cached_reply> execute_one(session_id session,
                                                        message::Request::Reader request,
-                                                       const rejection* refusal, std::size_t batch_reply_bytes);
+                                                       const rejection* refusal,
+                                                       std::size_t batch_reply_bytes);
   reply_cache::cached_reply run_handler(message::Request::Reader request,
                                         std::size_t batch_reply_bytes);
   void handle_health_check(message::HealthCheck::Reader check, const understudy::sender& from);

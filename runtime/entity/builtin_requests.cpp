@@ -322,7 +322,7 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
   for (std::size_t index = 0; index < tasks.size(); ++index)
     tasks[index].run = [host, &owner, index](record_view& view) {
       const auto work = entity_host::task_work(owner, index, view.partition().index);
-      if (host->crashes().verdict(work) != crash_verdict::run) return false;
+      if (host->verdict(owner, work) != crash_verdict::run) return false;
       if (host->background().is_exhausted()) return true;  // As if work remained: tries again soon.
       const background_slice slice{host->background()};
       const work_scope scope{host->crashes(), work, owner.definition.periodic_tasks()[index].label};

@@ -115,14 +115,14 @@ std::string dispatcher::reason_to_wait(work_id work, message::StoredMessage::Rea
   if (pending.getWantsAnswer() && host_.find_service(sender.getService().cStr()) == nullptr)
     return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
                        describe(sender), sender.getService().cStr());
-  if (host_.crashes().verdict(work) == crash_verdict::wait)
+  if (host_.verdict(owner_, work) == crash_verdict::wait)
     return "a message to " + describe(pending.getReceiver()) +
            " has crashed a node, and will be retried once";
   return {};
 }
 
 void dispatcher::handle(work_id work, message::StoredMessage::Reader pending) {
-  if (host_.crashes().verdict(work) == crash_verdict::park) return park(work, pending);
+  if (host_.verdict(owner_, work) == crash_verdict::park) return park(work, pending);
   try {
     const work_scope scope{host_.crashes(), work, find_target(pending).handler->label};
     run_message(pending);

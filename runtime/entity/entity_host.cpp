@@ -69,6 +69,13 @@ std::size_t entity_host::message_bytes_max() const {
   return std::min<std::size_t>(1u << 20, frame_bytes_ / 32);
 }
 
+/// With several writers, no election keeps a second replica from running the same work. Suppose
+/// that a message has frozen a, and that b has taken over and is frozen too. The restarted a cannot
+/// tell b from a dead node, and so waits until b would have aborted and reported.
+crash_verdict entity_host::verdict(const hosted_service& owner, work_id work) const {
+  return crashes_->verdict(work, owner.is_multi_writer ? node_->timing.stall_timeout : duration{});
+}
+
 work_id entity_host::task_work(const hosted_service& owner, std::size_t index,
                                std::uint32_t partition) {
   return key_hash(composite_key(owner.name(), partition, "task", index));

@@ -110,6 +110,8 @@ class entity_host {
   /// relays stop one after another, and share this deadline. Is time_point{} unless a relay stops.
   std::atomic<time_point>& effects_deadline() const { return effects_deadline_; }
 
+  /// Decides whether a handler of `owner` may run `work` on the event loop now.
+  crash_verdict verdict(const hosted_service& owner, work_id work) const;
   crash_ledger& crashes() const { return *crashes_; }
   busy_heartbeat& heartbeat() const { return *heartbeat_; }
   /// Returns the node. Only the node's actors may call this function, because the thread of an

@@ -129,6 +129,25 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   return done{};
 }
 
+/// Gives `context` the network that `options` select.
+status live_node::connect(node_context& context, const cluster_config& cluster,
+                          const node_config& self_config, const live_node_options& options) {
+  if (options.network && !options.local) {
+    context.ports.network = options.network;
+    return done{};
+  }
+  context.ports.busy_heartbeat = heartbeat_ = std::make_shared<live_busy_heartbeat>();
+  if (!options.local) {
+    context.ports.network =
+        std::make_shared<link_network>(context.nodes(), context.id, cluster.link);
+    return start_links(cluster, self_config);
+  }
+  context.ports.network = local_ = options.local;
+  start_watchdog();
+  local_->join(node_);
+  return done{};
+}
+
 result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const cluster_config& cluster,
                                                   const node_config& self_config,
@@ -188,19 +207,8 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
     live->users_reloader_ = start_periodic_thread(std::chrono::seconds{1},
                                                   [directory = *users] { directory->reload(); });
 
-  if (options.local) {
-    context->ports.network = live->local_ = options.local;
-    context->ports.busy_heartbeat = live->heartbeat_ = std::make_shared<live_busy_heartbeat>();
-    live->start_watchdog();
-    options.local->join(live->node_);
-  } else if (options.network) {
-    context->ports.network = options.network;
-  } else {
-    context->ports.network =
-        std::make_shared<link_network>(context->nodes(), context->id, cluster.link);
-    context->ports.busy_heartbeat = live->heartbeat_ = std::make_shared<live_busy_heartbeat>();
-    if (auto started = live->start_links(cluster, self_config); !started) return started.error();
-  }
+  if (auto connected = live->connect(*context, cluster, self_config, options); !connected)
+    return connected.error();
   if (certificates)
     live->certificate_monitor_ = std::make_unique<certificate_monitor>(context, certificates);
   return live;

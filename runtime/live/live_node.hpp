@@ -57,6 +57,8 @@ class live_node {
   friend result<std::unique_ptr<live_node>> make_live_node(live_system&, const cluster_config&,
                                                            const node_config&, live_node_options);
   explicit live_node(live_system& system);
+  status connect(node_context& context, const cluster_config& cluster,
+                 const node_config& self_config, const live_node_options& options);
   void start_watchdog();
   status start_links(const cluster_config& cluster, const node_config& self_config);
 

@@ -112,13 +112,14 @@ std::ptrdiff_t crash_ledger::count_crashes(work_id work) const {
   return count;
 }
 
-crash_verdict crash_ledger::verdict(work_id work) {
+crash_verdict crash_ledger::verdict(work_id work, duration extra_wait) {
   if (!has_crashes_ || mutant(bug::crashes_ignored)) return crash_verdict::run;
   const std::lock_guard lock{mutex_};
   if (const auto count = count_crashes(work); count != 1)
     return count == 0 ? crash_verdict::run : crash_verdict::park;
   const auto now = clock_->now();
-  const auto attempt_at = second_attempt_at_.try_emplace(work, now + second_attempt_delay).first;
+  const auto attempt_at =
+      second_attempt_at_.try_emplace(work, now + second_attempt_delay + extra_wait).first;
   return now < attempt_at->second ? crash_verdict::wait : crash_verdict::run;
 }
 

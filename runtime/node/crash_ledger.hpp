@@ -51,8 +51,9 @@ class crash_ledger {
   /// Creates the ledger of the node `self`, and loads that node's crashes from `storage`. Blocks.
   crash_ledger(node_id self, std::shared_ptr<const clock> time, disk& storage);
 
-  /// Decides whether this node may run `work` now. The first call after a crash starts the wait.
-  crash_verdict verdict(work_id work);
+  /// Decides whether this node may run `work` now. The first call after a crash starts the wait,
+  /// which lasts `second_attempt_delay` plus `extra_wait`.
+  crash_verdict verdict(work_id work, duration extra_wait = {});
   /// Returns true if verdict() would return `park`. Starts no wait.
   bool is_parked(work_id work) const;
   /// Replaces the known crashes of `node` by `crashes`, which has one element per crash.

@@ -84,8 +84,7 @@ struct periodic_task_result {
 /// partition of `records`, or changes of more than `bytes_max` bytes are returned as a rejection.
 /// Skips the task during a restore.
 periodic_task_result execute(const service& target, const service::periodic_task& periodic,
-                             record_view& records, const node_context& node,
-                             std::size_t bytes_max);
+                             record_view& records, const node_context& node, std::size_t bytes_max);
 
 /// Returns a text such as `the key "bob" belongs to partition 3, not to partition 1`, for a record
 /// that `partition` does not own.

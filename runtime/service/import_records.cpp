@@ -28,7 +28,9 @@ struct restore_marker {
   }
 
   void store(record_view& records) const {
-    std::string value{magic};
+    std::string value;
+    value.reserve(bytes);
+    value += magic;
     put_u64(value, backup_id);
     put_u64(value, attempt_id);
     put_u64(value, is_loaded ? 1 : 0);

@@ -38,7 +38,8 @@ std::optional<std::size_t> compacted_bytes(capnp::MessageBuilder& message) {
 void check_growth(const capnp::MessageBuilder& message, std::size_t used_words,
                   std::size_t added_words) {
   if (auto* budget = request_budget::current())
-    budget->check_message(message, (used_words + added_words) * sizeof(capnp::word));
+    budget->check_growth(message, used_words * sizeof(capnp::word),
+                         added_words * sizeof(capnp::word));
 }
 
 std::size_t used_words_of(capnp::MessageBuilder& message) {

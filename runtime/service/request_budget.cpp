@@ -63,7 +63,7 @@ void request_budget::charge_read(std::size_t bytes) {
 void request_budget::resize_buffer(std::size_t old_bytes, std::size_t new_bytes) {
   const auto total = buffer_bytes_ - old_bytes + new_bytes;
   if (new_bytes > old_bytes)
-    check("open records and unfinished messages", total, 2 * limits_.bytes_max + free_buffer_bytes);
+    check("open records and unfinished messages", total, 3 * limits_.bytes_max + free_buffer_bytes);
   buffer_bytes_ = total;
 }
 

@@ -25,9 +25,10 @@ namespace understudy {
 
 /// The limits of one run of a handler.
 struct request_limits {
-  /// The limit on the changes, on each single message, and on changes and reply together. The
-  /// unfinished messages and open records may take twice as much, and the copies of records that
-  /// the handler reads 16 times as much.
+  /// The limit on the changes, on each single object, and on changes and reply together. The
+  /// unfinished messages and open records may take three times as much: appending to a list needs
+  /// the old list, a changed copy and the new list. The copies of records that the handler reads
+  /// may take 16 times as much.
   std::size_t bytes_max = 40u << 20;
   /// If true, the first change stops the handler with the reason notReadOnly.
   bool read_only = false;
@@ -77,6 +78,12 @@ class request_budget {
   void resize_buffer(std::size_t old_bytes, std::size_t new_bytes);
   /// Checks that `message` may grow to `bytes`. The reply counts together with the changes.
   void check_message(const capnp::MessageBuilder& message, std::size_t bytes);
+  /// Checks that `message`, which has `used_bytes`, may add an object of `added_bytes`. Except in
+  /// the reply, only the object counts here, because it may replace the rest of the message.
+  void check_growth(const capnp::MessageBuilder& message, std::size_t used_bytes,
+                    std::size_t added_bytes) {
+    check_message(message, &message == reply_ ? used_bytes + added_bytes : added_bytes);
+  }
   /// Stops the handler with `cause`, unless it has been stopped before.
   [[noreturn]] void stop(std::exception_ptr cause);
 

@@ -164,7 +164,7 @@ TEST_F(RequestScheduler, ExecutesNothingAfterTheDeadline) {
   run_for(5s);
   EXPECT_EQ(handled_.size(), 1000u);
   EXPECT_GT(executed().size(), 80u);
-  EXPECT_LT(outcome_of(executed().back()).at - sent_at, 4s);
+  EXPECT_LT(outcome_of(executed().back()).at - sent_at, 4100ms);  // With the transfer time.
 }
 
 TEST_F(RequestScheduler, LetsABurstWaitIfItCanFinishInTime) {

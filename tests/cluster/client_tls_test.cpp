@@ -186,10 +186,11 @@ TEST(ClientTls, FitsTheConnectionsOfHostileClientsIntoTheMemoryLimit) {
   const secure_cluster cluster{{"a"}, "", "memory_max = \"160MiB\"\n"};
   const auto established = cluster.redis("writer");
   std::vector<owned_socket> hellos;
+  std::string hello(16'009, '\0');
+  hello.replace(0, 7, "\x16\x03\x01\x3e\x84\x01\x02");
   for (const auto port : {cluster.redis_port("a"), cluster.admin_port("a")})
     for (std::size_t i = 0; i < count; ++i)
-      send_raw(hellos.emplace_back(connect_to_port(port)),
-               std::string{"\x16\x03\x01\x3e\x84\x01\x02\x00\x00", 9} + std::string(16'000, '\0'));
+      send_raw(hellos.emplace_back(connect_to_port(port)), hello);
   for (const auto& each : hellos) ASSERT_THAT(receive_raw(each), StartsWith("\x15")) << "an alert";
   EXPECT_EQ(established->run("SET k v"), "+OK");
   hellos.clear();

@@ -347,7 +347,7 @@ TEST(BackupFile, IsRefusedIfARecordIsMalformedDespiteValidChecksums) {
   capnp::MallocMessageBuilder total;
   total.initRoot<counter::Total>().setValue(1);
   std::string encoded;
-  us::encode_record("bad", us::to_bytes(total).replace(0, 4, "\xff\xff\xff\xff"), encoded);
+  us::encode_record("bad", us::to_bytes(total).replace(0, 8, 8, '\xff'), encoded);
   ASSERT_TRUE(writer.write_manifest({.partitions = {{"counter", 1}}}));
   ASSERT_TRUE(writer.write_records("counter", 0, encoded) && writer.write_summary());
   EXPECT_THAT(error_text(us::backup::verify_backup(source_of(file), {1, {counter_service()}})),

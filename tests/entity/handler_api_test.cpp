@@ -67,6 +67,26 @@ TEST_F(EntityState, GrowsToTheLimitAndCanAlwaysShrink) {
   EXPECT_EQ(it.read().getMembers().size(), 2u);
 }
 
+// In a cluster, the request's budget also counts the copies that the handler makes of the list.
+TEST(EntityStateInACluster, GrowsToTheLimitAndCanAlwaysShrink) {
+  courier_cluster cluster{{.nodes = 1}, [] {
+                            us::service clubs{"clubs"};
+                            clubs.add<club>("club");
+                            return us::app{.name = "clubs", .services = {clubs}};
+                          }};
+  auto& client = cluster.client_at("a");
+  const us::ref<club> chess{"chess"};
+  const auto join = [&](char letter) {
+    const std::string name(5u << 20, letter);
+    return client.call<Lookup>(chess, [&](auto request) { request.setKey(name); }).wait();
+  };
+  for (const char letter : {'a', 'b', 'c'}) EXPECT_EQ(join(letter).error_message(), "");
+  EXPECT_TRUE(join('d').rejected());
+  EXPECT_EQ(
+      client.call<Disarm>(chess, [](auto leave) { leave.setName("b"); }).wait().error_message(),
+      "");
+}
+
 TEST_F(EntityState, StaysReadableAfterItIsErased) {
   join("ann");
   it.call<Erase>();

@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 int sends_of_flooder = 0;
 
 /// Sends messages until it is stopped, and ignores the exception.
-struct flooder : us::entity<Receipt> {
+struct flooder : us::entity<Club> {
   using requests = us::list<Count, Emit>;
   using messages = us::list<Ring>;
   static constexpr bool tolerates_repeats = true;

@@ -85,15 +85,13 @@ TEST_F(LargeBatches, RejectOversizedRequestAtomically) {
   EXPECT_EQ(text(write(session, 1, 5)), rejected) << "the retry gets the same rejection";
 }
 
-// With a key of this length, Cap'n Proto's traversal limit allows about 8,190 reads of a request
-// received over a link. The copy for the loss journal counts as one read.
-TEST_F(LargeBatches, RequestExceedingTraversalLimitChangesNothing) {
-  int walks = 0;
+// Cap'n Proto's traversal limit would end the handler, or the copy for the loss journal.
+TEST_F(LargeBatches, RequestFromALinkCanBeReadAnyNumberOfTimes) {
   service walking{"walking"};
   walking.on<test::Erase, test::Register>(
       [](test::Erase::Reader) { return std::string{"x"}; },
-      [&walks](record<test::Register>& r, test::Erase::Reader e, test::Register::Builder) {
-        for (int i = 0; i < walks; ++i) r.edit().setValue(e.getKey().size());
+      [](record<test::Register>& r, test::Erase::Reader e, test::Register::Builder) {
+        for (int i = 0; i < 100'000; ++i) r.edit().setValue(e.getKey().size());
       });
   replica_group.service = std::move(walking);
   acknowledge_mode = message::Acknowledge::ASYNC;
@@ -108,19 +106,12 @@ TEST_F(LargeBatches, RequestExceedingTraversalLimitChangesNothing) {
     requests[0].setType(capnp::typeId<test::Erase>());
     requests[0].getBody().initAs<test::Erase>().setKey(std::string(64u << 10, 'k').c_str());
   });
-  bool was_rejected = false;
-  for (walks = 8'150; walks < 8'250 && !was_rejected; ++walks) {
-    frame over_a_link;
-    ASSERT_EQ(frame::decode(built.payload(), {}, over_a_link), frame_error::none);
-    uncommitted.emplace(store);
-    batch.emplace(node, replica_group, *uncommitted);
-    opened_frame opened{over_a_link};
-    whole_batch slice{opened.body<message::SubmitBatch>(), requester};
-    const auto pending = batch->execute(slice, {1}, next(), {}, entry_sealer());
-    was_rejected = outcomes(pending).at(0) != message::Outcome::DONE;
-    EXPECT_EQ(batch->empty(), was_rejected) << walks;
-  }
-  EXPECT_TRUE(was_rejected);
+  frame over_a_link;
+  ASSERT_EQ(frame::decode(built.payload(), {}, over_a_link), frame_error::none);
+  opened_frame opened{over_a_link};
+  whole_batch slice{opened.body<message::SubmitBatch>(), requester};
+  const auto pending = batch->execute(slice, {1}, next(), {}, entry_sealer());
+  EXPECT_EQ(outcomes(pending).at(0), message::Outcome::DONE);
 }
 
 /// Returns a record of `words` 8-byte words with varying content.

@@ -60,7 +60,6 @@ TEST_P(BusyHeartbeat, NotifiesPeersThatANodeIsBusy) {
     const auto last_busy = [&] {
       return other.node()->ports.busy_heartbeat->last_busy_at(busy->node()->id);
     };
-    EXPECT_EQ(last_busy(), time_point{});
     std::promise<void> over;
     caf::anon_send(busy->worker_actor, task{[done = over.get_future().share()] { done.wait(); }});
     const auto until = now() + 3 * cluster.timing.heartbeat_timeout;

@@ -174,7 +174,7 @@ TEST_F(HttpServer, BoundsWaitingBodiesAndKeepsRoomForSmallerOnesAndForOperators)
                         std::to_string(large.size()) + "\r\n\r\n" + large);
     while (waiting() < others.size()) std::this_thread::yield();
   }
-  const auto refused = call("POST", "/api/v1/services/s/Add", large);
+  auto refused = call("POST", "/api/v1/services/s/Add", large);
   EXPECT_EQ(refused->status, 503);
   EXPECT_NE(refused->body.find("limit of 64 MiB"), std::string::npos);
   EXPECT_EQ(call("POST", "/api/v1/services/s/Add", large.substr(0, 100'000))->status, 200);

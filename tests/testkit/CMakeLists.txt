@@ -7,5 +7,4 @@ understudy_test(operator_visibility_test LABEL sim SOURCES operator_visibility_t
                 LINK understudy::testkit understudy::record_counter understudy::kv_service)
 understudy_benchmark(simulation_memory_bench SOURCES memory_bench.cpp
                      LINK understudy::testkit understudy::record_counter)
-understudy_test(ov_test LABEL sim SOURCES overload_test.cpp LINK understudy::testkit understudy::record_counter)
-understudy_executable(busy_counter_x SOURCES ../bench/processes/busy_counter.cpp LINK understudy::app record_counter_schemas)
+understudy_test(overload_test LABEL sim SOURCES overload_test.cpp LINK understudy::testkit understudy::record_counter)

@@ -1,5 +1,5 @@
 // Tests client requests with slow handlers in the simulated cluster, under every pattern.
-#include <understudy/simulated_cluster.hpp>
+#include <understudy/testing.hpp>
 
 #include <gtest/gtest.h>
 
@@ -29,8 +29,10 @@ struct SlowRequests : testing::TestWithParam<replication_pattern> {
         });
     result.on<counter::Get, counter::Total>(
         [](counter::Get::Reader get) { return get.getName(); },
-        [](const record<counter::Total>& total, counter::Get::Reader,
-           counter::Total::Builder reply) { reply.setValue(total.read().getValue()); });
+        [](record<counter::Total>& total, counter::Get::Reader, counter::Total::Builder reply) {
+          total.read_only();
+          reply.setValue(total.read().getValue());
+        });
     return result;
   }
 
@@ -57,7 +59,7 @@ struct SlowRequests : testing::TestWithParam<replication_pattern> {
   std::vector<std::int64_t> runs;
   simulated_cluster cluster{
       {.seed = test_seed(), .timing = *timing::profile("lan"), .replication = GetParam()},
-      slow_counter()};
+      [this] { return slow_counter(); }};
 };
 
 TEST_P(SlowRequests, DelayNoOtherClientAndRunAtMostOnceInOrder) {
@@ -94,7 +96,7 @@ TEST_P(SlowRequests, HaveTruthfulOutcomesIfTheirNodeStopsBetweenSlices) {
   const auto origin = has_leader || GetParam() == replication_pattern::none ? other : stopped;
   auto calls = send_pipeline(origin, 30);
   cluster.advance(200ms);
-  cluster.node(stopped).stop();
+  ASSERT_TRUE(cluster.node(stopped).stop());
   cluster.advance(10s);
   for (std::size_t i = 0; i < calls.size(); ++i) {
     const auto count = std::ranges::count(runs, static_cast<std::int64_t>(i));
@@ -103,13 +105,14 @@ TEST_P(SlowRequests, HaveTruthfulOutcomesIfTheirNodeStopsBetweenSlices) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(
-    AllPatterns, SlowRequests,
-    testing::Values(replication_pattern::leader_follower, replication_pattern::leader_leader,
-                    replication_pattern::leaderless, replication_pattern::none),
-    [](const auto& pattern) {
-      return std::array{"leader_follower", "leader_leader", "leaderless", "none"}[pattern.index];
-    });
+constexpr std::array pattern_names{"leader_follower", "leader_leader", "leaderless", "none"};
+
+INSTANTIATE_TEST_SUITE_P(AllPatterns, SlowRequests,
+                         testing::Values(replication_pattern::leader_follower,
+                                         replication_pattern::leader_leader,
+                                         replication_pattern::leaderless,
+                                         replication_pattern::none),
+                         [](const auto& pattern) { return pattern_names[pattern.index]; });
 
 }  // namespace
 }  // namespace understudy

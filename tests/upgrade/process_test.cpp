@@ -233,10 +233,14 @@ TEST(LostMajority, IsRecoveredOnlyOnAStoppedNodeAfterAConfirmation) {
   operated_cluster cluster{raft};
   cluster.write_everywhere("1");
   for (const auto* node : {"b", "c"}) cluster.kill_hard(node);
-  const auto removal = cluster.command("a", "members remove --node b");
+  // If a was the leader, the advice comes once a has stepped down.
+  process_cluster::command_result removal;
+  EXPECT_TRUE(eventually([&] {
+    removal = cluster.command("a", "members remove --node b");
+    return removal.code != 1 || removal.output.find("kv has no majority") != std::string::npos;
+  }));
   EXPECT_EQ(removal.code, 1);
-  EXPECT_THAT(removal.output,
-              testing::AllOf(HasSubstr("kv has no majority"), HasSubstr("`recover")));
+  EXPECT_THAT(removal.output, HasSubstr("`recover"));
   EXPECT_THAT(cluster.command("a", "recover --node a --yes").output, HasSubstr("a is running"));
   cluster.stop("a");
   for (const auto& refused : {cluster.command("a", "recover --node a </dev/null"),

@@ -1,6 +1,7 @@
 #include "actors/leader_follower/election/leader_balancer.hpp"
 
 #include "actors/leader_follower/leader.hpp"
+#include "actors/replica/snapshots/snapshot_upload.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>

@@ -92,9 +92,9 @@ std::vector<frame> execute_all(role_base* self, const Base& base, request_slice&
                 : execute_read(self, base, request, now_ms, bytes));
     bytes += replies.back().body.size();
   }
-  return track_replies(self->node(),
-                       encode_replies({self->node().id, self->group().replica}, slice.client(), self->epoch(),
-                                      header, replies, self->group().limits.entry_bytes));
+  return track_replies(self->node(), encode_replies({self->node().id, self->group().replica},
+                                                    slice.client(), self->epoch(), header, replies,
+                                                    self->group().limits.entry_bytes));
 }
 
 /// Returns the applied index, or none while a state loaded from a fuzzy snapshot is not yet

@@ -19,6 +19,16 @@ idempotent_outcome idempotent_outcome::decode(std::string_view bytes) {
   return {get_u32(bytes.data()), get_u64(bytes.data() + 4), bytes.substr(12)};
 }
 
+client_sessions::client_sessions(std::size_t sessions_max) : sessions_max_(sessions_max) {}
+
+bool client_sessions::contains(session_id session) const {
+  return clients_.find(session) != nullptr;
+}
+
+std::size_t client_sessions::size() const {
+  return clients_.size() + idempotency_keys_.size();
+}
+
 request_sequence client_sessions::first_open(session_id session) const {
   const auto* found = clients_.find(session);
   return found == nullptr ? request_sequence{} : found->first_open;

@@ -48,9 +48,9 @@ struct idempotent_outcome {
 
 class client_sessions {
  public:
-  explicit client_sessions(std::size_t sessions_max = 16384) : sessions_max_(sessions_max) {}
+  explicit client_sessions(std::size_t sessions_max = 16384);
 
-  bool contains(session_id session) const { return clients_.find(session) != nullptr; }
+  bool contains(session_id session) const;
   /// Returns the lowest sequence number for which the client may still be waiting for a reply, or 0
   /// for an unknown session.
   request_sequence first_open(session_id session) const;
@@ -63,7 +63,7 @@ class client_sessions {
   void open_or_advance(session_id session, request_sequence first_open, log_index index);
   void record(session_id session, request_sequence sequence, std::string reply, log_index index);
 
-  std::size_t size() const { return clients_.size() + idempotency_keys_.size(); }
+  std::size_t size() const;
 
   // Appends the snapshot encoding of all sessions to `to`.
   void save(std::string& to) const;

@@ -287,8 +287,7 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
                                                       log_index next_index,
                                                       const batch_limits& limits) {
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = understudy::execute(group_.service, periodic, view, node_,
-                                     limits.request_bytes);
+  auto outcome = understudy::execute(group_.service, periodic, view, node_, limits.request_bytes);
   if (outcome.error) return outcome;
   if (check_memory(node_, view, 0, stores_records(limits))) return {};  // Skip this run.
   add_changes(view.take_changes(), next_index);

@@ -3,6 +3,7 @@
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
+#include "actors/replica/snapshots/snapshot_upload.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/storage/log/segment_files.hpp"
@@ -98,6 +99,23 @@ void start(leader_actor* self, const tracked_follower& peer) {
       {follower, std::make_shared<snapshot_upload>(*self, options, std::move(source)), is_witness});
 }
 
+void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from) {
+  auto* transfer = find_transfer(self, from.node);
+  if (from.epoch != self->epoch() || transfer == nullptr || !transfer->upload->is_active()) return;
+  auto& upload = *transfer->upload;
+  upload.handle_reply(reply);
+  if (upload.current_state() == upload_state::corrupted) {
+    coverage_mark(coverage_point::snapshot_rejected);
+    if (!transfer->is_witness) self->store().snapshots->discard(upload.id());
+    finish(self, *transfer);
+  } else if (upload.current_state() == upload_state::installed) {
+    transfer->catch_up_index = self->log().last_index();
+    if (auto* follower = self->state.find(from.node))
+      follower->progress.on_snapshot_installed(upload.id().index);
+    replicator::send_missing_entries(self);
+  }
+}
+
 }  // namespace
 
 void maybe_start(leader_actor* self, tracked_follower& peer) {
@@ -119,21 +137,8 @@ void maybe_start(leader_actor* self, tracked_follower& peer) {
   if (manager->request_sendable() != nullptr) start(self, peer);
 }
 
-void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from) {
-  auto* transfer = find_transfer(self, from.node);
-  if (from.epoch != self->epoch() || transfer == nullptr || !transfer->upload->is_active()) return;
-  auto& upload = *transfer->upload;
-  upload.handle_reply(reply);
-  if (upload.current_state() == upload_state::corrupted) {
-    coverage_mark(coverage_point::snapshot_rejected);
-    if (!transfer->is_witness) self->store().snapshots->discard(upload.id());
-    finish(self, *transfer);
-  } else if (upload.current_state() == upload_state::installed) {
-    transfer->catch_up_index = self->log().last_index();
-    if (auto* follower = self->state.find(from.node))
-      follower->progress.on_snapshot_installed(upload.id().index);
-    replicator::send_missing_entries(self);
-  }
+typed_handler reply_handler(leader_actor* self) {
+  return on<message::SnapshotReply>(std::bind_front(handle_reply, self));
 }
 
 void tick(leader_actor* self, duration timeout) {

@@ -9,12 +9,13 @@
 /// follower has caught up. A transfer to an unreachable follower is aborted.
 
 #include "actors/leader_follower/roles.hpp"
-#include "actors/replica/snapshots/snapshot_upload.hpp"
+#include "messages/handlers.hpp"
 
 #include <memory>
 
 namespace understudy {
 
+class snapshot_upload;
 struct tracked_follower;
 
 /// The leader's state for one snapshot transfer.
@@ -32,7 +33,8 @@ namespace snapshot_sender {
 /// Starts a snapshot transfer to `peer`, which needs compacted entries. Does nothing if the
 /// follower is unreachable, no snapshot is ready or the limit on concurrent transfers is reached.
 void maybe_start(leader_actor* self, tracked_follower& peer);
-void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from);
+/// Returns the leader's handler for SnapshotReply.
+typed_handler reply_handler(leader_actor* self);
 /// Checks all snapshot transfers to followers. If a transfer has stalled, asks the follower how
 /// many bytes it has. Ends a transfer if the follower has caught up or has been unreachable for
 /// `timeout`. Call on every heartbeat.

@@ -198,7 +198,9 @@ bool peer_table::is_reachable_origin(crdt::origin_id origin) const {
 bool peer_table::is_first_reachable() const {
   const auto position = std::ranges::find(group_.replicas(), node_.id) - group_.replicas().begin();
   return std::none_of(peers_.begin(), peers_.begin() + position, [this](const peer_state& each) {
-    return is_reachable(each) && each.initialized;
+    const auto busy_at = node_.ports.busy_heartbeat->last_busy_at(each.id);
+    const bool is_busy = busy_at != time_point{} && is_recent(busy_at);
+    return (is_reachable(each) || is_busy) && each.initialized;
   });
 }
 

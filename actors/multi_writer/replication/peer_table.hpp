@@ -105,7 +105,9 @@ class peer_table {
   bool is_trusted(const peer_state& remote) const;
   /// Returns true if a reachable peer creates the entries of `origin`.
   bool is_reachable_origin(crdt::origin_id origin) const;
-  /// Returns true if no reachable, initialized replica precedes this node in group::replicas().
+  /// Returns true if no reachable, initialized replica precedes this node in group::replicas(). A
+  /// replica that is busy with one handler counts as reachable, so that a periodic task that never
+  /// returns does not freeze one replica after another.
   bool is_first_reachable() const;
   /// Returns for how long the peer has lacked a local entry, or 0 if the peer lacks nothing.
   duration lag_of(const peer_state& remote) const;

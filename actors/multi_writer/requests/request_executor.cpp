@@ -110,7 +110,7 @@ struct request_executor::batch_context {
   const rejection* refusal = nullptr;  ///< The reason to reject the current request, if fresh.
   bool repeated = false;               ///< True if a reply was taken from an earlier attempt.
   bool is_restoring = false;           ///< If true, only the steps of a restore are executed.
-  std::size_t replied_bytes = 0;  ///< The size of the replies so far.
+  std::size_t replied_bytes = 0;       ///< The size of the replies so far.
 
   session_id session() const { return {requests.getSession()}; }
 };
@@ -202,8 +202,8 @@ std::optional<rejection> request_executor::check_batch(const batch_context& batc
 crdt::dot request_executor::execute_once(batch_context& batch, const request_reader& request,
                                          request_reply& reply) {
   if (batch.options.read_only) {
-    const auto entry = batch.refusal ? reject(reply, *batch.refusal)
-                                        : run_handler(batch, request, {}, reply);
+    const auto entry =
+        batch.refusal ? reject(reply, *batch.refusal) : run_handler(batch, request, {}, reply);
     reply.is_final = reply.outcome != message::Outcome::DONE;  // No attempt can have an effect.
     return entry;
   }
@@ -349,8 +349,7 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
   tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
   view.await_renewals(std::move(peers));
   const auto bytes_max = group_.limits.request_bytes;
-  auto ran =
-      understudy::execute(group_.service, task, view, node_, bytes_max);
+  auto ran = understudy::execute(group_.service, task, view, node_, bytes_max);
   // A `clear` adds the resets of all counters to the changes that the handler has made.
   if (!ran.error && view.bytes() > bytes_max)
     ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};

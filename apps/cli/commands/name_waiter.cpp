@@ -20,7 +20,7 @@ result<std::unique_ptr<http_server>> bind_admin_port(const cluster_config& confi
 std::optional<std::string> loopback_warning(const std::string& key, const endpoint& address,
                                             const std::vector<resolved_address>& resolved) {
   const auto is_loopback = [](const resolved_address& each) {
-    const auto numeric = parse_endpoint(address_text(each.storage));
+    auto numeric = parse_endpoint(address_text(each.storage));
     return numeric && numeric->is_loopback();
   };
   if (!std::ranges::all_of(resolved, is_loopback)) return std::nullopt;

@@ -69,7 +69,7 @@ class user_shares {
 /// The memory of one connection.
 struct memory_holder {
   std::string_view user;  ///< Empty for an anonymous client.
-  std::size_t bytes = 0;
+  std::size_t bytes = 0;  ///< Buffers, and replies that the client has not read.
 };
 
 /// Selects the connections to close after `holders` have exceeded `budget` bytes, and returns their
